@@ -282,6 +282,7 @@ def test_a_replica_that_a_client_could_not_read_is_looked_at(namenode: Any, hand
     suspected: list[Any] = []
     namenode.node.program.to_suspect.on_insert(suspected.append)
     assert hand.call(next(CALLS), "reportBadBlocks", blocks=[located]) == {}
+    wait_for(lambda: bool(suspected), "the callback, which a node calls after it has answered")
     assert [(one.chunk, one.holder) for one in suspected] == [(located["block"]["stamp"], located["nodes"][0]["address"]["node"])]
 
 
