@@ -326,12 +326,12 @@ def figures(small: bool = False) -> list[Figure]:
         print("etcd is not installed: there is nothing to compare with (Debian: apt-get install etcd-server)", file=sys.stderr)
     else:
         print(f"etcd {etcd.version()}" + ("" if find_spec("grpc") else "; grpcio is not installed: etcd is not measured by it"))
-    count, seconds, kills = (1, 0.5, 1) if small else (3, 4.0, 7)
+    on_disk, in_memory, seconds, kills = (1, 1, 0.5, 1) if small else (10, 3, 1.5, 7)  # rounds differ by half, so there are many short ones
     disk = Path(tempfile.gettempdir())
     parts: dict[str, Callable[[], list[Figure]]] = {
         "synchronisation": lambda: [Figure("disk: append 200 bytes and synchronise", synchronisation_s(disk) * 1e3, "ms")],
-        "rates on disk": lambda: rate_figures("disk", rounds(disk, count, seconds)),
-        "rates in memory": lambda: rate_figures("memory", rounds(MEMORY, count, seconds)) if MEMORY.is_dir() else [],
+        "rates on disk": lambda: rate_figures("disk", rounds(disk, on_disk, seconds)),
+        "rates in memory": lambda: rate_figures("memory", rounds(MEMORY, in_memory, seconds)) if MEMORY.is_dir() else [],
         "failovers": lambda: failovers(disk, kills),
         "idle": lambda: idle(disk, 1.0 if small else 20.0),
     }
