@@ -39,6 +39,7 @@ def test_a_view_is_recomputed_where_its_rules_have_a_few_bindings_found_by_keys(
     assert "recomputed after every change" in told
     assert "any change" in told
     assert not any(other in told for other in ("Δ", "numpy"))
+    assert "recomputed while there are at most 4 rows in slot" in str(program.explain("newest"))
 
 
 class Flag(Row):

@@ -49,6 +49,8 @@ class Counting:
             self.upkeep += "; only changed groups are aggregated again"
         if self._few == []:
             self.upkeep = "recomputed after every change, because its rules find only a few rows"
+        elif few is not None:
+            self.upkeep += f"; recomputed while there are at most {FEW} rows in {', '.join(few)}"
 
     def reset(self) -> None:
         """Be as at the start."""
