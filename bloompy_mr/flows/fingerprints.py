@@ -22,7 +22,7 @@ from importlib.metadata import version
 from importlib.util import find_spec, resolve_name
 from io import BytesIO
 from types import CellType, CodeType, FunctionType, GetSetDescriptorType, MemberDescriptorType, MethodType, ModuleType
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import attrs
 import cloudpickle  # type: ignore[import-untyped]
@@ -31,13 +31,16 @@ from bloompy.analysis.dependencies import expressions
 from bloompy.engine.tick import Environment
 from bloompy.ir.nodes import Aggregate, Collection, Global, Method, Parameter, Python, Rule, TickValue
 from bloompy.program import Bloom
-from bloompy_mr.flows.work import RuleWork
 from bloompy_mr.jobs.jobfile import is_users
 from bloompy_mr.places.splits import PlacedSplit
 from bloompy_mr.places.storage import files_of
 
+if TYPE_CHECKING:
+    from bloompy_mr.flows.work import RuleWork
+
 _log = logging.getLogger("bloompy.client")
 
+_DRAWING = frozenset({"random", "secrets", "uuid", "urandom"})
 _WITHOUT_MEANING = frozenset({"__dict__", "__weakref__", "__module__", "__doc__", "__firstlineno__", "__static_attributes__", "_abc_impl"})
 _WITHOUT_MEANING |= {"__annotations_cache__"}
 _OF_CODE = ["co_code", "co_exceptiontable", "co_consts", "co_names", "co_varnames", "co_freevars", "co_cellvars", "co_flags"]
@@ -158,6 +161,29 @@ class _Pickler(pickle.Pickler):
         if function is obj:
             return found
         return *found, _of_instance(obj.__self__, names) if isinstance(obj.__self__, Bloom) else obj.__self__
+
+
+def draws(function: Any) -> bool:
+    """Whether a function uses random numbers: itself, or through the user's other functions, classes and objects."""
+    search = _Drawing(BytesIO())
+    with suppress(pickle.PicklingError, TypeError, NotImplementedError):  # no job can take such a function along, and it says so
+        search.dump(function)
+    return search.found
+
+
+class _Drawing(_Pickler):
+    """Visits all that a function uses, and looks for the modules that make random numbers."""
+
+    found = False
+
+    def persistent_id(self, obj: Any) -> Any:
+        """What stands for an object; None for itself."""
+        if isinstance(obj, CodeType):
+            names = obj.co_names
+        else:
+            names = tuple(str(obj.__name__ if isinstance(obj, ModuleType) else getattr(obj, "__module__", "")).split("."))
+        self.found = self.found or not _DRAWING.isdisjoint(names)
+        return "found" if self.found else super().persistent_id(obj)
 
 
 def _of_instance(flow: Bloom, names: Iterable[str]) -> dict[str, Any]:

@@ -13,8 +13,9 @@ from bloompy.engine.tick import Environment
 from bloompy.ir.nodes import Global, Rule
 from bloompy.ir.rewrite import rebuild
 from bloompy.schema import PlainRow
-from bloompy_mr.columns.annotated import is_users, obstacle
+from bloompy_mr.columns.annotated import is_users, result_of
 from bloompy_mr.flows.emissions import Distinct, Grouped
+from bloompy_mr.flows.fingerprints import draws
 from bloompy_mr.flows.formats.reader import Bad
 from bloompy_mr.flows.records.kept import Kept
 from bloompy_mr.places.splits import Split
@@ -72,6 +73,13 @@ def fittings(
     return found
 
 
+def _obstacle(function: Any) -> str:
+    """Why a function cannot be called once for each different value; "" if it can."""
+    if not result_of(function):
+        return "which is not declared to return a str, int, float or bool"
+    return "which draws at random" if draws(function) else ""
+
+
 def _called(rule: Rule, environment: Environment) -> str:
     """A function that somebody wrote in Python and that has to see each row, with the reason; "" if a rule calls none."""
     functions, scope = dict[str, None](), environment.scopes.get(rule.scope)
@@ -79,7 +87,7 @@ def _called(rule: Rule, environment: Environment) -> str:
     def look(node: T) -> T:
         if scope and isinstance(node, Global):
             function = scope.closure.get(node.name, scope.globals.get(node.name))
-            if is_users(function) and (why := obstacle(function)):
+            if is_users(function) and (why := _obstacle(function)):
                 functions[f"{node.name}(), {why}"] = None
         return node
 

@@ -346,6 +346,18 @@ class P(Flow, records=True):
     assert rows(imported(program).P(), lambda one: one.run(small=0)) == (["[1, ('HA', 50)]", "[2, ('AA', 3)]"], 1)
 
 
+DRAWING = """
+from random import Random, random
+
+DICE = [Random(1)]
+
+def throw():
+    return random()
+
+class Dice:
+    def throw(self):
+        return throw()
+"""
 CALLED = """
 from bloompy import agg, interface, rule
 from bloompy_mr import Flow, count, files
@@ -367,12 +379,12 @@ class P(Flow, records=True):
 """
 
 
-@pytest.mark.parametrize("more", ["", 'count("short")', "random()"])
+@pytest.mark.parametrize("more", ["", 'count("short")', "random()", "throw()", "Dice().throw()", "[one.choice(name) for one in DICE]"])
 def test_functions_see_each_value_once_unless_they_count_or_draw(tmp_path: Path, more: str) -> None:
     """"sessions ending in the best page" takes three times as long if they see each row."""
     (tmp_path / "rows.csv").write_text("name\n" + "ann\nbob\nabe\n" * 500)
-    program = tmp_path / f"called_{more[:5]}.py"
-    program.write_text("from random import random\n" + CALLED.format(path=str(tmp_path / "rows.csv"), more=more))
+    program = tmp_path / f"called_{len(more)}.py"
+    program.write_text(DRAWING + CALLED.format(path=str(tmp_path / "rows.csv"), more=more))
     module = imported(program)
     found, by_columns = rows(module.P(), lambda one: one.run(small=0, workers=1))
     assert found == ["['a', 1000]", "['b', 500]"]
