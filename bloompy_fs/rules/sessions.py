@@ -206,7 +206,9 @@ class Sessions(Operations, Protocol):
         self.answered <+ (v for a in self.attempt if a.index for v in self.verdict(a))
         self.acked_now <= (row(d, acked=agg.max(d.acked), seen=agg.max(d.time)) for d in self.decree if d.session not in OWN_SESSIONS)
         self.session <+- (row(n, acked=max(n.acked, self.session[n].acked), seen=max(n.seen, self.session[n].seen)) for n in self.acked_now)
-        self.answered <- (a for n in self.acked_now for a in self.answered(session=n.session) if a.reqid < n.acked)
+        # A client of HDFS acknowledges once a minute, and has many thousands of answers: do not read them for each of its writes.
+        self.answered <- (a for n in self.acked_now if n.acked > self.session[n].acked
+                          for a in self.answered(session=n.session) if a.reqid < n.acked)
 
     @rule
     def forget(self) -> None:

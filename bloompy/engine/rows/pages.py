@@ -282,6 +282,9 @@ class PagedIndex:
         get, key_of = self._rows.get, self._key
         return [get(key_of(entry)) for entry in self._entries.beginning(columns)]
 
+    def __bool__(self) -> bool:
+        return True  # rules ask this each time they run, and `__len__` unpacks pages
+
     def __len__(self) -> int:
         """About how many values there are, as some of the pages have it."""
         rows, values, width = 0, set[PlainRow](), 1 if self._bare else 0

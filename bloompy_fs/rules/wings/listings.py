@@ -1,8 +1,5 @@
 """What is told of files and directories, singly and by directory: all that `bloompy_fs.files.Status` has."""
 
-from operator import itemgetter
-from typing import Any
-
 from bloompy import agg, aggregate, row, rule, scratch, table
 from bloompy_fs.rules.wings.permissions import Permissions
 from bloompy_fs.rules.wings.times import Times
@@ -11,9 +8,9 @@ from bloompy_fs.terms.permissions import group_of, permission_of
 
 
 @aggregate
-def by_name(entries: list[tuple[str, tuple[Any, ...]]]) -> tuple[tuple[Any, ...], ...]:
-    """Names, each with what is told of it, in order."""
-    return tuple((name, *told) for name, told in sorted(entries, key=itemgetter(0)))
+def by_name(entries: list[tuple[str, int]]) -> tuple[tuple[str, int], ...]:
+    """Names, each with its inode, in order."""
+    return tuple(sorted(entries))
 
 
 class Listings(Permissions, Times):
@@ -23,10 +20,9 @@ class Listings(Permissions, Times):
 
     chunk_bytes = table("fid: int -> size: int", durable=True, default=CHUNK_BYTES)
     children = scratch("fid -> n", default=0)
-    page = scratch("session, reqid, parent, name, turn, limit")
+    page = scratch("session, reqid -> limit, entries", default=(0, ()))
     asked_about = scratch("fid")
     about = scratch("fid -> told")
-    listing = scratch("session, reqid -> entries", default=())
 
     @rule
     def count_children(self) -> None:
@@ -42,20 +38,22 @@ class Listings(Permissions, Times):
     @rule
     def tell(self) -> None:
         self.about <= ((i.fid, (i.fid, i.is_dir, self.fsize[i].size, i.replication, i.time,
-                                r.owner or self.superuser.user, group_of(r.group), permission_of(r.permission, i.is_dir),
+                                self.rights[i].owner or self.superuser.user, group_of(self.rights[i].group),
+                                permission_of(self.rights[i].permission, i.is_dir),
                                 self.modified[i].time if i in self.modified else i.time,
                                 self.accessed[i].time if i in self.accessed else i.time,
                                 0 if i.is_dir else self.chunk_bytes[i].size,
                                 self.children[i].n - len([u for u in self.unfinished if self.by_id[u].parent == i.fid]),
                                 i in self.open_file))
-                       for x in self.asked_about for i in self.by_id(x) for r in [self.rights[i]])
+                       for x in self.asked_about for i in self.by_id(x))
 
     @rule
     def look(self) -> None:
-        self.page <= (row(a, i, turn=agg.rank(i.name, per=(a.session, a.reqid))) for a in self.to_ls if a in self.allowed
+        self.page <= (row(a, entries=by_name(i.name, i.fid)) for a in self.to_ls if a in self.allowed
                       for i in self.inode(parent=self.found[a].fid) if i.name > a.after and i not in self.unfinished)
-        self.asked_about <= (row(self.inode[p]) for p in self.page if p.turn < p.limit)
+        self.asked_about <= (fid for p in self.page for name, fid in p.entries[: p.limit])
         self.asked_about <= (row(self.found[a]) for a in self.allowed(op="stat"))
-        self.listing <= (row(p, entries=by_name(p.name, self.about[self.inode[p]].told)) for p in self.page if p.turn < p.limit)
-        self.result <= (row(a, value=(self.found[a].fid, self.listing[a].entries)) for a in self.allowed(op="ls"))
+        self.result <= (row(a, value=(self.found[a].fid, tuple([(name, *self.about[fid].told)
+                                                                 for name, fid in self.page[a].entries[: a.limit]])))
+                        for a in self.to_ls if a in self.allowed)
         self.result <= (row(a, value=self.about[self.found[a]].told) for a in self.allowed(op="stat"))
