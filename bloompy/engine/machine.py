@@ -346,7 +346,7 @@ class Machine:
     @property
     def awaited(self) -> bool:
         """Whether anybody has asked to be called back for what pending changes could bring about: all but timers."""
-        return any(self.program.by_name[name].kind != "periodic" for name in self._listeners)
+        return any(self.program.by_name[name].kind != "periodic" for name in list(self._listeners))
 
     def rows(self, collection: str) -> list[Any]:
         """The rows that held at the end of the last tick, with named columns."""

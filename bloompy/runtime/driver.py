@@ -71,7 +71,7 @@ class Driver:
         self._commit = self._write if store is not None else None
         self._parts: list[Part] = []
         self._done: list[Tick] = []
-        self._unsafe = self._wrote = self._stored = self._sent = False
+        self._unsafe = self._wrote = self._stored = self._sent = self._fired = False
         self._early = frozenset(one.name for one in machine.program.collections if one.early)
         self._follows_unsafe = False  # a tick before the last one was not safe yet when that began
         self._consequential = True  # ticks for what is pending alone change more durable tables than those before them: the last did
@@ -254,6 +254,7 @@ class Driver:
         counters = self.counters
         start = counters.clock()
         self._follows_unsafe = self._unsafe
+        self._fired = self._fired or not self._periodic.isdisjoint(batch.events)
         try:
             return self.machine.run(batch, self._commit)
         finally:
@@ -339,6 +340,7 @@ class Driver:
     def _release(self) -> None:
         """Send, then call back: the ticks done are safe, and nothing of them can be taken back."""
         done, self._done = self._done, []
+        fired, self._fired = self._fired, False
         if done:
             self.leaving()
         for tick in done:
@@ -350,7 +352,9 @@ class Driver:
         for tick in done:
             self.calls.resolve(tick)
             try:
-                self.machine.notify(tick)
+                # Listing the new rows of a tick is slow. Callbacks of timers need them only when a timer has fired.
+                if fired or self.machine.listens and self.machine.awaited:
+                    self.machine.notify(tick)
             except Exception:
                 self.counters.callback_errors += 1
                 _LOG.exception("an on_insert callback raised an error; its tick is committed all the same")
