@@ -31,10 +31,10 @@ DEFAULTS: Mapping[str, Any] = {
 """What clients ask for before they write or remove something. No interval for the trash: each client has its own."""
 
 
-@lru_cache(65_536)
-def status(told: tuple[Any, ...], name: str = "") -> bytes:
-    """An entry of which `stat` tells this. An entry is told of again and again, and seldom changes."""
-    return MESSAGES["Status"].encode(**status_fields(told, name))
+@lru_cache(4096)
+def status(told: tuple[Any, ...]) -> bytes:
+    """An entry of which `stat` tells this. Clients ask for an entry again and again, and it seldom changes."""
+    return MESSAGES["Status"].encode(**status_fields(told))
 
 
 def status_fields(told: tuple[Any, ...], name: str = "") -> dict[str, Any]:
@@ -85,6 +85,12 @@ def located_block(
     }
 
 
+@lru_cache(65_536)
+def entry(listed: tuple[Any, ...]) -> bytes:
+    """An entry that `ls` has found, as a listing that has nothing else."""
+    return MESSAGES["Listing"].encode(entries=[status_fields(listed[1:], listed[0])])
+
+
 def listing(entries: Iterable[bytes], left: int) -> dict[str, Any]:
-    """A page of a directory, and how many names are left after it."""
-    return {"listing": {"entries": entries, "left": left}}
+    """A page of a directory, and how many names are left after it. Messages that follow each other merge into one."""
+    return {"listing": b"".join(entries) + MESSAGES["Listing"].encode(left=left)}

@@ -49,15 +49,15 @@ async def listing(call: Call, said: Said) -> Answer:
         return _NOTHING
     except FsNotADirectory:
         found = [] if after else [("", *await call.ask("stat", path))]
-    tell = partial(_located_status, call) if said["locates"] else forms.status
-    return forms.listing([tell(one[1:], one[0]) for one in found[:PAGE]], max(0, len(found) - PAGE))
+    entry = partial(_located_entry, call) if said["locates"] else forms.entry
+    return forms.listing(map(entry, found[:PAGE]), max(0, len(found) - PAGE))
 
 
-def _located_status(call: Call, told: tuple[Any, ...], name: str) -> bytes:
+def _located_entry(call: Call, listed: tuple[Any, ...]) -> bytes:
     """An entry with the places of its blocks, by which Spark plans its tasks. To read them a client asks again."""
-    fid, is_dir, size = told[:3]
+    name, fid, is_dir, size = listed[:4]
     if is_dir:
-        return forms.status(told, name)
+        return forms.entry(listed)
     program, start, blocks = call.program, 0, []
     for seq in range(program.last_seq[fid].seq + 1):
         one = program.fchunk.get((fid, seq))
@@ -66,7 +66,7 @@ def _located_status(call: Call, told: tuple[Any, ...], name: str) -> bytes:
             blocks.append(forms.located_block(one.chunk, one.chunk, one.length, start, nodes, forms.NO_TOKEN))
             start += one.length
     located = {"length": size, "blocks": blocks, "is_open": False, "is_last_complete": True}
-    return MESSAGES["Status"].encode(**forms.status_fields(told, name), located=located)
+    return MESSAGES["Listing"].encode(entries=[{**forms.status_fields(listed[1:], name), "located": located}])
 
 
 async def content_summary(call: Call, said: Said) -> Answer:
