@@ -19,7 +19,7 @@ NAMES = [
     "memory", "file_memory", "replayed_leader", "store", "looking", "page",
     "requests", "group_commit", "wordcount", "flows",
     "empty_tasks", "local_jobs", "replicated_log", "least_log", "replicated_namenode",  # processes
-    "files", "hdfs_file", "appended_lines", "formats",
+    "files", "hdfs_file", "hdfs_names", "appended_lines", "formats",
     "linearizability", "exploration", "provenance", "lineage", "schedules",
     "networks", "inference",  # of many nodes
 ]  # fmt: skip

@@ -33,10 +33,12 @@ class Contestant:
     """A file system that runs.
 
     Attributes:
+        address: of its NameNode.
         client: of hdfs-native.
         servers: its processes.
     """
 
+    address: str
     client: Any
     servers: list[psutil.Process]
 
@@ -50,7 +52,7 @@ def contestant(address: str, *servers: int) -> Contestant:
     from hdfs_native import Client
 
     first = [psutil.Process(pid) for pid in servers]
-    return Contestant(Client(address), [*first, *(child for one in first for child in one.children(recursive=True))])
+    return Contestant(address, Client(address), [*first, *(child for one in first for child in one.children(recursive=True))])
 
 
 def bloompy(stack: ExitStack) -> Contestant:

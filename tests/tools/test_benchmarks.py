@@ -23,7 +23,7 @@ PEERS = {name: ["numpy", "duckdb"] for name in ("tc", "sg", "apsp", "triangles")
 def test_benchmark_runs(name: str, capfd: pytest.CaptureFixture[str]) -> None:
     for package in PEERS.get(name, []):
         pytest.importorskip(package)
-    if name in ("files", "hdfs_file") and (lacking := files.missing()):
+    if name in ("files", "hdfs_file", "hdfs_names") and (lacking := files.missing()):
         pytest.skip(f"it takes {lacking}")
     figures = importlib.import_module(f"benchmarks.{name}").figures(True)
     assert any(figure.goal is not None for figure in figures)
