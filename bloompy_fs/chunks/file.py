@@ -148,7 +148,12 @@ class ChunkReader:
         """Send the bytes of a stretch as they are, without a copy of them in this process."""
         place, count = data_place(start), stop - start
         while count:
-            sent = os.sendfile(connection.fileno(), self.file, place, count)
+            try:
+                sent = os.sendfile(connection.fileno(), self.file, place, count)
+            except OSError as error:
+                if error.errno != errno.EIO:  # all others are of the connection
+                    raise
+                raise damaged(error, f"byte {stop - count} of chunk {self.chunk} cannot be read") from error
             if not sent:
                 raise ChunkDamaged(f"chunk {self.chunk} is cut off")
             place, count = place + sent, count - sent

@@ -16,7 +16,7 @@ class AsyncClient(Trees):
     Args:
         namenode: "host:port" of the NameNode. Write "," between replicas and ";" between partitions, or give a list of groups.
         secret: the secret of the cluster.
-        timeout_s: how long to retry a request to the NameNode, and to wait for each frame of data.
+        timeout_s: how long to retry a request to the NameNode, and to wait for each packet of data.
         chunk_size: size of the chunks of new files, in bytes.
         replication: number of replicas of each chunk of new files.
         user, groups: act as this user. None: act as the superuser, who may do everything. The servers believe everyone who has the secret.

@@ -15,8 +15,7 @@ from bloompy_fs.client.backlog import Backlog
 from bloompy_fs.client.connected import Connected
 from bloompy_fs.client.patience import Patience
 from bloompy_fs.dataport.connection import LOST
-from bloompy_fs.dataport.transfer import Pipeline
-from bloompy_fs.dataport.wire import Hop, Stored
+from bloompy_fs.dataport.transfer import Hop, Pipeline, Stored
 from bloompy_fs.errors import FsError, FsTimeout
 
 T = TypeVar("T")
@@ -109,12 +108,12 @@ class Tail:
         await self._ask("tend", self.path, self.lease)
         if (pipeline := self._pipeline) is not None:
             with suppress(*LOST):  # it shows when something is written
-                await pipeline.wire.used(pipeline.wait)
+                await pipeline.stream.used(pipeline.wait)
 
     def let_go(self) -> None:
         """End the connection."""
         if self._pipeline is not None:
-            self._pipeline.wire.close()
+            self._pipeline.stream.close()
         self._pipeline = None
 
     async def _send(self, data: memoryview) -> None:
@@ -124,7 +123,7 @@ class Tail:
             await to_thread.run_sync(self._keep, position, data)
         else:
             try:
-                await self._pipeline.wire.used(self._forward, self._pipeline, position, data)
+                await self._pipeline.stream.used(self._forward, self._pipeline, position, data)
                 return
             except FsError:
                 raise
@@ -146,7 +145,7 @@ class Tail:
     async def _stored(self, more: bool) -> Stored:
         async def flush() -> Stored:
             pipeline = await self._reached()
-            stored: Stored = await pipeline.wire.used(pipeline.flush, more)
+            stored: Stored = await pipeline.stream.used(pipeline.flush, more)
             if pipeline.length != self.position - self._start:
                 message = f"{pipeline.length} of {self.position - self._start} bytes of a chunk were sent; this is a bug in the client"
                 raise FsError(errno.EIO, message, self.path)
@@ -199,7 +198,7 @@ class Tail:
         if self._pipeline is None:
             place = self._place = self._place or await self._placed()
             pipeline = self._pipeline = Pipeline(self._timeout_s)
-            await pipeline.wire.used(self._begin, pipeline, place)
+            await pipeline.stream.used(self._begin, pipeline, place)
         return self._pipeline
 
     def _begin(self, pipeline: Pipeline, place: Place) -> None:

@@ -1,5 +1,6 @@
 """Imperative: the data port, by which clients and DataNodes send each other chunks. It knows numbers of chunks, and no names of files.
 
-Begin with `wire.py`, the messages; `connection.py` is below them. `transfer.py` is the side of the client, `plane.py` that of the DataNode,
-and `incoming.py` a chunk that a DataNode stores and passes on. Clients of HDFS come to the same port: `hdfs/transfer.py` serves them.
+Everybody speaks the operations and packets of HDFS here: begin with `hdfs/packets.py`. At a DataNode, `plane.py` takes connections, and
+`hdfs/transfer.py` serves them. `transfer.py` is the side of our own clients. They greet first and seal what they send (`sealed.py`), and
+their chunks go down a chain (`chain.py`).
 """

@@ -3,16 +3,34 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable
-from contextlib import aclosing
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Iterator, Sequence
+from contextlib import aclosing, contextmanager
+from typing import Any, NamedTuple
 
+from bloompy.transports.addresses import split_address
 from bloompy_fs.chunks.file import BLOCK_BYTES
 from bloompy_fs.chunks.sums import PIECE_BYTES, are_right, sums_of
 from bloompy_fs.dataport.connection import LOST, WireFault
-from bloompy_fs.dataport.wire import Data, Digest, Digested, Failed, Finished, Hop, Read, Resumed, Stored, Waiting, Wire, Write
+from bloompy_fs.dataport.sealed import Sealed
 from bloompy_fs.files import Chunk, Holder
+from bloompy_fs.hdfs.packets import APPEND, CHECKSUM, CRC32C, DAMAGED, NEW, READ, SUCCESS, WRITE, Buffer, packet_head
 
 log = logging.getLogger(__name__)
+_HEARTBEAT = packet_head(-1, 0, 0)
+
+
+class Hop(NamedTuple):
+    """A DataNode in a chain: its name and the address of its data port."""
+
+    node: str
+    address: str
+
+
+class Stored(NamedTuple):
+    """Which DataNodes have the chunk safe on disk, and what went wrong at the others."""
+
+    nodes: tuple[str, ...]
+    failures: tuple[tuple[str, str], ...] = ()
 
 
 class ReplicaFailed(Exception):
@@ -29,107 +47,125 @@ class ReplicaFailed(Exception):
 
 
 class Pipeline:
-    """A chunk on its way through a chain of DataNodes. Its methods wait for them: call them by `wire.used`. They raise one of LOST.
+    """A chunk on its way through a chain of DataNodes. Its methods wait for them: call them by `stream.used`. They raise one of LOST.
 
     Args:
         timeout_s: for how long a DataNode may be silent.
 
     Attributes:
-        wire: to the first of them.
+        stream: to the first of them.
         length: bytes of the chunk that were given to it.
     """
 
     def __init__(self, timeout_s: float) -> None:
-        self.wire = Wire(timeout_s)
-        self.length = 0
+        self.stream = Sealed(timeout_s)
+        self.length = self._sent = self._number = 0
         self._rest = b""
 
-    def begin(self, chunk: int, chain: tuple[Hop, ...], secret: bytes | None, base: int = -1, length: int = 0) -> None:
+    def begin(self, chunk: int, chain: Sequence[Hop], secret: bytes | None, base: int = -1, length: int = 0) -> None:
         """Begin a chunk, or continue the first bytes of another one as this."""
-        self.wire.connect(chain[0].address, secret)
-        self.wire.send(Write(chunk, chain[1:], base, length))
-        if base >= 0:
-            self.length, self._rest = length, self.wire.expect(Resumed).tail
+        self.stream.connect(chain[0].address, secret)
+        header, targets = {"header": _block(chunk, chunk if base < 0 else base)}, [_target(hop) for hop in chain[1:]]
+        stage = NEW if base < 0 else APPEND
+        self.stream.ask(WRITE, "WriteBlock", header=header, targets=targets, stage=stage, least=length, checksum=CRC32C)
+        if (reply := self.stream.message("BlockReply"))["status"] != SUCCESS:
+            raise WireFault(reply["message"])
+        self.length = self._sent = length
 
-    def write(self, data: bytes | memoryview) -> None:
+    def write(self, data: Buffer) -> None:
         """Send data, as far as they fill blocks; the rest waits for more."""
         self.length += len(data)
         view = memoryview(self._rest + data if self._rest else data)
-        while len(view) >= (room := BLOCK_BYTES - (self.length - len(view)) % BLOCK_BYTES):
-            self._send(view[:room])
+        while len(view) >= (room := BLOCK_BYTES - self._sent % BLOCK_BYTES):
+            self.send(view[:room], sums_of(view[:room]))
             view = view[room:]
         self._rest = bytes(view)
 
+    def send(self, data: Buffer, sums: bytes, is_last: bool = False, syncs: bool = False) -> None:
+        """Send the next packet."""
+        self._number += 1
+        self.stream.pass_on(packet_head(self._number, self._sent, len(data), sums, is_last, syncs), data)
+        self._sent += len(data)
+
     def flush(self, more: bool = True) -> Stored:
         """Have all that was written safe, and say where it is. Without `more` that was all."""
-        if self._rest:
-            self._send(self._rest)
-            self._rest = self._rest[len(self._rest) // PIECE_BYTES * PIECE_BYTES :]
-        self.wire.send(Finished(self.length, more))
-        return self.wire.expect(Stored)
+        rest, self._rest = self._rest, b""
+        self.send(rest, sums_of(rest), is_last=not more, syncs=True)
+        return self.stored(self._number)
+
+    def stored(self, number: int) -> Stored:
+        """Wait until the chain acknowledges the packet with this number."""
+        ack = self.stream.message("Ack")
+        if ack["number"] != number or not ack["nodes"]:
+            raise WireFault(f"the DataNode did not acknowledge packet {number}")
+        return Stored(tuple(ack["nodes"]), tuple((failure["node"], failure["message"]) for failure in ack["failures"]))
 
     def wait(self) -> None:
         """Say that there is nothing to write."""
-        self.wire.send(Waiting())
+        self.stream.pass_on(_HEARTBEAT)
 
-    def _send(self, data: bytes | memoryview) -> None:
-        self.wire.send_data(data, sums_of(data))
+
+def _block(chunk: int, base: int, length: int = 0) -> dict[str, Any]:
+    return {"block": {"id": base, "stamp": chunk, "length": length}}
+
+
+def _target(hop: Hop) -> dict[str, Any]:
+    host, port = split_address(hop.address)
+    return {"address": {"ip": host, "node": hop.node, "data_port": port}}
 
 
 async def read_replica(
     holder: Holder, chunk: int, offset: int, length: int, secret: bytes | None, timeout_s: float
 ) -> AsyncGenerator[bytes, None]:
     """Bytes of a chunk from one DataNode, block by block. Raises ReplicaFailed."""
-    wire = Wire(timeout_s)
-    try:
-        await wire.used(_ask, wire, holder.address, secret, Read(chunk, offset, length))
+    with _reading(timeout_s) as stream:
+        asked = {"header": {"header": _block(chunk, chunk)}, "offset": offset, "length": length, "checksums": True}
+        await stream.used(_ask, stream, holder, secret, READ, "ReadBlock", asked)
         skipped, left = offset % PIECE_BYTES, length
         while left:
-            came: bytes = await wire.used(_next, wire)
+            came: bytes = await stream.used(_next, stream)
             data = came[skipped : skipped + left]
             if not data:
                 raise ReplicaFailed(f"received only {length - left} of {length} bytes", True)
             yield data
             skipped, left = 0, left - len(data)
-    except LOST as error:
-        raise ReplicaFailed(f"{type(error).__name__}: {error}", isinstance(error, WireFault), isinstance(error, OSError)) from None
-    finally:
-        wire.close()
-
-
-def _ask(wire: Wire, address: str, secret: bytes | None, read: Read | Digest) -> None:
-    wire.connect(address, secret)
-    wire.send(read)
-
-
-def _next(wire: Wire) -> bytes:
-    """The next bytes that come, b"" after the last ones."""
-    frame = wire.receive()
-    if isinstance(frame, Data):
-        data: bytes = frame.data
-        if not are_right(data, frame.sums):
-            raise WireFault("its data does not match its checksum")
-        return data
-    match frame:
-        case Finished():
-            return b""
-        case Failed(cause, message):
-            raise ReplicaFailed(message, cause == "damaged")
-        case other:
-            raise WireFault(f"unexpected {type(other).__name__} instead of data")
 
 
 async def digest_of(holder: Holder, chunk: int, length: int, secret: bytes | None, timeout_s: float) -> bytes:
     """The MD5 of the checksums of a chunk's first bytes, from one DataNode. Raises ReplicaFailed."""
-    wire = Wire(timeout_s)
+    with _reading(timeout_s) as stream:
+        reply = await stream.used(_ask, stream, holder, secret, CHECKSUM, "BlockChecksum", {"header": _block(chunk, chunk, length)})
+        if reply["digest"] is None:
+            raise WireFault("the DataNode sent no checksum")
+        return bytes(reply["digest"]["md5"])
+
+
+@contextmanager
+def _reading(timeout_s: float) -> Iterator[Sealed]:
+    stream = Sealed(timeout_s)
     try:
-        await wire.used(_ask, wire, holder.address, secret, Digest(chunk, length))
-        answer: Digested = await wire.used(wire.expect, Digested)
-        return answer.md5
+        yield stream
     except LOST as error:
-        raise ReplicaFailed(f"{type(error).__name__}: {error}", False, isinstance(error, OSError)) from None
+        raise ReplicaFailed(f"{type(error).__name__}: {error}", isinstance(error, WireFault), isinstance(error, OSError)) from None
     finally:
-        wire.close()
+        stream.close()
+
+
+def _ask(stream: Sealed, holder: Holder, secret: bytes | None, operation: int, name: str, asked: dict[str, Any]) -> dict[str, Any]:
+    stream.connect(holder.address, secret)
+    stream.ask(operation, name, **asked)
+    reply = stream.message("BlockReply")
+    if reply["status"] != SUCCESS:
+        raise ReplicaFailed(reply["message"], reply["status"] == DAMAGED)
+    return reply
+
+
+def _next(stream: Sealed) -> bytes:
+    """The next bytes that come, b"" after the last ones."""
+    packet = stream.packet()
+    if not are_right(packet.data, bytes(packet.sums)):
+        raise WireFault("its data does not match its checksum")
+    return bytes(packet.data)
 
 
 async def read_chunk(

@@ -1,7 +1,8 @@
-"""Imperative: a block that a client of HDFS writes, on its way through a pipeline of DataNodes. All of this waits: it runs in a thread."""
+"""Imperative: a block that arrives at a DataNode, which stores it while passing it on. All of this waits: it runs in a thread."""
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from typing import Any
 from zlib import crc32
@@ -11,7 +12,7 @@ from bloompy_fs.chunks.file import BLOCK_BYTES
 from bloompy_fs.chunks.sums import PIECE_BYTES, SUM_BYTES, are_right
 from bloompy_fs.chunks.writer import ChunkWriter
 from bloompy_fs.dataport.connection import LOST, WireFault
-from bloompy_fs.hdfs.packets import ERROR, SUCCESS, WRITE, Packet, Stream, ack
+from bloompy_fs.hdfs.packets import ERROR, SUCCESS, WRITE, Buffer, Packet, Stream, ack
 from bloompy_fs.hdfs.served import Served
 
 _IDLE_S = 1.0
@@ -65,11 +66,11 @@ class Below:
             self.close()
             raise BadLink(reply["bad_link"] or address)
 
-    def pass_on(self, packets: memoryview) -> None:
+    def pass_on(self, parts: Sequence[Buffer]) -> None:
         """Send packets as they came."""
         if self and not self._is_lost:
             try:
-                self.stream.pass_on(packets)
+                self.stream.pass_on(*parts)
             except LOST:
                 self._is_lost = True
 
@@ -88,54 +89,98 @@ class Below:
         self.stream.close()
 
 
-class Incoming:
-    """A block on its way in.
+class Incoming(ABC):
+    """A block on its way in. Subclasses pass it on and acknowledge it, as its writer expects.
 
     Args:
         stream: from the client, or the DataNode before this one.
-        writer: of its chunk here.
-        below: the rest of the pipeline.
-        checksum: of the data: "CRC32C" or "CRC32".
+        writer: of its chunk here. gathered: takes packets to that.
         served: the chunks of this DataNode.
     """
 
-    def __init__(self, stream: Stream, writer: ChunkWriter, below: Below, checksum: str, served: Served) -> None:
-        self._stream, self._writer, self._below, self._served = stream, writer, below, served
-        self._gathered = Gathered(writer, checksum == "CRC32C", is_checked=not below)
+    def __init__(self, stream: Stream, writer: ChunkWriter, gathered: Gathered, served: Served) -> None:
+        self._stream, self._writer, self._gathered, self._served = stream, writer, gathered, served
         self._is_closed = False
-        self._told, self._packet_bytes = -1, 0
-        writer.share()  # where the pipeline breaks before any data came, the next one continues this chunk, too
 
     def proceed(self) -> bool:
         """Take what comes, and return whether that was all. If nothing comes for a while it returns too; call it again then."""
         while self._stream.has_more or not self._stream.waits(_IDLE_S):
-            raw, packets = self._stream.packets()
-            if self._is_closed:
-                continue  # the client has not noticed yet that the pipeline is broken
-            if self._take(raw, packets):
+            parts, packets = self._stream.packets()
+            if not self._is_closed and self._take(parts, packets):  # if closed, the client has not noticed yet that the pipeline broke
                 return True
-        if not self._is_closed:
-            self._writer.flush()  # if the writer is gone, the NameNode takes in what it had flushed, which must be safe then
-        self._tell()
-        self._stream.rest()
+        self._rest()
         return False
 
-    def _take(self, raw: memoryview, packets: list[Packet]) -> bool:
+    def _take(self, parts: Sequence[Buffer], packets: list[Packet]) -> bool:
         """Store packets here and, at the same time, below. Returns whether they end the block."""
-        self._below.pass_on(raw)
+        self._pass_on(parts)
         for packet in packets:
             self._gathered.add(packet)
         self._gathered.write()
         self._served.came(sum(len(packet.data) for packet in packets))
         if packets[-1].is_last or any(packet.syncs for packet in packets):
-            self._writer.flush()
-        is_broken = not self._acknowledge(packets)
-        if is_broken:
-            self.close()
-        return packets[-1].is_last and not is_broken
+            self._flush(packets[-1])
+        self._acknowledge(packets)
+        return packets[-1].is_last and not self._is_closed
 
-    def _acknowledge(self, packets: list[Packet]) -> bool:
-        """Tell the client what all DataNodes have. Returns whether none of them failed."""
+    def _rest(self) -> None:
+        """The writer pauses."""
+        self._stream.rest()
+
+    def close(self) -> None:
+        """Keep what was acknowledged, and end the connection to the next DataNode."""
+        if not self._is_closed:
+            self._is_closed = True
+            self._let_go()
+            self._leave()
+
+    def _leave(self) -> None:
+        self._writer.__exit__()
+
+    @abstractmethod
+    def _pass_on(self, parts: Sequence[Buffer]) -> None:
+        """Send packets to the next DataNode."""
+
+    @abstractmethod
+    def _flush(self, packet: Packet) -> None:
+        """Make all durable here, up to this packet."""
+
+    @abstractmethod
+    def _acknowledge(self, packets: list[Packet]) -> None:
+        """Tell the writer what the DataNodes have."""
+
+    @abstractmethod
+    def _let_go(self) -> None:
+        """End the connection to the next DataNode."""
+
+
+class Piped(Incoming):
+    """A block that a client of HDFS writes. Readers see each packet once it is acknowledged; a DataNode that fails ends the pipeline.
+
+    Args:
+        below: the rest of the pipeline.
+        checksum: of the data: "CRC32C" or "CRC32".
+    """
+
+    def __init__(self, stream: Stream, writer: ChunkWriter, below: Below, checksum: str, served: Served) -> None:
+        super().__init__(stream, writer, Gathered(writer, checksum == "CRC32C", is_checked=not below), served)
+        self._below = below
+        self._told, self._packet_bytes = -1, 0
+        writer.share()  # where the pipeline breaks before any data came, the next one continues this chunk, too
+
+    def _pass_on(self, parts: Sequence[Buffer]) -> None:
+        self._below.pass_on(parts)
+
+    def _flush(self, packet: Packet) -> None:
+        self._writer.flush()
+
+    def _rest(self) -> None:
+        if not self._is_closed:
+            self._writer.flush()  # if the writer is gone, the NameNode takes in what it had flushed, which must be safe then
+        self._tell()
+        super()._rest()
+
+    def _acknowledge(self, packets: list[Packet]) -> None:
         acks, replies = [], [SUCCESS]
         for packet in packets:
             replies = [SUCCESS, *self._below.replies()]
@@ -146,7 +191,8 @@ class Incoming:
         if self._is_awaited(packets[-1]):
             self._tell()
         self._stream.pass_on(b"".join(acks))
-        return not any(replies)
+        if any(replies):
+            self.close()
 
     def _is_awaited(self, packet: Packet) -> bool:
         """Whether a client may wait until others can read a packet: one that it sent though there was room for more."""
@@ -159,15 +205,14 @@ class Incoming:
             self._told = self._writer.length
             self._served.stored(self._writer.chunk, self._told)
 
-    def close(self) -> None:
-        """Keep what was acknowledged, and end the connection to the next DataNode."""
-        if not self._is_closed:
-            self._is_closed = True
-            self._below.close()
-            self._writer.__exit__()
-            chunk, store = self._writer.chunk, self._served.store
-            if self._writer.length != self._told and store.has(chunk):
-                self._served.stored(chunk, store.length(chunk))
+    def _let_go(self) -> None:
+        self._below.close()
+
+    def _leave(self) -> None:
+        super()._leave()
+        chunk, store = self._writer.chunk, self._served.store
+        if self._writer.length != self._told and store.has(chunk):
+            self._served.stored(chunk, store.length(chunk))
 
 
 class Gathered:
@@ -181,8 +226,8 @@ class Gathered:
 
     def __init__(self, writer: ChunkWriter, is_crc32c: bool, is_checked: bool) -> None:
         self._writer, self._is_crc32c, self._is_checked = writer, is_crc32c, is_checked
-        self._data: list[memoryview] = []
-        self._sums: list[memoryview] = []
+        self._data: list[Buffer] = []
+        self._sums: list[Buffer] = []
         self._end = writer.length
 
     def add(self, packet: Packet) -> None:
@@ -203,7 +248,7 @@ class Gathered:
             if not self._end % BLOCK_BYTES:
                 self.write()
 
-    def _add_anew(self, new: memoryview, data: memoryview, sums: memoryview) -> None:
+    def _add_anew(self, new: Buffer, data: Buffer, sums: Buffer) -> None:
         """Add bytes whose checksums have to be computed again."""
         self.write()
         if not (are_right(data, bytes(sums)) if self._is_crc32c else _crc32s(data) == sums):
@@ -221,5 +266,5 @@ class Gathered:
             self._data, self._sums = [], []
 
 
-def _crc32s(data: memoryview) -> bytes:
+def _crc32s(data: Buffer) -> bytes:
     return b"".join([crc32(data[start : start + PIECE_BYTES]).to_bytes(SUM_BYTES, "big") for start in range(0, len(data), PIECE_BYTES)])

@@ -7,10 +7,11 @@ from __future__ import annotations
 
 import socket
 import struct
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from functools import lru_cache
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeAlias
 
+from bloompy_fs.chunks.file import ChunkReader
 from bloompy_fs.chunks.sums import PIECE_BYTES, SUM_BYTES
 from bloompy_fs.dataport.connection import Connection, WireFault
 from bloompy_fs.hdfs.codec import delimited
@@ -23,38 +24,43 @@ CHECKSUMS = {1: "CRC32", 2: "CRC32C"}
 CRC32C = MESSAGES["Checksum"].encode(kind=2, piece_size=PIECE_BYTES)
 WRITE, READ, CHECKSUM, COPY = 80, 81, 85, 86
 """The operations."""
-SUCCESS, ERROR, NO_ACCESS = 0, 1, 5
+APPEND, BROKEN, CLOSED, NEW = 0, 3, 5, 6
+"""Stages of a write: it continues a block; a pipeline broke in the middle, or when all was written; the block is new."""
+SUCCESS, ERROR, DAMAGED, NO_ACCESS = 0, 1, 2, 5
 MESSAGE_LIMIT_BYTES = 64 * 1024
 DATA_LIMIT_BYTES = 1024 * 1024
-"""Most data in a packet. Clients send 64 KiB."""
+"""Most data in a packet. Our clients send so much, those of HDFS 64 KiB."""
 
 _ROOM_BYTES = 4 * 1024
 _PACKETS_BYTES = 2 * DATA_LIMIT_BYTES
 _LENGTHS = struct.Struct(">IH")
 _HEADER = struct.Struct("<BqBqBBBi")
+_HEAD_BYTES = _LENGTHS.size + _HEADER.size
 _KEYS = 0x09, 0x11, 0x18, 0x25
 """Before each field of a header, whose fields always have the same size."""
-_SYNCS = {False: False, b"\x28\0": False, b"\x28\1": True}
+_SYNCS = {b"": False, b"\x28\0": False, b"\x28\1": True}
 """One more field, if the writer says whether it wants the data on disk."""
 _MOST_HEADER_BYTES = _HEADER.size + 2
 _MORE = getattr(socket, "MSG_MORE", 0)
 
+Buffer: TypeAlias = bytes | memoryview
+
 
 class Packet(NamedTuple):
-    """Data of a block, in memory that is used again for the next packets."""
+    """Data of a block, in memory that may be used again for the next packets."""
 
     offset: int
     number: int
     is_last: bool
     syncs: bool
-    data: memoryview
-    sums: memoryview
+    data: Buffer
+    sums: Buffer
 
 
-def packet_head(number: int, offset: int, length: int, sums: bytes = b"", is_last: bool = False) -> bytes:
+def packet_head(number: int, offset: int, length: int, sums: bytes = b"", is_last: bool = False, syncs: bool = False) -> bytes:
     """A packet up to its data."""
-    header = _HEADER.pack(_KEYS[0], offset, _KEYS[1], number, _KEYS[2], is_last, _KEYS[3], length)
-    return _LENGTHS.pack(4 + len(sums) + length, _HEADER.size) + header + sums
+    header = _HEADER.pack(_KEYS[0], offset, _KEYS[1], number, _KEYS[2], is_last, _KEYS[3], length) + (b"\x28\1" if syncs else b"")
+    return _LENGTHS.pack(4 + len(sums) + length, len(header)) + header + sums
 
 
 def ack(number: int, replies: Iterable[int]) -> bytes:
@@ -69,6 +75,11 @@ def _said(*replies: int) -> bytes:
 
 class Stream(Connection):
     """One side of it. What comes is read ahead, as far as it is there."""
+
+    is_ours = False
+    """Whether the other side is one of our own clients or DataNodes, which has proved itself."""
+    sent_bytes = 256 * 1024
+    """Data of a packet for a reader: so it checks one while the next is on its way."""
 
     def __init__(self, timeout_s: float, connection: socket.socket | None = None) -> None:
         super().__init__(timeout_s, connection)
@@ -103,7 +114,7 @@ class Stream(Connection):
         room[: len(rest)] = rest
         self._room, self._start, self._end = room, 0, len(rest)
 
-    def _take(self, count: int) -> memoryview:
+    def _take(self, count: int) -> Buffer:
         self._have(count)
         self._start += count
         return self._room[self._start - count : self._start]
@@ -134,11 +145,11 @@ class Stream(Connection):
 
     def send(self, name: str, **values: Any) -> None:
         """Send a message."""
-        self._send(delimited(MESSAGES[name].encode(**values)))
+        self.pass_on(delimited(MESSAGES[name].encode(**values)))
 
     def ask(self, operation: int, name: str, **values: Any) -> None:
         """Begin an operation."""
-        self._send(VERSION + bytes([operation]) + delimited(MESSAGES[name].encode(**values)))
+        self.pass_on(VERSION + bytes([operation]) + delimited(MESSAGES[name].encode(**values)))
 
     # -- packets
 
@@ -147,35 +158,30 @@ class Stream(Connection):
         if not self.has_more:
             self._move(_ROOM_BYTES)
 
-    def pass_on(self, data: bytes | memoryview) -> None:
-        """Send packets, or what is said of them, as they are."""
-        self._send(data)
+    def pass_on(self, *parts: Buffer) -> None:
+        """Send packets or messages as they are."""
+        self._send(*parts)
 
-    def send_data(self, head: bytes, send: Callable[[socket.socket], None]) -> None:
-        """Send a packet.
-
-        Args:
-            head: what is before its data.
-            send: sends these.
-        """
+    def send_stretch(self, head: bytes, reader: ChunkReader, start: int, stop: int) -> None:
+        """Send a packet: its head, and a stretch of a chunk."""
         connection = self.connection
         try:
             sent = connection.send(head, _MORE)
             connection.sendall(head[sent:], _MORE)
-            send(connection)
+            reader.send(start, stop, connection)
         except BlockingIOError:
             raise self._late() from None
 
-    def packets(self) -> tuple[memoryview, list[Packet]]:
+    def packets(self) -> tuple[tuple[Buffer, ...], list[Packet]]:
         """All that have come, at least one, up to the last one of a block; and the same bytes as they came."""
         if self._end == len(self._room) < _PACKETS_BYTES:  # more came than there was room for
             self._move(2 * len(self._room))
         self._have(_LENGTHS.size)
         self._have(self._packet_bytes())
-        start, found = self._start, [self._packet()]
+        start, found = self._start, [self.packet()]
         while not found[-1].is_last and self._end - self._start >= _LENGTHS.size and self._end - self._start >= self._packet_bytes():
-            found.append(self._packet())
-        return self._room[start : self._start], found
+            found.append(self.packet())
+        return (self._room[start : self._start],), found
 
     def _packet_bytes(self) -> int:
         """The size of the packet that comes next."""
@@ -185,14 +191,15 @@ class Stream(Connection):
             raise WireFault(f"a packet of {size} bytes with a header of {header}")
         return size
 
-    def _packet(self) -> Packet:
-        payload, header = _LENGTHS.unpack_from(self._room, self._start)
-        place = self._start + _LENGTHS.size
-        key, offset, key2, number, key3, is_last, key4, size = _HEADER.unpack_from(self._room, place)
-        syncs = header > _HEADER.size and bytes(self._room[place + _HEADER.size : place + header])
-        sums = -(-size // PIECE_BYTES) * SUM_BYTES
-        if (key, key2, key3, key4) != _KEYS or not 0 <= size <= DATA_LIMIT_BYTES or payload != 4 + sums + size or syncs not in _SYNCS:
+    def packet(self) -> Packet:
+        """The next packet. Where the stream reads ahead, all of it must be in memory."""
+        head = self._take(_HEAD_BYTES)
+        payload, header = _LENGTHS.unpack_from(head)
+        key, offset, key2, number, key3, is_last, key4, size = _HEADER.unpack_from(head, _LENGTHS.size)
+        more, sums = header - _HEADER.size, -(-size // PIECE_BYTES) * SUM_BYTES
+        if (key, key2, key3, key4) != _KEYS or not 0 <= size <= DATA_LIMIT_BYTES or payload != 4 + sums + size or more not in (0, 2):
             raise WireFault("invalid header of a packet")
-        data = place + header + sums
-        self._start = data + size
-        return Packet(offset, number, is_last > 0, _SYNCS[syncs], self._room[data : self._start], self._room[data - sums : data])
+        rest = self._take(more + sums)
+        if (syncs := _SYNCS.get(bytes(rest[:more]))) is None:
+            raise WireFault("invalid header of a packet")
+        return Packet(offset, number, is_last > 0, syncs, self._take(size), rest[more:])

@@ -1,4 +1,4 @@
-"""What a DataNode serves to clients of HDFS, and tells of it."""
+"""What a DataNode serves at its data port, and tells of it."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ from collections.abc import Callable
 from attrs import frozen
 
 from bloompy_fs.chunks.store import ChunkStore
-from bloompy_fs.hdfs.tickets import BlockTickets
 
 
 @frozen
@@ -15,16 +14,17 @@ class Served:
     """All of this is called in threads.
 
     Attributes:
-        store: the chunks.
-        tickets: what clients may do.
+        node: the name of the DataNode. store: its chunks.
+        secret: of the cluster, or None.
         timeout_s: for connections to other DataNodes.
         came, went: called with the number of bytes.
         stored: called with the number and length of a chunk that readers should know.
         failed: called with the number of a chunk, and why it cannot be read.
     """
 
+    node: str
     store: ChunkStore
-    tickets: BlockTickets
+    secret: bytes | None
     timeout_s: float
     came: Callable[[int], None]
     went: Callable[[int], None]

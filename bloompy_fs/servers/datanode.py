@@ -54,7 +54,7 @@ class DataNodeServer:
         rack: rack of the machine, such as "/hall/rack3". The replicas of a chunk are on two racks, if there are two.
         heartbeat_s: seconds between heartbeats.
         scrub_s: seconds to wait after all chunks were read to check them; None: only check chunks when somebody reads them.
-        timeout_s: how long to wait for each frame of data.
+        timeout_s: how long to wait for each packet of data.
         look_s: seconds between two checks that all chunk files exist and are unchanged; None: never check.
         scrub_bytes_per_s: how many bytes to read per second to check chunks.
         web: where and how to serve WebHDFS and the page of the cluster; None: nowhere.

@@ -2,29 +2,36 @@
 
 from __future__ import annotations
 
+import errno
+import os
+import random
+import socket
 import struct
 from collections.abc import AsyncIterator, Callable
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from functools import partial
 from hashlib import md5
 from pathlib import Path
 from typing import Any
-from zlib import crc32
 
 import anyio
 import pytest
 from anyio import to_thread
 
-from bloompy.errors import AuthenticationError
+from bloompy.errors import AuthenticationError, WireError
 from bloompy.transports.addresses import split_address
+from bloompy.transports.authentication import Caller, Listener
+from bloompy_fs.chunks.file import data_place
 from bloompy_fs.chunks.inspection import Inspection
 from bloompy_fs.chunks.store import BLOCK_BYTES, ChunkStore
 from bloompy_fs.chunks.sums import sums_of
 from bloompy_fs.dataport.connection import WireFault, listening
 from bloompy_fs.dataport.plane import DataPlane, Events
-from bloompy_fs.dataport.transfer import Pipeline, ReplicaFailed, digest_of, read_replica
-from bloompy_fs.dataport.wire import FRAME_LIMIT_BYTES, Data, Failed, Finished, Hop, Stored, Wire, Write
+from bloompy_fs.dataport.sealed import Sealed
+from bloompy_fs.dataport.transfer import Hop, Pipeline, ReplicaFailed, Stored, digest_of, read_replica
 from bloompy_fs.files import Holder
+from bloompy_fs.hdfs.packets import DATA_LIMIT_BYTES, VERSION, packet_head
+from tests.fs.hdfsclient import written
 
 pytestmark = pytest.mark.anyio
 
@@ -54,33 +61,32 @@ class Port:
             return pipeline.flush(more=False)
 
         try:
-            return await pipeline.wire.used(send)
+            return await pipeline.stream.used(send)
         finally:
-            pipeline.wire.close()
+            pipeline.stream.close()
 
     async def read(self, chunk: int, offset: int = 0, length: int = len(DATA)) -> bytes:
         return b"".join([block async for block in read_replica(self.holder, chunk, offset, length, self.secret, 5.0)])
 
     @asynccontextmanager
-    async def wire(self) -> AsyncIterator[Wire]:
+    async def stream(self) -> AsyncIterator[Sealed]:
         """A connection that has proved itself."""
-        wire = Wire(5.0)
+        stream = Sealed(60.0)
         try:
-            await wire.used(wire.connect, self.holder.address, self.secret)
-            yield wire
+            await stream.used(stream.connect, self.holder.address, self.secret)
+            yield stream
         finally:
-            wire.close()
+            stream.close()
 
-    async def answer(self, *messages: Any) -> Any:
-        """What comes back for messages, and data, on a connection of their own."""
-
-        def converse(wire: Wire) -> Any:
-            for one in messages:
-                wire.send_data(*one) if isinstance(one, Data) else wire.send(one)
-            return wire.receive()
-
-        async with self.wire() as wire:
-            return await wire.used(converse, wire)
+    @asynccontextmanager
+    async def pipeline(self, chunk: int, *chain: Hop) -> AsyncIterator[Pipeline]:
+        """A new chunk, begun."""
+        pipeline = Pipeline(60.0)
+        try:
+            await pipeline.stream.used(pipeline.begin, chunk, (self.hop, *chain), self.secret)
+            yield pipeline
+        finally:
+            pipeline.stream.close()
 
 
 @asynccontextmanager
@@ -114,15 +120,15 @@ async def test_a_chunk_goes_down_a_chain_and_on_at_it_while_it_is_read(ports: li
     chain = second.hop, third.hop
     assert await first.write(5, DATA[:700], chain) == Stored(("d0", "d1", "d2"))
     pipeline = Pipeline(5.0)
-    await pipeline.wire.used(pipeline.begin, 6, (first.hop, *chain), SECRET, 5, 700)
-    await pipeline.wire.used(pipeline.write, b"and")
-    await pipeline.wire.used(pipeline.wait)
-    assert await pipeline.wire.used(pipeline.flush) == Stored(("d0", "d1", "d2"))
-    await pipeline.wire.used(pipeline.write, b" on")
+    await pipeline.stream.used(pipeline.begin, 6, (first.hop, *chain), SECRET, 5, 700)
+    await pipeline.stream.used(pipeline.write, b"and")
+    await pipeline.stream.used(pipeline.wait)
+    assert await pipeline.stream.used(pipeline.flush) == Stored(("d0", "d1", "d2"))
+    await pipeline.stream.used(pipeline.write, b" on")
     for port in ports:
         assert await port.read(6, 0, 703) == DATA[:700] + b"and"
-    assert await pipeline.wire.used(pipeline.flush, False) == Stored(("d0", "d1", "d2"))
-    pipeline.wire.close()
+    assert await pipeline.stream.used(pipeline.flush, False) == Stored(("d0", "d1", "d2"))
+    pipeline.stream.close()
     for port in ports:
         assert await port.read(6, 600, 106) == DATA[600:700] + b"and on"
         assert await port.read(5, 0, 700) == DATA[:700]
@@ -135,52 +141,151 @@ async def test_of_a_chain_only_who_has_a_chunk_goes_on_with_it(ports: list[Port]
     stored = await first.write(6, b" more", (second.hop, third.hop), 5, 4)
     assert (stored.nodes, [node for node, _ in stored.failures]) == (("d0", "d2"), ["d1"])
     assert await third.read(6, 0, 9) == b"data more"
-    assert await second.answer(Write(7, (), 6, 3)) == Failed("absent", "chunk 6 is not here")
-    assert (await third.answer(Write(5, (), 6, 3))).cause == "taken"
+    with pytest.raises(WireFault, match="chunk 6 is not here"):
+        await second.write(7, b"", (), 6, 3)
+    with pytest.raises(WireFault, match="went on as 6"):
+        await third.write(5, b"", (), 6, 3)
+
+
+async def test_a_chain_goes_on_without_a_datanode_that_is_absent_or_fails_in_the_middle(ports: list[Port], tmp_path: Path) -> None:
+    first, second, _ = ports
+    async with AsyncExitStack() as stack, AsyncExitStack() as serves:
+        failing = await serves.enter_async_context(serving(tmp_path / "f", "f"))
+        pipeline = await stack.enter_async_context(first.pipeline(5, second.hop, failing.hop))
+        await pipeline.stream.used(pipeline.write, DATA[:700])
+        assert await pipeline.stream.used(pipeline.flush) == Stored(("d0", "d1", "f"))
+        for guest in [*failing.plane._door._guests]:
+            guest.send_away()
+        await until(lambda: not failing.plane.store.growing())
+        await pipeline.stream.used(pipeline.write, DATA[700:])
+        stored = await pipeline.stream.used(pipeline.flush, False)
+    assert (stored.nodes, [node for node, _ in stored.failures]) == (("d0", "d1"), ["f"])
+    with socket.socket() as deaf:
+        deaf.bind(("127.0.0.1", 0))
+        stored = await first.write(6, DATA, (Hop("f", f"127.0.0.1:{deaf.getsockname()[1]}"), second.hop))
+    assert (stored.nodes, [node for node, _ in stored.failures]) == (("d0", "d1"), ["f"])
+    assert [await second.read(5), await second.read(6)] == [DATA, DATA]
+
+
+async def test_an_idle_writer_keeps_no_thread_and_only_what_it_flushed_is_read_and_kept(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("bloompy_fs.hdfs.incoming._IDLE_S", 0.01)
+    async with serving(tmp_path, timeout_s=3600.0, streams=1) as port:
+        async with port.pipeline(5) as pipeline:
+            await pipeline.stream.used(lambda: pipeline.write(DATA[:700]) or pipeline.flush())
+            await pipeline.stream.used(pipeline.write, DATA[700:])
+            await until(lambda: port.plane.bytes_in == BLOCK_BYTES)
+            with pytest.raises(ReplicaFailed, match="only 700 of"):
+                await port.read(5)
+        await until(lambda: not port.plane.store.growing())
+        assert (port.plane.store.verify(5), port.told) == (700, [("stored", 5, 700)])
+
+
+async def until(is_so: Callable[[], object]) -> None:
+    with anyio.fail_after(60):
+        while not is_so():
+            await anyio.sleep(0.01)
 
 
 # --- strangers ---------------------------------------------------------------------------------------------------
 
 
-def frame(kind: bytes, payload: bytes, length: int | None = None, checksum: int | None = None) -> bytes:
-    return struct.pack(">cII", kind, len(payload) if length is None else length, crc32(payload) if checksum is None else checksum) + payload
+def record(stream: Sealed, body: bytes, mark: bytes = b"c") -> bytes:
+    return struct.pack(">I", len(body)) + stream._seal_out.tag(mark, body) + body
 
 
-def sealed(wire: Wire, kind: bytes, payload: bytes) -> bytes:
-    return frame(kind, wire._seal_out.close(b"c" + payload))
+def hear_all(stream: Sealed) -> None:
+    while True:
+        stream._take(1)
 
 
-HOSTILE: dict[str, Callable[[Wire], bytes]] = {
-    "garbage": lambda wire: b"GET / HTTP/1.1\r\n\r\n" * 10,
-    "unknown kind": lambda wire: sealed(wire, b"X", b""),
-    "too long": lambda wire: frame(b"D", b"x" * 100, length=FRAME_LIMIT_BYTES * 2),
-    "data with wrong checksums": lambda wire: frame(b"D", b"x" * 100, length=FRAME_LIMIT_BYTES) + bytes(FRAME_LIMIT_BYTES),
-    "a message without end": lambda wire: frame(b"M", b"x" * 100, length=FRAME_LIMIT_BYTES * 2),
-    "wrong checksum": lambda wire: frame(b"M", b"x" * 100, checksum=1),
-    "not sealed": lambda wire: frame(b"M", b"c" + b"x" * 100),
-    "no message": lambda wire: sealed(wire, b"M", b"\xc1" * 10),
-    "another message": lambda wire: sealed(wire, b"M", b"\x81\xa4type\xa6delete"),
-    "data before an operation": lambda wire: sealed(wire, b"D", b"data"),
-    "negative chunk": lambda wire: sealed(wire, b"M", b"\x82\xa4type\xa5write\xa5chunk\xff"),
+BLOCK = written(7, b"data")
+BEGUN = written(7, b"")[:-31]
+HOSTILE: dict[str, Callable[[Sealed], bytes]] = {
+    "garbage": lambda stream: b"GET / HTTP/1.1\r\n\r\n" * 10,
+    "not sealed": lambda stream: BLOCK,
+    "a wrong tag": lambda stream: struct.pack(">I", len(BLOCK)) + bytes(16) + BLOCK,
+    "changed": lambda stream: record(stream, BLOCK).replace(b"data", b"dada").replace(sums_of(b"data"), sums_of(b"dada")),
+    "sent back": lambda stream: record(stream, BLOCK, b"s"),
+    "one left out": lambda stream: record(stream, BLOCK) and record(stream, BLOCK),
+    "repeated": lambda stream: record(stream, BEGUN) + 2 * record(stream, packet_head(-1, 0, 0)),
+    "too long": lambda stream: struct.pack(">I", DATA_LIMIT_BYTES + 1) + bytes(100),
+    "unknown operation": lambda stream: record(stream, VERSION + b"X"),
+    "a message without end": lambda stream: record(stream, VERSION + b"\x50\xff\xff\xff\x7f"),
+    "no message": lambda stream: record(stream, VERSION + b"\x50\x01\xff"),
+    "data before an operation": lambda stream: record(stream, BLOCK[len(BEGUN) :]),
+    "too much data": lambda stream: record(stream, BEGUN + packet_head(1, 0, 2 * DATA_LIMIT_BYTES, bytes(16_384))),
+    "a gap": lambda stream: record(stream, BEGUN + packet_head(1, 512, 1, sums_of(b"a"), is_last=True) + b"a"),
 }
 
 
-async def test_what_is_no_frame_ends_its_connection_only(port: Port, tmp_path: Path) -> None:
+async def test_what_is_not_sealed_or_no_operation_ends_its_connection_only(port: Port, tmp_path: Path) -> None:
+    port.plane._timeout_s = 3600.0  # it is not time that ends them
     for name, hostile in HOSTILE.items():
-        async with port.wire() as wire:
+        async with port.stream() as stream:
             with pytest.raises(ConnectionError):
-                await wire.used(lambda: wire._send(hostile(wire)) or wire.receive())  # noqa: B023
+                await stream.used(lambda: stream._send(hostile(stream)) or hear_all(stream))  # noqa: B023
         assert port.told == [], name
-    async with port.wire() as wire:
-        mine = sealed(wire, b"M", b"")[9:]
-        with pytest.raises(WireFault, match="received its own frame"):  # as if the server had sent it
-            wire.opened(crc32(mine), mine)
     for secret in (None, b"guessed"):
         with pytest.raises(AuthenticationError, match="secret"):
-            await to_thread.run_sync(Wire(5.0).connect, port.holder.address, secret)
+            await to_thread.run_sync(Sealed(5.0).connect, port.holder.address, secret)
     assert (await port.write(1)).nodes == ("d0",)
     assert await port.read(1) == DATA
     assert [file.name for file in tmp_path.iterdir()] == ["1"]
+    async with port.stream() as stream:  # the same bytes, rightly sealed
+        await stream.used(stream._send, record(stream, BLOCK))
+        await until(lambda: ("stored", 7, 4) in port.told)
+
+
+@pytest.mark.parametrize("secret", [None, SECRET])
+async def test_random_damage_after_the_greeting_is_never_a_fault_of_the_datanode(
+    tmp_path: Path, secret: bytes | None, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    def say(stream: Sealed, data: bytes) -> None:
+        with suppress(OSError):
+            stream.pass_on(data)
+            stream.connection.shutdown(socket.SHUT_WR)
+            hear_all(stream)
+
+    monkeypatch.setattr(Pipeline, "begin", lambda *arguments: pytest.fail("damage made a chain"))
+    draw = random.Random(34)
+    async with serving(tmp_path, secret=secret) as port:
+        for _ in range(100):
+            data = bytearray(BLOCK)
+            for _ in range(draw.randrange(1, 4)):
+                place = draw.randrange(len(data))
+                data[place : place + draw.randrange(3)] = draw.choice([draw.randbytes(draw.randrange(4)), b"\xff" * 4, bytes(4)])
+            async with port.stream() as stream:
+                await stream.used(say, stream, bytes(data))
+        await until(lambda: not port.plane.store.growing())
+        assert {await port.read(chunk, 0, length) for chunk, length in port.plane.store.chunks().items()} <= {b"", b"data"}
+    assert [one.getMessage() for one in caplog.records if one.exc_info] == []
+
+
+async def test_peers_of_the_first_version_and_ours_tell_their_users_that_versions_differ(port: Port, caplog: pytest.LogCaptureFixture) -> None:
+    """That version greeted as nodes do, with an empty address."""
+
+    def call() -> None:
+        stream, caller = Sealed(60.0), Caller(SECRET, "")
+        stream.open(port.holder.address)
+        with stream.connection:
+            stream._send_part(caller.hello)
+            caller.answer(stream._receive_part())
+
+    def answer(listener: socket.socket) -> None:
+        with listener.accept()[0] as connection:
+            stream = Sealed(60.0, connection)
+            stream._send_part(Listener(SECRET, "").welcome(stream._receive_part())[0])
+
+    with pytest.raises(WireError, match="speaks version 2 of the protocol"):
+        await to_thread.run_sync(call)
+    await until(lambda: "the client speaks another version of the data port" in caplog.text)
+    with listening("127.0.0.1") as listener:
+        port.holder = Holder("old", f"127.0.0.1:{listener.getsockname()[1]}", "h")
+        async with anyio.create_task_group() as group:
+            group.start_soon(to_thread.run_sync, answer, listener)
+            with pytest.raises(ReplicaFailed, match=f"{port.holder.address} speaks another version") as failed:
+                await port.read(1)
+    assert (failed.value.damaged, failed.value.silent) == (False, False)
 
 
 async def test_a_greeting_that_is_none_or_never_comes_ends_its_connection(tmp_path: Path) -> None:
@@ -195,11 +300,11 @@ async def test_a_greeting_that_is_none_or_never_comes_ends_its_connection(tmp_pa
 
 @pytest.mark.parametrize("proved", [False, True], ids=["strangers", "clients"])
 async def test_who_asks_for_nothing_keeps_nobody_waiting(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, proved: bool) -> None:
-    monkeypatch.setattr("bloompy_fs.dataport.wire.HANDSHAKE_S", 3600.0)  # it is not time that lets others in
+    monkeypatch.setattr("bloompy_fs.dataport.plane.HANDSHAKE_S", 3600.0)  # it is not time that lets others in
     async with serving(tmp_path, timeout_s=3600.0, streams=5) as port, AsyncExitStack() as idle:
         await port.write(1)
         for _ in range(50):  # more than there are threads
-            await idle.enter_async_context(port.wire() if proved else await anyio.connect_tcp(*split_address(port.holder.address)))
+            await idle.enter_async_context(port.stream() if proved else await anyio.connect_tcp(*split_address(port.holder.address)))
         assert await port.read(1) == DATA
 
 
@@ -207,15 +312,14 @@ async def test_who_asks_for_nothing_keeps_nobody_waiting(tmp_path: Path, monkeyp
 
 
 async def test_a_chunk_cut_short_or_with_wrong_checksums_is_not_stored(port: Port, tmp_path: Path) -> None:
-    half = Data(b"half", sums_of(b"half"))
-    async with port.wire() as wire:
-        await wire.used(lambda: wire.send(Write(3)) or wire.send_data(*half))
-    for frames in ((Write(4), half, Finished(8)), (Write(5), Data(b"half", sums_of(b"calf")))):
-        with pytest.raises(ConnectionError):
-            await port.answer(*frames)
-    with anyio.fail_after(5):
-        while list(tmp_path.iterdir()):
-            await anyio.sleep(0.01)
+    async with port.pipeline(3) as pipeline:
+        await pipeline.stream.used(pipeline.send, b"half", sums_of(b"half"))
+    for chunk, sums, end in ((4, sums_of(b"half"), 8), (5, sums_of(b"calf"), 4), (6, sums_of(b"half"), 2)):
+        async with port.pipeline(chunk) as pipeline:
+            await pipeline.stream.used(pipeline.stream.pass_on, packet_head(1, 0, 4, sums) + b"half" + packet_head(2, end, 0, is_last=True))
+            with pytest.raises(ConnectionError):
+                await pipeline.stream.used(pipeline.stored, 2)
+    await until(lambda: not list(tmp_path.iterdir()))
     assert port.told == []
 
 
@@ -235,6 +339,25 @@ async def test_a_chunk_that_is_absent_or_damaged_is_said_to_be_and_the_rules_are
         assert failed.value.damaged
         await port.plane.obey("verify", 2, "")  # which the NameNode orders when a reader complains
         assert port.told[-1] == told
+
+
+@pytest.mark.parametrize("secret", [None, SECRET])
+async def test_a_disk_that_fails_within_a_chunk_is_damage_to_reader_and_rules(tmp_path: Path, secret: bytes | None, monkeypatch: pytest.MonkeyPatch) -> None:
+    def failing(call: Callable[..., Any]) -> Callable[..., Any]:
+        def fails(*arguments: Any) -> Any:
+            if arguments[2] >= data_place(BLOCK_BYTES):
+                raise OSError(errno.EIO, os.strerror(errno.EIO))
+            return call(*arguments)
+
+        return fails
+
+    async with serving(tmp_path, secret=secret) as port:
+        await port.write(2)
+        monkeypatch.setattr(os, "pread", failing(os.pread))
+        monkeypatch.setattr(os, "sendfile", failing(os.sendfile))
+        with pytest.raises(ReplicaFailed) as failed:
+            await port.read(2)
+        assert (failed.value.damaged, failed.value.silent, port.told[-1]) == (True, False, ("damaged", 2, len(DATA)))
 
 
 @pytest.mark.parametrize("secret", [None, SECRET])

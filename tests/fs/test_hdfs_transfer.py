@@ -232,7 +232,7 @@ def served(directory: Path, sent: bytes) -> tuple[int, type[Exception]]:
         theirs.shutdown(socket.SHUT_WR)
         tracemalloc.start()
         ignored = lambda *said: None
-        chunks = Served(ChunkStore(directory), BlockTickets(None), 1.0, ignored, ignored, ignored, ignored)
+        chunks = Served("d0", ChunkStore(directory), None, 1.0, ignored, ignored, ignored, ignored)
         transfer = Transfer(Stream(1.0, ours), chunks, ignored)
         try:
             while True:
