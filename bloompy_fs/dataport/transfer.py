@@ -17,6 +17,7 @@ from bloompy_fs.hdfs.packets import APPEND, CHECKSUM, CRC32C, DAMAGED, NEW, READ
 
 log = logging.getLogger(__name__)
 _HEARTBEAT = packet_head(-1, 0, 0)
+_BLOCKS_AT_ONCE = 4
 
 
 class Hop(NamedTuple):
@@ -60,7 +61,7 @@ class Pipeline:
     def __init__(self, timeout_s: float) -> None:
         self.stream = Sealed(timeout_s)
         self.length = self._sent = self._number = 0
-        self._rest = b""
+        self._rest, self._has_reply = b"", False
 
     def begin(self, chunk: int, chain: Sequence[Hop], secret: bytes | None, base: int = -1, length: int = 0) -> None:
         """Begin a chunk, or continue the first bytes of another one as this."""
@@ -68,9 +69,14 @@ class Pipeline:
         header, targets = {"header": _block(chunk, chunk if base < 0 else base)}, [_target(hop) for hop in chain[1:]]
         stage = NEW if base < 0 else APPEND
         self.stream.ask(WRITE, "WriteBlock", header=header, targets=targets, stage=stage, least=length, checksum=CRC32C)
-        if (reply := self.stream.message("BlockReply"))["status"] != SUCCESS:
-            raise WireFault(reply["message"])
         self.length = self._sent = length
+        if base >= 0:  # no DataNode refuses a new chunk, so its data need not wait
+            self._hear_reply()
+
+    def _hear_reply(self) -> None:
+        if not self._has_reply and (reply := self.stream.message("BlockReply"))["status"] != SUCCESS:
+            raise WireFault(reply["message"])
+        self._has_reply = True
 
     def write(self, data: Buffer) -> None:
         """Send data, as far as they fill blocks; the rest waits for more."""
@@ -95,6 +101,7 @@ class Pipeline:
 
     def stored(self, number: int) -> Stored:
         """Wait until the chain acknowledges the packet with this number."""
+        self._hear_reply()
         ack = self.stream.message("Ack")
         if ack["number"] != number or not ack["nodes"]:
             raise WireFault(f"the DataNode did not acknowledge packet {number}")
@@ -119,22 +126,47 @@ async def read_replica(
 ) -> AsyncGenerator[bytes, None]:
     """Bytes of a chunk from one DataNode, block by block. Raises ReplicaFailed."""
     with _reading(timeout_s) as stream:
-        asked = {"header": {"header": _block(chunk, chunk)}, "offset": offset, "length": length, "checksums": True}
-        await stream.used(_ask, stream, holder, secret, READ, "ReadBlock", asked)
-        skipped, left = offset % PIECE_BYTES, length
+        coming, left = _data(stream, holder, secret, chunk, offset, length), length
         while left:
-            came: bytes = await stream.used(_next, stream)
-            data = came[skipped : skipped + left]
-            if not data:
-                raise ReplicaFailed(f"received only {length - left} of {length} bytes", True)
-            yield data
-            skipped, left = 0, left - len(data)
+            blocks, error = await stream.used(_some, coming, stream)
+            for block in blocks:
+                left -= len(block)
+                yield block
+            if error is not None:
+                raise error
+
+
+def _data(stream: Sealed, holder: Holder, secret: bytes | None, chunk: int, offset: int, length: int) -> Iterator[bytes]:
+    """Ask for bytes of a chunk, and check each packet that brings some."""
+    _ask(stream, holder, secret, READ, "ReadBlock", header={"header": _block(chunk, chunk)}, offset=offset, length=length, checksums=True)
+    skipped, left = offset % PIECE_BYTES, length
+    while left:
+        packet = stream.packet()
+        if not are_right(packet.data, bytes(packet.sums)):
+            raise WireFault("its data does not match its checksum")
+        if not (data := bytes(packet.data[skipped : skipped + left])):
+            raise ReplicaFailed(f"received only {length - left} of {length} bytes", True)
+        yield data
+        skipped, left = 0, left - len(data)
+
+
+def _some(coming: Iterator[bytes], stream: Sealed) -> tuple[list[bytes], Exception | None]:
+    """The next block, and a few more if they are there: a change of threads takes time. An error after them does not spoil them."""
+    blocks = []
+    try:
+        for block in coming:
+            blocks.append(block)
+            if len(blocks) == _BLOCKS_AT_ONCE or stream.waits(0):
+                break
+    except (*LOST, ReplicaFailed) as error:
+        return blocks, error
+    return blocks, None
 
 
 async def digest_of(holder: Holder, chunk: int, length: int, secret: bytes | None, timeout_s: float) -> bytes:
     """The MD5 of the checksums of a chunk's first bytes, from one DataNode. Raises ReplicaFailed."""
     with _reading(timeout_s) as stream:
-        reply = await stream.used(_ask, stream, holder, secret, CHECKSUM, "BlockChecksum", {"header": _block(chunk, chunk, length)})
+        reply = await stream.used(lambda: _ask(stream, holder, secret, CHECKSUM, "BlockChecksum", header=_block(chunk, chunk, length)))
         if reply["digest"] is None:
             raise WireFault("the DataNode sent no checksum")
         return bytes(reply["digest"]["md5"])
@@ -151,21 +183,13 @@ def _reading(timeout_s: float) -> Iterator[Sealed]:
         stream.close()
 
 
-def _ask(stream: Sealed, holder: Holder, secret: bytes | None, operation: int, name: str, asked: dict[str, Any]) -> dict[str, Any]:
+def _ask(stream: Sealed, holder: Holder, secret: bytes | None, operation: int, name: str, **asked: Any) -> dict[str, Any]:
     stream.connect(holder.address, secret)
     stream.ask(operation, name, **asked)
     reply = stream.message("BlockReply")
     if reply["status"] != SUCCESS:
         raise ReplicaFailed(reply["message"], reply["status"] == DAMAGED)
     return reply
-
-
-def _next(stream: Sealed) -> bytes:
-    """The next bytes that come, b"" after the last ones."""
-    packet = stream.packet()
-    if not are_right(packet.data, bytes(packet.sums)):
-        raise WireFault("its data does not match its checksum")
-    return bytes(packet.data)
 
 
 async def read_chunk(

@@ -28,8 +28,8 @@ from bloompy_fs.chunks.sums import sums_of
 from bloompy_fs.dataport.connection import WireFault, listening
 from bloompy_fs.dataport.plane import DataPlane, Events
 from bloompy_fs.dataport.sealed import Sealed
-from bloompy_fs.dataport.transfer import Hop, Pipeline, ReplicaFailed, Stored, digest_of, read_replica
-from bloompy_fs.files import Holder
+from bloompy_fs.dataport.transfer import Hop, Pipeline, ReplicaFailed, Stored, digest_of, read_chunk, read_replica
+from bloompy_fs.files import Chunk, Holder
 from bloompy_fs.hdfs.packets import DATA_LIMIT_BYTES, VERSION, packet_head
 from tests.fs.hdfsclient import written
 
@@ -373,6 +373,22 @@ async def test_any_stretch_is_read_and_digested_with_and_without_a_secret(tmp_pa
             await port.read(2, 0, len(DATA) + 1)
         with pytest.raises(ReplicaFailed, match="has 1536000 of 1536001 bytes"):
             await digest_of(port.holder, 2, len(DATA) + 1, secret, 5.0)
+
+
+async def test_a_reader_goes_on_at_the_next_replica_with_what_it_has(ports: list[Port], tmp_path: Path) -> None:
+    """Neither is whole, but each has the block that the other has lost."""
+    first, second, _ = ports
+    await first.write(2, DATA, (second.hop,))
+    for number, position in enumerate((BLOCK_BYTES, 0)):
+        with (tmp_path / str(number) / "2").open("r+b") as file:
+            os.pwrite(file.fileno(), b"rubbish", data_place(position))
+    suspected = []
+
+    async def suspect(holder: Holder) -> None:
+        suspected.append(holder.node)
+
+    blocks = read_chunk(Chunk(2, 0, len(DATA), ()), 0, len(DATA), (first.holder, second.holder), suspect, SECRET, 60.0)
+    assert (b"".join([block async for block in blocks]), suspected) == (DATA, ["d0"])
 
 
 async def test_scrubbing_finds_a_damaged_chunk_that_nobody_reads(port: Port, tmp_path: Path) -> None:
