@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Iterator, Sequence
-from contextlib import aclosing, contextmanager
+from contextlib import aclosing
 from typing import Any, NamedTuple
 
 from bloompy.transports.addresses import split_address
@@ -125,15 +125,20 @@ async def read_replica(
     holder: Holder, chunk: int, offset: int, length: int, secret: bytes | None, timeout_s: float
 ) -> AsyncGenerator[bytes, None]:
     """Bytes of a chunk from one DataNode, block by block. Raises ReplicaFailed."""
-    with _reading(timeout_s) as stream:
+    stream = Sealed(timeout_s)
+    try:
         coming, left = _data(stream, holder, secret, chunk, offset, length), length
         while left:
-            blocks, error = await stream.used(_some, coming, stream)
+            blocks, trouble = await stream.used(_some, coming, stream)
             for block in blocks:
                 left -= len(block)
                 yield block
-            if error is not None:
-                raise error
+            if trouble is not None:
+                raise trouble
+    except LOST as error:
+        raise _failed(error) from None
+    finally:
+        stream.close()
 
 
 def _data(stream: Sealed, holder: Holder, secret: bytes | None, chunk: int, offset: int, length: int) -> Iterator[bytes]:
@@ -165,22 +170,20 @@ def _some(coming: Iterator[bytes], stream: Sealed) -> tuple[list[bytes], Excepti
 
 async def digest_of(holder: Holder, chunk: int, length: int, secret: bytes | None, timeout_s: float) -> bytes:
     """The MD5 of the checksums of a chunk's first bytes, from one DataNode. Raises ReplicaFailed."""
-    with _reading(timeout_s) as stream:
+    stream = Sealed(timeout_s)
+    try:
         reply = await stream.used(lambda: _ask(stream, holder, secret, CHECKSUM, "BlockChecksum", header=_block(chunk, chunk, length)))
         if reply["digest"] is None:
             raise WireFault("the DataNode sent no checksum")
         return bytes(reply["digest"]["md5"])
-
-
-@contextmanager
-def _reading(timeout_s: float) -> Iterator[Sealed]:
-    stream = Sealed(timeout_s)
-    try:
-        yield stream
     except LOST as error:
-        raise ReplicaFailed(f"{type(error).__name__}: {error}", isinstance(error, WireFault), isinstance(error, OSError)) from None
+        raise _failed(error) from None
     finally:
         stream.close()
+
+
+def _failed(error: Exception) -> ReplicaFailed:
+    return ReplicaFailed(f"{type(error).__name__}: {error}", isinstance(error, WireFault), isinstance(error, OSError))
 
 
 def _ask(stream: Sealed, holder: Holder, secret: bytes | None, operation: int, name: str, **asked: Any) -> dict[str, Any]:
