@@ -47,6 +47,8 @@ def access_to(op: str, args: tuple[Any, ...]) -> tuple[str, ...]:
     """What an operation needs to be allowed at its path, if anything. What writers ask for needs WRITE where they have no lease."""
     if op == "access":
         return (_NAMES[sum(_BITS[_ACTIONS[one]] for one in args[0])],)
+    if op == "create" and argument("replace", op, args):
+        return (WRITE,)
     return (_ON_PATH[op],) if op in _ON_PATH else ()
 
 

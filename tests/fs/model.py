@@ -177,8 +177,10 @@ class Model:
 
     # -- names
 
-    def create(self, path: str, replication: int, permission: int = -1, chunk_size: int = 0, lease: bool = False, *, new_id: int) -> Any:
-        self._make(path, File(None, replication, permission=0o644 if permission < 0 else permission, lease=new_id if lease else 0, holder=self.user))
+    def create(self, path: str, replication: int, permission: int = -1, chunk_size: int = 0, lease: bool = False, lease_no: int = 0,
+               replace: bool = False, *, new_id: int) -> Any:
+        number = (lease_no or new_id) if lease else 0
+        self._make(path, File(None, replication, permission=0o644 if permission < 0 else permission, lease=number, holder=self.user), replace)
 
     def mkdir(self, path: str, permission: int = 0o755, *, new_id: int) -> Any:
         self._make(path, File({}, permission=permission))
@@ -190,15 +192,17 @@ class Model:
         """In the directory above a path."""
         self.find(path.rpartition("/")[0] or "/").modified = self.now
 
-    def _make(self, path: str, made: File) -> None:
+    def _make(self, path: str, made: File, replace: bool = False) -> None:
         if path == "/":
             raise Fault("EEXIST")
         entries, name = self.parent(path)
         if name in entries and entries[name].entries is not None:
             raise Fault("EEXIST")
         self._may(self.find(path.rpartition("/")[0] or "/"), WRITE)
-        if name in entries:
+        if name in entries and not replace:
             raise Fault("EEXIST")
+        if name in entries:
+            self._may(entries[name], WRITE)
         entries[name] = made
         made.owner, made.modified, made.group = self.user, self.now, self.find(path.rpartition("/")[0] or "/").group
         self._names_changed(path)

@@ -27,7 +27,7 @@ LEASES = sampled_from([0, 7, 7, 8, 9])
 STORED = "d0",
 REQUESTS = requests(
     ("mkdir", PATHS), ("mkdir", PATHS, PERMISSIONS), ("create", PATHS, integers(1, 3)), ("create", FILES, 1, -1, 0, True),
-    ("rm", PATHS, st.booleans()), ("rename", PATHS, PATHS, st.booleans(), st.booleans()),
+    ("create", FILES, 1, -1, 0, st.booleans(), 0, True), ("rm", PATHS, st.booleans()), ("rename", PATHS, PATHS, st.booleans(), st.booleans()),
     ("addchunk", FILES, "h", ()), ("commit", FILES, integers(5, 7), integers(1, 2), STORED), ("abandon", FILES, integers(5, 7)),
     ("append", FILES, "h", (), LEASES), ("append", FILES, "h", (), LEASES), ("addchunk", FILES, "h", (), LEASES),
     ("commit", FILES, integers(5, 12), integers(1, 3), STORED, LEASES, st.booleans()),
@@ -95,7 +95,7 @@ PAIRED = parse("""
     rename /a /c False False; rename /a /b True False; rename /b /a/a/b False False; rename /a/a /b/a False False;
     rename /a/b /f False True; rename /b /a/a False True; rename /b /a False True; rename /a /a/a/a False False; rename /a/b /c True False;
     addchunk /a/b h (); addchunk /f h (); commit /a/b 5 7 (d0); commit /a/b 5 8 (d1); abandon /a/b 5; append /a/b h (); truncate /a/b 0;
-    concat /f (/a/b); chown /a ann lab; utime /a 5.0 6.0; ls /a "" 10; chunks /a/b 0 10
+    concat /f (/a/b); chown /a ann lab; utime /a 5.0 6.0; ls /a "" 10; chunks /a/b 0 10; create /a/b 2 -1 0 False 0 True
 """)
 
 
@@ -143,6 +143,7 @@ WITH_QUOTAS = requests(
     ("rename", "/a/a", sampled_from(["/b", "/c"]), True, False), ("addchunk", THERE, "h", ()), ("commit", "/a/b", 5, integers(1, 4), STORED),
     ("commit", THERE, integers(12, 16), integers(1, 4), STORED), ("setrep", THERE, integers(1, 3)), ("concat", THERE, st.tuples(THERE)),
     ("quota", PLACES, sampled_from([-1, 4, 6]), sampled_from([-1, 3, 6])), ("summary", PLACES),
+    ("create", THERE, 1, -1, 0, False, 0, True),
 )  # fmt: skip
 LIMITED = by_superuser("quota /a 5 4; quota /b 2 2; addchunk /f h (); create /b/c 1")
 
@@ -151,3 +152,10 @@ LIMITED = by_superuser("quota /a 5 4; quota /b 2 2; addchunk /f h (); create /b/
 @given(st.lists(st.lists(st.tuples(st.just("s"), WITH_QUOTAS), min_size=2, max_size=6), min_size=2, max_size=4), st.booleans())
 def test_quotas_are_exact_whatever_comes_together(batches: Any, repeat: bool) -> None:
     check([BEGINNING, LIMITED, *batches], repeat)
+
+
+@pytest.mark.parametrize("session", sorted(USERS))
+def test_a_file_that_replaces_another_needs_no_more_names_but_the_right_to_write(session: str) -> None:
+    """Clients of HDFS overwrite files so."""
+    full = by_superuser("chown /a/b ann lab; quota /a 3 -1")
+    check([BEGINNING, OPEN, full, [(session, ("create", path, 1, -1, 0, False, 0, True)) for path in ("/a/b", "/a/c", "/a/a", "/f")]], False)

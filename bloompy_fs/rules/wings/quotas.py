@@ -96,8 +96,10 @@ class Quotas(Summaries, Listings):
 
     @rule
     def demands(self) -> None:
+        # A file that replaces another one takes its name.
         self.demand <= (row(a, of=q.fid, names=int(a.op in MAKING), space=int(a.op == "addchunk")) for a in self.attempt
-                        if a.op in MAKING or a.op == "addchunk" for over in ancestors(a.path) for q in self.quota(over))
+                        if (a.op in MAKING and a not in self.found) or a.op == "addchunk"
+                        for over in ancestors(a.path) for q in self.quota(over))
         self.committed <= (row(c, length=max(0, o.length)) for c in self.to_commit if self.quota for o in self.owner(c) if o.seq >= 0)
         self.committed <= (row(c, length=self.fchunk[o.fid, ~o.seq].length) for c in self.to_commit if self.quota
                            for o in self.owner(c) if o.seq < 0)
