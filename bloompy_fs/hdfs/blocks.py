@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from functools import lru_cache
 from typing import Any
 
@@ -25,7 +26,7 @@ from bloompy_fs.webhdfs.errors import Refused
 Said = Mapping[str, Any]
 _TRUE, _FALSE = {"result": True}, {"result": False}
 _NOTHING: Answer = {}
-_OVERWRITE = 2
+_OVERWRITE, _NEW_BLOCK = 0x02, 0x20
 _FILE_BITS = 0o777
 _REPORT_S = 5.0
 """So long a client waits until a DataNode has reported a block; then it asks again."""
@@ -46,6 +47,28 @@ def _lease(call: Call, said: Said) -> int:
 def _host(call: Call) -> str:
     """The name of the client's machine, if a DataNode is there, too."""
     return next((one.host for one in call.program.datanode if split_address(one.data)[0] == call.host), "")
+
+
+async def _ask_for_writer(call: Call, said: Said, op: str, *args: Any) -> Any:
+    """The result of an operation on a writer's file. The writer names the path that it opened, but the file may have moved since."""
+    if not said["fid"]:
+        return await call.ask(op, path_of(said["src"]), *args)
+    try:
+        with suppress(FsNotFound, FsNotADirectory):  # it may just have been renamed, which the tables show one tick later
+            return await call.ask(op, await _present_path(call, said), *args)
+        return await call.ask(op, await _present_path(call, said), *args)
+    except FsIsADirectory:
+        raise Refused("LeaseExpiredException", f"No lease on {said['src']}: the file was removed, replaced or closed.") from None
+
+
+async def _present_path(call: Call, said: Said) -> str:
+    """Where a writer's file is now. Without such a file it is "/": a repeated request gets its first answer there, and others fail."""
+    path = path_of(said["src"])
+    if path_to(call.program, said["fid"]) == path:
+        return path
+    await call.ask("exists", "/")  # after this, what was pending is there to be looked at
+    lease = call.program.lease.get(said["fid"])
+    return (lease is not None and lease.number == _lease(call, said) and path_to(call.program, lease.fid)) or "/"
 
 
 # --- writing
@@ -69,11 +92,11 @@ async def create(call: Call, said: Said) -> Answer:
 
 
 async def append(call: Call, said: Said) -> Answer:
-    """Go on at the end of a file, in its last block if that has room."""
+    """Go on at the end of a file, in its last block if that has room and the client wants no new one."""
     path, user = path_of(said["src"]), user_of(call.reader)
     _, number, chain, base, length, offset = await call.ask("append", path, _host(call), (), 0, _lease(call, said))
     told = await call.ask("stat", path)
-    if number == NONE or length >= told[10]:
+    if number == NONE or length >= told[10] or said["flags"] & _NEW_BLOCK:
         return {"status": forms.status(told)}
     nodes, token = forms.datanodes(call.program, chain), call.tickets.to_write(user, number, base)
     return {"block": forms.located_block(base, number, length, offset, nodes, token), "status": forms.status(told)}
@@ -81,34 +104,33 @@ async def append(call: Call, said: Said) -> Answer:
 
 async def add_block(call: Call, said: Said) -> Answer:
     """The next block of a file, after what its client says of the one before."""
-    path, lease, last = path_of(said["src"]), _lease(call, said), said["previous"]
-    if last is not None and last["length"] and not await _committed(call, path, last, lease, False):
-        message = f"Not replicated yet: {path}"
-        raise Refused("NotReplicatedYetException", message)
+    last = said["previous"]
+    if last is not None and last["length"] and not await _committed(call, said, last, False):
+        raise Refused("NotReplicatedYetException", f"Not replicated yet: {said['src']}")
     excluded = tuple(one["address"]["node"] for one in said["excluded"])
-    number, chain = await call.ask("addchunk", path, _host(call), excluded, lease)
+    number, chain = await _ask_for_writer(call, said, "addchunk", _host(call), excluded, _lease(call, said))
     token = call.tickets.to_write(user_of(call.reader), number)
     return {"block": forms.located_block(number, number, 0, 0, forms.datanodes(call.program, chain), token)}
 
 
 async def abandon_block(call: Call, said: Said) -> Answer:
     """Its client could not write it."""
-    await call.ask("abandon", path_of(said["src"]), said["block"]["stamp"], _lease(call, said))
+    await _ask_for_writer(call, said, "abandon", said["block"]["stamp"], _lease(call, said))
     return _NOTHING
 
 
 async def complete(call: Call, said: Said) -> Answer:
     """End a file; false while no DataNode has reported its last block."""
-    path, lease, last = path_of(said["src"]), _lease(call, said), said["last"]
+    last = said["last"]
     if last is None or not last["length"] or _is_unchanged(call, last):
-        await call.ask("close", path, lease)
+        await _ask_for_writer(call, said, "close", _lease(call, said))
         return _TRUE
-    return _TRUE if await _committed(call, path, last, lease, True) else _FALSE
+    return _TRUE if await _committed(call, said, last, True) else _FALSE
 
 
 async def fsync(call: Call, said: Said) -> Answer:
     """Its client has flushed a file. Readers learn from DataNodes how long it is."""
-    await call.ask("tend", path_of(said["src"]), _lease(call, said))
+    await _ask_for_writer(call, said, "tend", _lease(call, said))
     return _NOTHING
 
 
@@ -118,7 +140,7 @@ async def renew_lease(call: Call, said: Said) -> Answer:
     return _NOTHING
 
 
-async def _committed(call: Call, path: str, block: Said, lease: int, ends: bool) -> bool:
+async def _committed(call: Call, said: Said, block: Said, ends: bool) -> bool:
     """Have a block belong to its file, once a DataNode has reported it; False if none does for long."""
     number, length, deadline = block["stamp"], block["length"], time.monotonic() + _REPORT_S
     pause_s, most_s = _LOOK_S
@@ -127,7 +149,7 @@ async def _committed(call: Call, path: str, block: Said, lease: int, ends: bool)
             return False
         await call.pause(pause_s)
         pause_s = min(2 * pause_s, most_s)
-    await call.ask("commit", path, number, length, stored, lease, ends)
+    await _ask_for_writer(call, said, "commit", number, length, stored, _lease(call, said), ends)
     return True
 
 
@@ -180,7 +202,7 @@ async def additional_datanode(call: Call, said: Said) -> Answer:
 
 async def _check_writer(call: Call, said: Said, chunk: int) -> None:
     """Raise Refused unless the client writes to the file of a chunk: with its ticket he can read the chunk, too."""
-    await call.ask("tend", path_of(said["src"]), _lease(call, said))  # after this, what was pending is there to be looked at
+    await _ask_for_writer(call, said, "tend", _lease(call, said))  # after this, what was pending is there to be looked at
     found = call.program.owner.get(chunk) or call.program.reserved.get(chunk)
     lease = call.program.lease.get(found.fid) if found else None
     if lease is None or lease.number != _lease(call, said):
@@ -250,7 +272,7 @@ async def report_bad_blocks(call: Call, said: Said) -> Answer:
     """Have DataNodes look at replicas that a client could not read."""
     for one in said["blocks"]:
         chunk = one["block"]["stamp"]
-        if (found := call.program.owner.get(chunk)) is not None:
+        if (found := call.program.owner.get(chunk)) is not None and (path := path_to(call.program, found.fid)):
             for node in one["nodes"]:
-                await call.ask("suspect", path_to(call.program, found.fid), chunk, node["address"]["node"])
+                await call.ask("suspect", path, chunk, node["address"]["node"])
     return _NOTHING

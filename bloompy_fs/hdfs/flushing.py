@@ -47,10 +47,11 @@ def tail_of(program: Any, fid: int) -> Tail | None:
 
 
 def path_to(program: Any, fid: int) -> str:
-    """The path of a file."""
+    """The path of a file; "" if it was removed, or a directory above it."""
     path = ""
     while fid != ROOT:
-        found = program.by_id[fid]
+        if (found := program.by_id.get(fid)) is None:
+            return ""
         path, fid = f"/{found.name}{path}", found.parent
     return path
 
@@ -78,6 +79,7 @@ class Flushed:
 async def keep(call: Call, lease: Any, tail: Tail) -> Answer:
     """Commit what a file has more than the NameNode knows."""
     stored = tuple(node for node, _, _ in tail.holders)
-    with suppress(FsError):  # the writer has gone on
-        await call.ask("commit", path_to(call.program, lease.fid), tail.chunk, tail.length, stored, lease.number)
+    if path := path_to(call.program, lease.fid):
+        with suppress(FsError):  # the writer has gone on
+            await call.ask("commit", path, tail.chunk, tail.length, stored, lease.number)
     return {}

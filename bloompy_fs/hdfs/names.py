@@ -181,9 +181,13 @@ async def rename2(call: Call, said: Said) -> Answer:
             message = f"Source {path} and destination {target} must both be files, or both directories"
             raise Refused("IOException", message) from None
         raise Refused("FileAlreadyExistsException", f"rename destination {target} already exists") from None
+    except (FsNotFound, FsNotADirectory) as error:
+        await call.ask("stat", path)  # raises if it is the source that is missing
+        exception = "FileNotFoundException" if isinstance(error, FsNotFound) else "ParentNotDirectoryException"
+        raise Refused(exception, f"Cannot rename {path} to {target}: there is no directory {parent_of(target)}") from None
     except FsError as error:
         if error.errno in (errno.ENOTEMPTY, errno.EINVAL, errno.EBUSY):
-            raise Refused("IOException", f"{error.strerror}: {error.filename}") from None
+            raise Refused("IOException", f"Cannot rename {path} to {target}: {error.strerror}") from None
         raise
     return _NOTHING
 
@@ -191,6 +195,8 @@ async def rename2(call: Call, said: Said) -> Answer:
 async def delete(call: Call, said: Said) -> Answer:
     """Remove what is there; false where nothing is."""
     path = path_of(said["src"])
+    if path == "/" and not said["recursive"] and (await call.ask("ls", path, "", 1))[1]:
+        raise Refused("PathIsNotEmptyDirectoryException", "`/ is non empty': Directory is not empty")
     with suppress(FsNotFound, FsNotADirectory):
         if path != "/":
             await call.ask("rm", path, said["recursive"])

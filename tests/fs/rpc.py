@@ -12,6 +12,7 @@ from bloompy_fs.hdfs.codec import delimited, part_at
 from bloompy_fs.hdfs.messages import ANSWERED, ASKED, MESSAGES
 
 GREETING = b"hrpc\x09\x00\x00"
+PROTOCOL = "org.apache.hadoop.hdfs.protocol.ClientProtocol"
 
 
 class ByHand:
@@ -20,7 +21,7 @@ class ByHand:
     def __init__(self, address: str, user: str = getpass.getuser(), client: bytes | None = None) -> None:
         self.socket, self.client = socket.create_connection(split_address(address), 30), client or os.urandom(16)
         self.socket.sendall(GREETING)
-        self.send(MESSAGES["Call"].encode(kind=2, number=-3, client=self.client), MESSAGES["Context"].encode(user={"effective": user}))
+        self.send(MESSAGES["Call"].encode(kind=2, op=0, number=-3, client=self.client), MESSAGES["Context"].encode(user={"effective": user}, protocol=PROTOCOL))
 
     def send(self, *parts: bytes) -> None:
         frame = b"".join(map(delimited, parts))
@@ -28,7 +29,7 @@ class ByHand:
 
     def call(self, number: int, method: str, **said: Any) -> dict[str, Any]:
         """What a call gives, or the header that says why it gives nothing."""
-        self.send(MESSAGES["Call"].encode(kind=2, number=number, client=self.client), MESSAGES["Method"].encode(name=method, version=1),
+        self.send(MESSAGES["Call"].encode(kind=2, op=0, number=number, client=self.client), MESSAGES["Method"].encode(name=method, protocol=PROTOCOL, version=1),
                   ASKED[method].encode(**said) if method in ASKED else b"")
         frame = self.take(int.from_bytes(self.take(4), "big"))
         header, place = part_at(frame, 0)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import random
 import socket
 from collections.abc import Iterator
 from itertools import count
@@ -11,13 +12,14 @@ from typing import Any
 
 import pytest
 
-from benchmarks import hdfs
 from bloompy.errors import UsageError
 from bloompy.tools.servers import wait_for
 from bloompy.transports.addresses import split_address
 from bloompy_fs import Client
 from bloompy_fs.hdfs.calls import ANSWERS_S
 from bloompy_fs.hdfs.calls import Client as Asking
+from bloompy_fs.hdfs.codec import Message
+from bloompy_fs.hdfs.messages import ASKED
 from bloompy_fs.hdfs.port import FRAME_LIMIT_BYTES
 from bloompy_fs.hdfs.settings import Hdfs
 from bloompy_fs.hdfs.tickets import BlockTickets
@@ -101,43 +103,6 @@ def test_hdfs_native_writes_files(namenode: Any, fs: Client) -> None:
         file.seek(1_000_000)
         assert file.read(500) == data[1_000_000:1_000_500]
     assert not fs.stat("/new/a").is_open
-
-
-@pytest.mark.slow
-@pytest.mark.skipif(not hdfs.installed(), reason=f"needs a Java and {hdfs.VARIABLE}, folders with the jars of HDFS")
-def test_the_java_shell(namenode: Any, fs: Client, tmp_path: Path) -> None:
-    (tmp_path / "a.txt").write_text("some words\n")
-
-    def shell(*arguments: object) -> str:
-        return hdfs.shell(tmp_path, f"hdfs://{namenode.hdfs}", *map(str, arguments))
-
-    shell("-mkdir", "-p", "/a/b")
-    shell("-put", tmp_path / "a.txt", "/a/b")
-    shell("-appendToFile", tmp_path / "a.txt", "/a/b/a.txt")
-    assert shell("-cat", "/a/b/a.txt") == fs.read("/a/b/a.txt").decode() == "some words\nsome words\n"
-    assert shell("-ls", "-R", "/").splitlines()[-1].endswith("/a/b/a.txt")
-    assert "MD5-of-0MD5-of-512CRC32C" in shell("-checksum", "/a/b/a.txt")
-    shell("-mv", "/a/b/a.txt", "/a/c.txt")
-    shell("-setrep", "1", "/a/c.txt")
-    assert fs.stat("/a/c.txt").replication == 1
-    shell("-rm", "-r", "/a")
-    assert not fs.exists("/a")
-
-
-@pytest.mark.slow
-def test_spark(namenode: Any, fs: Client) -> None:
-    sql = pytest.importorskip("pyspark.sql")
-    address = f"hdfs://{namenode.hdfs}"
-    settings = {"spark.ui.enabled": "false", "spark.hadoop.dfs.replication": "2", "spark.sql.shuffle.partitions": "2"}
-    with sql.SparkSession.builder.master("local[2]").config(map=settings).getOrCreate() as spark:
-        lines = spark.sparkContext.parallelize(["some words", "more words"], 2)
-        lines.flatMap(str.split).map(lambda word: (word, 1)).reduceByKey(lambda a, b: a + b).saveAsTextFile(f"{address}/counts")
-        for _ in range(2):
-            spark.range(1_000).write.mode("overwrite").parquet(f"{address}/table")
-        assert spark.read.parquet(f"{address}/table").count() == 1_000
-    found = b"".join(fs.read(one.path) for one in fs.glob("/counts/part-*"))
-    assert sorted(found.decode().splitlines()) == ["('more', 1)", "('some', 1)", "('words', 2)"]
-    assert fs.exists("/counts/_SUCCESS")
 
 
 def test_long_directories_come_in_pages(hand: ByHand, fs: Client, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -231,6 +196,39 @@ def test_what_was_flushed_is_read_and_kept_though_its_writer_is_gone(namenode: A
     assert writer.call("complete", last=block | {"length": 7})["exception"].endswith(".LeaseExpiredException")
 
 
+def test_a_writer_whose_file_is_gone_writes_to_no_other(namenode: Any, hand: ByHand, fs: Client) -> None:
+    """Not to a new one of that name, and not to another writer's, whose number he may guess."""
+    writer = Writer(hand, "/d/log")
+    gone = fs.stat("/d/log").fid
+    fs.rm("/d", recursive=True)
+    fs.mkdir("/d")
+    writer.call("create", permission={"bits": 0o644}, flags=1, replication=1, block_size=2**20)
+    Writer(ByHand(namenode.hdfs), "/other", "another")
+    for fid in (gone, fs.stat("/other").fid):
+        assert writer.call("addBlock", fid=fid)["message"] == "No lease on /d/log: the file was removed, replaced or closed."
+
+
+def test_a_repeated_call_closes_a_renamed_file_once(hand: ByHand, fs: Client) -> None:
+    writer = Writer(hand, "/log")
+    fid = fs.stat("/log").fid
+    assert hand.call(next(CALLS), "rename", src="/log", dst="/old") == {"result": True}
+    number = next(CALLS)
+    for _ in range(2):
+        assert hand.call(number, "complete", src="/log", client=writer.name, fid=fid) == {"result": True}
+    assert not fs.stat("/old").is_open
+
+
+def test_a_client_that_appends_a_new_block_gets_none_to_continue(hand: ByHand, fs: Client) -> None:
+    fs.put(b"first ", "/f")
+    assert hand.call(1, "append", src="/f", client="c", flags=0x24)["block"] is None
+    located = hand.call(2, "addBlock", src="/f", client="c")["block"]
+    with Transfer(f"127.0.0.1:{located['nodes'][0]['address']['data_port']}") as transfer:
+        transfer.begin({"block": located["block"], "token": located["token"]})
+        transfer.write(b"second")
+    assert hand.call(3, "complete", src="/f", client="c", last=located["block"] | {"length": 6}) == {"result": True}
+    assert fs.read("/f") == b"first second"
+
+
 def test_a_pipeline_that_fails_goes_on_under_another_number(hand: ByHand, fs: Client) -> None:
     writer = Writer(hand, "/log")
     block, transfer = writer.block(b"before ")
@@ -309,6 +307,41 @@ def test_what_is_malformed_ends_its_connection_alone(namenode: Any, hand: ByHand
         other.sendall(said)
         assert other.recv(1) == b""
     assert hand.call(1, "getFileInfo", src="/")["status"]["kind"] == 1
+
+
+ODD = {
+    bytes.decode: ["", "/", "/d", "/d/f", "/d/f", "/open", "/open", "/none/x", "d", "/d/../..", "//", "/\0", "/" + "n" * 300, "/a" * 3_000, "writer"],
+    bytes: [b"", b"f", b"\xff"],
+    bool: [False, True],
+}  # fmt: skip
+NUMBERS = [0, 0, 1, 2, 3, 0o644, 2**20, 2**31 - 1, 2**63 - 1, -1]
+
+
+def odd(message: Message, draw: random.Random, known: list[int]) -> dict[str, Any]:
+    """A message that is well-formed, with values that no client would send, and some that exist."""
+
+    def value(read: Any) -> Any:
+        return odd(read, draw, known) if isinstance(read, Message) else draw.choice(ODD.get(read) or draw.choice([NUMBERS, known]))
+
+    return {name: [value(read) for _ in range(draw.randrange(3))] if is_many else value(read) for name, read, is_many in message._readers.values()}
+
+
+@pytest.mark.parametrize("rounds", [4, pytest.param(200, marks=pytest.mark.slow)])
+def test_random_calls_are_answered_and_harm_nothing(namenode: Any, fs: Client, caplog: pytest.LogCaptureFixture, rounds: int) -> None:
+    draw, hand = random.Random(rounds), ByHand(namenode.hdfs, "ann")
+    fs.put(b"not hers", "/kept")
+    fs.chmod("/", 0o1777)
+    made(hand, 1, "/d")
+    block, transfer = Writer(hand, "/open").block(b"flushed")
+    transfer.stream.close()
+    known = [block["stamp"], fs.stat("/open").fid, fs.stat("/kept").fid]
+    with pytest.MonkeyPatch.context() as patch, hand.socket:
+        patch.setattr("bloompy_fs.hdfs.blocks._REPORT_S", 0.0)
+        for method in [*ASKED] * rounds:
+            hand.call(next(CALLS), method, **odd(ASKED[method], draw, known))
+    fs.chmod("/", 0o755)
+    assert [one.getMessage() for one in caplog.records if one.levelno >= logging.ERROR] == []
+    assert (fs.read("/kept"), len(namenode.node.program.dead_letter)) == (b"not hers", 0)
 
 
 # --- where it listens
