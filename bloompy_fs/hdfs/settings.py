@@ -22,6 +22,8 @@ class Hdfs:
     authentication: bool = True
 
     def __attrs_post_init__(self) -> None:
+        if "://" in self.listen:
+            raise UsageError(f"{self.listen} is a URL, not an address to listen on", hint=f"write {self.listen.partition('://')[2]}")
         if self.authentication and not is_loopback(split_address(self.listen)[0]):
             raise UsageError(
                 f"clients of hdfs:// do not prove who they are, so anyone who can reach {self.listen} could change all files",

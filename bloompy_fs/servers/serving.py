@@ -120,8 +120,9 @@ class ServedDirectory(LocalCluster):
         for option, used in (("--listen", addresses), ("--web", self.web), ("--hdfs", self.hdfs)):
             for address in used:
                 _check_is_free(address, option)
-        if not self._authentication and not is_loopback(split_address(self.web[0])[0]):
-            log.warning("anyone who can reach %s can read, change and delete all files, as any user", ", ".join(self.web))
+        exposed = [one for one in (*self.web, *self.hdfs) if not self._authentication and not is_loopback(split_address(one)[0])]
+        if exposed:
+            log.warning("anyone who can reach %s can read, change and delete all files, as any user", ", ".join(exposed))
         self._places = Places("" if self._plan else self._alone, self.web, places.datanodes, self.hdfs or places.hdfs)
         self._places.save(self.directory)
         self._emptied = self._emptied_datanodes()

@@ -87,10 +87,23 @@ def test_an_address_that_cannot_be_had_is_named_with_what_to_do(tmp_path: Path) 
         for options, said in {
             ("--listen", address): f"{address} is already in use\nhint: end the program that listens there; or switch to another port",
             ("--web", address): "with --web 127.0.0.1:0",
+            ("--hdfs", address): "with --hdfs 127.0.0.1:0",
+            ("--hdfs", "hdfs://127.0.0.1:0"): "is a URL, not an address to listen on\nhint: write 127.0.0.1:0",
+            ("--hdfs", "0.0.0.0:0"): "accept that with --no-authentication",
             ("--listen", "0.0.0.0:8001"): "others could not reach servers at 0.0.0.0:8001",
             ("--listen", "192.0.2.1:0"): "listen on an address of this machine",
         }.items():
             assert said in refusal(str(tmp_path / "files"), *options)
+
+
+@pytest.mark.parametrize("option", ["web", "hdfs"])
+def test_it_warns_of_a_port_that_is_open_to_all(tmp_path: Path, option: str, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture) -> None:
+    monkeypatch.setattr("bloompy_fs.servers.serving.is_loopback", lambda host: host != "localhost")  # as if others could reach that
+    served = ServedDirectory(tmp_path, authentication=False, **{option: "localhost:0"})
+    served.directory = tmp_path
+    with served._stack:
+        served._settle()
+    assert caplog.messages == [f"anyone who can reach {getattr(served, option)[0]} can read, change and delete all files, as any user"]
 
 
 # --- which DataNodes are started ---------------------------------------------------------------------------------
