@@ -32,7 +32,7 @@ def differing(run: Callable[..., Result], story: list[str]) -> list[str]:
     """The lines of a story whose commands print something else, with that."""
     wrong = []
     for line in filter(None, story):
-        commands, _, expected = (part.strip() for part in line.partition(" | "))
+        commands, _, expected = (part.strip() for part in f"{line} ".partition(" | "))
         told = " ".join(filter(None, [printed(run, command) for command in commands.split("; ")]))
         if not re.fullmatch(re.escape(expected).replace("…", ".*"), told):
             wrong.append(f"{commands} | {told}")
