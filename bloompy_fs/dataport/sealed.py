@@ -136,4 +136,5 @@ def _hello_in(welcome: bytes) -> Hello:
 
 
 def _other_version(who: str) -> WireError:
-    return WireError(f"{who} speaks another version of the data port", hint="run one version of bloompy on all DataNodes and clients")
+    """The remedy is part of the message, since a client passes on only that."""
+    return WireError(f"{who} speaks another version of the data port; run one version of bloompy on all DataNodes and clients")

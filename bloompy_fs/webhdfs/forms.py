@@ -87,7 +87,7 @@ def _located_block(chunk: Chunk, members: Mapping[str, Member]) -> dict[str, Any
 
 
 def _datanode(holder: Holder, members: Mapping[str, Member]) -> dict[str, Any]:
-    """Its data port speaks no protocol of HDFS: this says where data is, and clients read it by OPEN."""
+    """This says where data is; clients of WebHDFS read it by OPEN, not at the data port."""
     host, port = split_address(holder.address)
     member = members.get(holder.node)
     web = split_address(member.web)[1] if member and member.web else 0
