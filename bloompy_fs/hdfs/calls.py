@@ -38,9 +38,11 @@ class Client:
 
     Attributes:
         session: of its writes.
+        late_until_s: until this time, calls of others do not wait for its next call (see `gathering`).
     """
 
     session: str
+    late_until_s: float = 0.0
     _last: deque[tuple[float, int]] = field(factory=deque)
     _acked: int = 0
 
