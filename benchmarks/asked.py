@@ -15,7 +15,8 @@ TEN = {
     "How long does it stand still when its leader is killed?":
         ("{leader killed to next commit, bloompy, median|s} s; etcd: {leader killed to next commit, etcd, median|s} s", "replicated_log"),
     "How many operations on names a second does the file system answer?":
-        ("{all but create: bloompy / HDFS|times} times as many as HDFS", "files"),
+        ("{mkdir over hdfs://: bloompy / HDFS|times} times as many as HDFS for mkdir, {stat over hdfs://: bloompy / HDFS|times} for stat, "
+         "{list 100 over hdfs://: bloompy / HDFS|times} for a listing", "hdfs_names"),
     "How fast does it write and read a large file?":
         ("writes {written: bloompy / HDFS|times} times and reads {read: bloompy / HDFS|times} times as fast as HDFS", "files"),
     "How much memory does a file without data take on a NameNode?":

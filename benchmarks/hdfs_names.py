@@ -109,7 +109,7 @@ def figures(small: bool = False) -> list[Figure]:
     if lacking := missing():
         print(f"not measured: it takes {lacking}", file=sys.stderr)
         return []
-    rounds, warming, count = (1, 1, 2) if small else (5, 15, 250)
+    rounds, warming, count = (1, 1, 2) if small else (7, 15, 250)
     with ExitStack() as stack:
         contestants = {OURS: bloompy(stack), THEIRS: real(stack)}
         clients = [stack.enter_context(ProcessPoolExecutor(1, multiprocessing.get_context("spawn"))) for _ in range(CLIENTS)]
