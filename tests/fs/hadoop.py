@@ -20,7 +20,8 @@ JAVAS = "2.7.3", "3.4.2"
 LIMIT_S = 240
 """No program of these tests runs for so long, unless it hangs."""
 _SNAKEBITE = r"""
-import os, runpy, sys, snakebite.commandlineparser
+import gc, os, runpy, sys, snakebite.commandlineparser
+gc.freeze()
 for line in sys.stdin:
     if not os.fork():
         sys.argv = line.rstrip("\n").split("\t")
