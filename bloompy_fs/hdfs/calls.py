@@ -85,6 +85,11 @@ class Call:
     _rows: int = 0
     _work: Coroutine[Any, Any, Answer] | None = None
 
+    @property
+    def has_written(self) -> bool:
+        """Whether it has asked for a write."""
+        return self._rows > 0
+
     def next_number(self) -> int:
         """That of its next write."""
         self._rows += 1

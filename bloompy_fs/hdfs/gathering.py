@@ -1,8 +1,9 @@
 """Imperative: calls of several clients share a tick and an fsync. A tick with eight rows takes little longer than a tick with one.
 
 Most clients call again as soon as they have an answer. If the NameNode never waited, it would serve one half of them while the other half
-calls: two ticks and two fsyncs where one would do. So calls wait for the clients that were answered last, like commits in PostgreSQL with
-`commit_delay`. A client that is alone never waits, and nobody waits for a client that came late a moment ago.
+calls: two ticks and two fsyncs where one would do. So calls wait for the writers that were answered last, like commits in PostgreSQL with
+`commit_delay`. A client that is alone never waits, and nobody waits for a client that came late a moment ago. The port expects no readers:
+they need no fsync, so waiting for them costs more than it saves.
 """
 
 from __future__ import annotations
