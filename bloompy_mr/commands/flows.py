@@ -1,0 +1,101 @@
+"""`bloompy mr flow` and `columns`: rules over files."""
+
+from __future__ import annotations
+
+from contextlib import ExitStack
+
+import click
+
+from bloompy.base.display import printable
+from bloompy.tools.options import secret_option
+from bloompy.tools.output import data_of, json_option, prints_to_stderr, write_json, write_out
+from bloompy.tools.targets import Target
+from bloompy_mr.commands.group import connection_options, mr, needed
+from bloompy_mr.commands.watching import watched
+
+
+@mr.command()
+@click.argument("target", type=Target(), metavar="MODULE:CLASS")
+@click.argument("given", nargs=-1, metavar="[NAME=VALUE]...")
+@click.option("--ticks", default=1, show_default=True, type=click.IntRange(1), help="Number of ticks, for rules with <+, <- and <+-.")
+@click.option("--work", help="Directory for finished steps, local or fs://host:port/path. An interrupted run continues from them.")
+@click.option("--workers", type=click.IntRange(1), help="Without --jobtracker: number of tasks that run at once.  [default: all cores]")
+@click.option(
+    "--small-mb", type=click.FloatRange(0), default=16.0, show_default=True, help="Inputs of up to this many MiB together need no job."
+)
+@click.option("--explain", "explains", is_flag=True, help="Show which jobs are needed, without running them.")
+@click.option("--quiet", is_flag=True, help="Show only the result, not the progress.")
+@json_option
+@connection_options
+def flow(
+    target: str,
+    given: tuple[str, ...],
+    jobtracker: str | None,
+    ticks: int,
+    work: str | None,
+    workers: int | None,
+    small_mb: float,
+    explains: bool,
+    quiet: bool,
+    as_json: bool,
+    secret: bytes | None,
+    timeout_s: float,
+) -> None:
+    """Run a Flow: rules over files.
+
+    Example: bloompy mr flow reports.py:TopUrls visits='2026-03/*.csv' top=top.csv
+
+    NAME is a data set, an output or a param of the class. Outputs without a path are printed.
+    Without --jobtracker, everything runs on this machine.
+    """
+    from bloompy_mr.client import Client
+    from bloompy_mr.cluster import LocalCluster
+    from bloompy_mr.flows.command import data_of_rows, flow_of, is_in_file_system, shown, summary, told_shortly
+
+    with watched(quiet) as bar, ExitStack() as stack:
+        with prints_to_stderr():
+            made, outputs = flow_of(target, given)
+        client = None
+        if jobtracker:
+            client = stack.enter_context(Client(jobtracker, secret=needed(secret), timeout_s=timeout_s))
+        elif secret and is_in_file_system(made, given):
+            client = stack.enter_context(LocalCluster(1, map_slots=workers, reduce_slots=workers, secret=secret)).client
+        small = int(small_mb * (1 << 20))
+        if explains:
+            with prints_to_stderr(), told_shortly():
+                explanation = made.explain(on=client, small=small)
+            write_json(data_of(explanation)) if as_json else write_out(str(explanation))
+            return
+        with prints_to_stderr(), told_shortly():
+            found = made.run(on=client, workers=workers, work=work, small=small, ticks=ticks, progress=bar.show_step)
+    if as_json:
+        steps = [data_of(one, seconds="time_s") for one in found.steps]
+        bad = {name: one.count for name, one in found.bad.items()}
+        rows = {name: data_of_rows(made, name) for name in outputs}
+        write_json({"outputs": rows, "steps": steps, "bad": bad, "time_s": found.seconds})
+        return
+    for name in outputs:
+        write_out("\n".join(shown(made, name)))
+    if not quiet:
+        click.echo(summary(made), err=True)
+
+
+@mr.command()
+@click.argument("path")
+@click.option(
+    "--format", type=click.Choice(["csv", "tsv", "jsonl", "parquet", "lines"]), help="Format of the files.  [default: from their names]"
+)
+@click.option("--encoding", help="Encoding of files without a byte-order mark, such as cp1252.  [default: Unicode]")
+@secret_option
+def columns(path: str, format: str | None, encoding: str | None, secret: bytes | None) -> None:
+    """Print a Flow that reads files.
+
+    PATH is a file, a directory or a glob. The first records show which types the columns have, and how the files write missing values,
+    numbers and dates.
+    """
+    from bloompy_mr.flows.formats.guessing import guessed
+
+    found = guessed(path, secret or b"", encoding, format)
+    click.echo(found.declaration(path))
+    if found.left_out:
+        click.echo(f"columns left out, because a Flow cannot declare them: {', '.join(map(printable, found.left_out))}", err=True)

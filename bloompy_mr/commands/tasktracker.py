@@ -1,0 +1,61 @@
+"""`bloompy mr tasktracker`."""
+
+from __future__ import annotations
+
+import logging
+from typing import Any
+
+import click
+
+from bloompy.tools.options import Renamed, secret_option
+from bloompy.tools.serving import Serving, serving_options
+from bloompy.tools.signals import StopSignal
+from bloompy_mr.commands.group import jobtracker_option, known, mr, needed
+
+_LOG = logging.getLogger(__name__)
+QUIET_S = 1.0
+"""After so long a server says whom it cannot reach."""
+
+
+@mr.command("tasktracker")
+@jobtracker_option
+@click.option("--listen", metavar="HOST:PORT", help="Address to listen on.  [default: a free port that the JobTracker can reach]")
+@click.option("--host", help="Name of this machine, as its DataNode uses it, to run tasks near their input.  [default: the host name]")
+@click.option(
+    "--data-dir", "--directory", cls=Renamed, type=click.Path(file_okay=False), help="Directory for its files.  [default: a temporary one]"
+)
+@click.option("--map-slots", default=2, show_default=True, type=click.IntRange(0), help="Number of map tasks that run at once.")
+@click.option("--reduce-slots", default=2, show_default=True, type=click.IntRange(0), help="Number of reduce tasks that run at once.")
+@click.option("--heartbeat-s", default=1.0, show_default=True, help="Time between heartbeats.")
+@click.option("--memory-mb", default=0, help="Memory limit of a task, in MiB.  [default: no limit]")
+@click.option("--task-timeout-s", default=600.0, show_default=True, help="A task fails after this time without progress.")
+@secret_option
+@serving_options
+def tasktracker_command(
+    jobtracker: str | None,
+    data_dir: str | None,
+    memory_mb: int,
+    task_timeout_s: float,
+    secret: bytes | None,
+    serving: Serving,
+    **given: Any,
+) -> None:
+    """Run a TaskTracker, which runs tasks. Ctrl-C stops it."""
+    from bloompy_mr.seen.monitored import tasktracker_health, tasktracker_metrics
+    from bloompy_mr.tracker.pool import Limits
+    from bloompy_mr.tracker.tasktracker import TaskTracker
+
+    limits = Limits(memory_mb << 20, task_timeout_s, given["map_slots"] + given["reduce_slots"])
+    tracker = TaskTracker(known(jobtracker), secret=needed(secret), directory=data_dir, limits=limits, **given)
+    said = ""
+    with (
+        StopSignal() as stop,
+        tracker,
+        serving.shown(tracker.node, secret, lambda: tasktracker_metrics(tracker), lambda: tasktracker_health(tracker)),
+    ):
+        serving.begin(f"tasktracker {tracker.address}", tracker.address)
+        while not stop.wait(QUIET_S):
+            trouble = tracker.trouble
+            if trouble and trouble != said:
+                said = trouble
+                _LOG.warning("cannot reach the JobTracker at %s (%s); still trying", jobtracker, trouble)
