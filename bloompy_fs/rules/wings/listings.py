@@ -20,9 +20,11 @@ class Listings(Permissions, Times):
 
     chunk_bytes = table("fid: int -> size: int", durable=True, default=CHUNK_BYTES)
     children = scratch("fid -> n", default=0)
-    page = scratch("session, reqid -> limit, entries", default=(0, ()))
+    sorted_names = scratch("session, reqid -> parent, limit, entries")
+    page = scratch("session, reqid, parent, name, turn, limit")
     asked_about = scratch("fid")
     about = scratch("fid -> told")
+    listing = scratch("session, reqid -> entries", default=())
 
     @rule
     def count_children(self) -> None:
@@ -38,22 +40,23 @@ class Listings(Permissions, Times):
     @rule
     def tell(self) -> None:
         self.about <= ((i.fid, (i.fid, i.is_dir, self.fsize[i].size, i.replication, i.time,
-                                self.rights[i].owner or self.superuser.user, group_of(self.rights[i].group),
-                                permission_of(self.rights[i].permission, i.is_dir),
+                                r.owner or self.superuser.user, group_of(r.group), permission_of(r.permission, i.is_dir),
                                 self.modified[i].time if i in self.modified else i.time,
                                 self.accessed[i].time if i in self.accessed else i.time,
                                 0 if i.is_dir else self.chunk_bytes[i].size,
                                 self.children[i].n - len([u for u in self.unfinished if self.by_id[u].parent == i.fid]),
                                 i in self.open_file))
-                       for x in self.asked_about for i in self.by_id(x))
+                       for x in self.asked_about for i in self.by_id(x) for r in [self.rights[i]])
 
     @rule
     def look(self) -> None:
-        self.page <= (row(a, entries=by_name(i.name, i.fid)) for a in self.to_ls if a in self.allowed
-                      for i in self.inode(parent=self.found[a].fid) if i.name > a.after and i not in self.unfinished)
-        self.asked_about <= (fid for p in self.page for name, fid in p.entries[: p.limit])
+        self.sorted_names <= (row(a, parent=i.parent, entries=by_name(i.name, i.fid)) for a in self.to_ls if a in self.allowed
+                              for i in self.inode(parent=self.found[a].fid) if i.name > a.after and i not in self.unfinished)
+        # For subclasses, which may read a page row by row.
+        self.page <= (row(s, name=name, turn=turn) for s in self.sorted_names for turn, (name, fid) in enumerate(s.entries[: s.limit]))
+        self.asked_about <= (fid for s in self.sorted_names for name, fid in s.entries[: s.limit])
         self.asked_about <= (row(self.found[a]) for a in self.allowed(op="stat"))
-        self.result <= (row(a, value=(self.found[a].fid, tuple([(name, *self.about[fid].told)
-                                                                 for name, fid in self.page[a].entries[: a.limit]])))
-                        for a in self.to_ls if a in self.allowed)
+        self.listing <= (row(s, entries=tuple([(name, *self.about[fid].told) for name, fid in s.entries[: s.limit]]))
+                         for s in self.sorted_names)
+        self.result <= (row(a, value=(self.found[a].fid, self.listing[a].entries)) for a in self.allowed(op="ls"))
         self.result <= (row(a, value=self.about[self.found[a]].told) for a in self.allowed(op="stat"))
