@@ -1,6 +1,6 @@
 """The rules of MapReduce. They run without the rest of this package, but for `jobs.questions` and `jobs.signature`.
 
-Begin with `relations`, what a JobTracker knows. `jobs`, `attempts` and `trackers` say what becomes of these; `fcfs` gives tasks to
-trackers, some ahead (`windows`); `late` runs slow ones again, and `short_jobs` finds them sooner. `jobtracker` has all together. `slots`
-is the TaskTracker, and `messages` what they say to each other.
+Begin with `relations`, what a JobTracker knows. `jobs`, `attempts` and `trackers` say what becomes of these; `fcfs` gives the tasks
+of `queues` to trackers, some ahead (`windows`); `late` runs slow ones again, and `short_jobs` finds them sooner. `jobtracker` has all
+together. `slots` is the TaskTracker, and `messages` what they say to each other.
 """

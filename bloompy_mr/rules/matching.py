@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from heapq import heapify, heappop, heappush, heapreplace
 from typing import Any, TypeAlias
 
 from bloompy import aggregate
@@ -25,31 +27,68 @@ def speculative_rank(priority: int, submit: float, jobid: int) -> Rank:
     return priority, submit, jobid, SPECULATIVE, 0, 0
 
 
+def is_far(rank: Rank) -> bool:
+    """Whether a page is for all trackers, and its tasks have neither failed nor begun."""
+    return rank[3] in (ANY, REDUCE)
+
+
+def need(running: int, minimum: float, weight: float) -> tuple[int, float]:
+    """The place of a pool, the least first: pools below their minimum, then the others by what they run for their weight."""
+    return (0, running / minimum) if running < minimum else (1, running / weight)
+
+
 @aggregate
 def greedy_matching(candidates: list[Any]) -> tuple[Any, ...]:
     """Which task goes to which tracker.
 
-    Walks the tasks from the least rank on, those of one rank by number. A task is given once, a tracker at most as many tasks as it
-    has room for. Among trackers for which a task has one rank it goes to the one with most slots free (or least that waits
-    there), then to the least name. So whenever there is room for a task, it is given.
+    The pool in greatest need gets a task, then the pool that is in greatest need after that. Once a pool has got all that it can from its
+    pages, the others wait for the next tick, in which it shows its next page.
 
     Args:
-        candidates: (rank, job, tasks, free slots of the tracker, its room for such tasks, tracker).
+        candidates: (pool, its share, rank, job, tasks, whether the job is held, free slots of the tracker, its room for them, tracker).
 
     Returns:
-        (job, task, tracker) of the tasks given, by rank. O(n log n) for n tasks of candidates.
+        (job, task, tracker) of the tasks given. The tracker is "" if there was one, but the job is held.
     """
-    free = {tracker: slots for *_, slots, _, tracker in candidates}
-    taken, offers = dict.fromkeys(free, 0), dict[Any, list[tuple[str, int]]]()
-    for rank, jobid, tasks, _, room, tracker in candidates:
-        for taskid in tasks:
-            offers.setdefault((rank, jobid, taskid), []).append((tracker, room))
-    given: dict[tuple[int, int], str] = {}
-    for _, jobid, taskid in sorted(offers):
-        if (jobid, taskid) in given:
-            continue
-        open_trackers = [(taken[tracker] - free[tracker], tracker) for tracker, room in offers[_, jobid, taskid] if taken[tracker] < room]
-        if open_trackers:
-            tracker = given[jobid, taskid] = min(open_trackers)[1]
-            taken[tracker] += 1
+    shares, load, given = dict[str, Any](), dict[str, int](), dict[tuple[int, int], str]()
+    pages = dict[str, dict[Any, list[Any]]]()
+    for pool, share, rank, jobid, tasks, held, free, room, tracker in candidates:
+        shares[pool], load[tracker] = share, -free
+        pages.setdefault(pool, {}).setdefault((rank, jobid, tasks, held), []).append((-free, tracker, room - free))
+    turns = sorted((need(*share[:3]), pool, share[0], _walk(pages[pool], load, given)) for pool, share in shares.items())
+    while turns:
+        _, pool, running, walk = heappop(turns)
+        before, minimum, weight, most = shares[pool]
+        if running < most and next(walk, False):
+            heappush(turns, (need(running + 1, minimum, weight), pool, running + 1, walk))
+        elif before < running < most:
+            break
     return tuple((*task, tracker) for task, tracker in given.items())
+
+
+def _walk(pages: dict[Any, list[Any]], load: dict[str, int], given: dict[tuple[int, int], str]) -> Iterator[bool]:
+    """Gives one task of a pool in each step: from the least rank on, those of one rank by number, each once."""
+    offers = dict[Any, list[list[Any]]]()
+    for (rank, jobid, tasks, held), trackers in pages.items():
+        heapify(trackers)
+        for taskid in tasks[:1] if held else tasks:
+            offers.setdefault((rank, jobid, taskid, held), []).append(trackers)
+    for (_, jobid, taskid, held), heaps in sorted(offers.items()):
+        if (jobid, taskid) not in given and (found := [heap[0] for heap in heaps if _has_room(heap, load)]):
+            tracker = given[jobid, taskid] = "" if held else min(found)[1]
+            if tracker:
+                load[tracker] += 1
+                yield True
+
+
+def _has_room(heap: list[Any], load: dict[str, int]) -> bool:
+    """Brings the tracker with most free slots, then of least name, to the top of a heap of (load beyond its slots, tracker, limit)."""
+    while heap:
+        seen, tracker, limit = heap[0]
+        if load[tracker] >= limit:
+            heappop(heap)
+        elif load[tracker] > seen:
+            heapreplace(heap, (load[tracker], tracker, limit))
+        else:
+            return True
+    return False

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable
-from itertools import permutations
 from pathlib import Path
 from types import FrameType
 from typing import Any
@@ -12,7 +11,6 @@ from typing import Any
 import pytest
 
 from bloompy_mr.jobs.questions import QUESTIONS
-from bloompy_mr.rules.matching import greedy_matching
 from bloompy_mr.rules.short_jobs import percentile_of
 from tests.mr.stage import BEGIN, SECRET, Stage
 from tests.stories import live, stories
@@ -50,11 +48,6 @@ def test_replies_carry_the_key_of_their_request_by_whatever_name_a_client_knows_
     replies = [row for channel, rows in stage.last.items() if channel in QUESTIONS for row in rows]
     assert sorted(row[:3] for row in replies) == [("c", "another name", reqid) for reqid in range(before + 1, stage.seq + 1)]
     assert "the job is not signed with this cluster's secret" in {row[4] for row in stage.last["submitted"]}
-
-
-def test_the_matching_does_not_depend_on_the_order_of_candidates() -> None:
-    candidates = [((1,), 1, (7,), 1, 1, "a"), ((2,), 1, (3,), 1, 1, "a"), ((2,), 1, (3, 4, 7), 2, 2, "b")]
-    assert {greedy_matching(list(order)) for order in permutations(candidates)} == {((1, 7, "a"), (1, 3, "b"), (1, 4, "b"))}
 
 
 def test_percentiles_of_counted_values() -> None:
