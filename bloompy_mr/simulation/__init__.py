@@ -1,0 +1,23 @@
+"""Try a scheduling policy on a simulated cluster: the real JobTracker, with TaskTrackers that only pretend to work.
+
+    from bloompy_mr import JobTracker
+    from bloompy_mr.simulation import SimulatedCluster, SimulatedJob, simulate
+
+    jobs = [SimulatedJob(maps=40, map_s=60, reduces=4, reduce_s=30)]
+    (result,) = simulate(JobTracker, jobs, SimulatedCluster(trackers=10, slow=1), seed=1)
+    print(result.took_s)
+
+Messages take no time and always arrive, so thousands of trackers fit into one process. To test rules under lost messages, use
+`bloompy.sim` instead.
+
+Begin with `running`, which ticks the JobTracker. `model` describes jobs and cluster, `trackers` runs attempts, and `work` knows how long
+they take.
+"""
+
+from __future__ import annotations
+
+from bloompy_mr.simulation.model import SimulatedCluster, SimulatedJob
+from bloompy_mr.simulation.results import AttemptResult, JobResult
+from bloompy_mr.simulation.running import Simulator, simulate
+
+__all__ = ["AttemptResult", "JobResult", "SimulatedCluster", "SimulatedJob", "Simulator", "simulate"]

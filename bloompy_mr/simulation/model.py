@@ -1,0 +1,96 @@
+"""What a simulation is given: jobs and a cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from math import inf
+from numbers import Integral, Real
+from typing import Any
+
+from attrs import field, frozen
+
+from bloompy.errors import UsageError
+
+
+def _number(least: float = -inf, *, whole: bool = False, above: bool = False) -> Callable[[Any, Any, Any], None]:
+    """A validator for finite numbers from `least` on, or above it."""
+    wanted = "a whole number" if whole else "a number"
+    if least > -inf:
+        wanted += f" above {least:g}" if above else f" of {least:g} or more"
+
+    def check(_: Any, attribute: Any, value: Any) -> None:
+        is_number = isinstance(value, Integral if whole else Real) and not isinstance(value, bool) and abs(float(value)) < inf
+        if not is_number or value < least or (above and value == least):
+            raise UsageError(f"{attribute.name} is {value!r}", hint=f"give {wanted}")
+
+    return check
+
+
+@frozen(kw_only=True)
+class SimulatedJob:
+    """A job of a simulation: when it comes, and how much work it is.
+
+    Attributes:
+        maps, reduces: the numbers of tasks.
+        map_s: how long a map task usually takes, on a healthy tracker near its input.
+        reduce_s: how long a reduce task usually takes, once it has the output of all maps.
+        submit_s: when the job is submitted, in seconds since the simulation began.
+        user: who submits it. Fair sharing and capacity queues go by this.
+        priority: 0 runs before 1.
+        group: tables and pictures show the jobs of a group together. The default is the user.
+
+    Raises:
+        UsageError: a value is out of range.
+    """
+
+    maps: int = field(validator=_number(1, whole=True))
+    map_s: float = field(validator=_number(0))
+    reduces: int = field(default=0, validator=_number(0, whole=True))
+    reduce_s: float = field(default=0.0, validator=_number(0))
+    submit_s: float = field(default=0.0, validator=_number(0))
+    user: str = ""
+    priority: int = field(default=0, validator=_number(whole=True))
+    group: str = ""
+
+
+@frozen(kw_only=True)
+class SimulatedCluster:
+    """The machines of a simulation. Its seed decides which trackers are slow, which die and when, and where the input is.
+
+    Attributes:
+        trackers: the number of TaskTrackers.
+        map_slots, reduce_slots: how many tasks of each kind a tracker runs at once.
+        slow: how many trackers are slow.
+        slowdown: tasks take this many times as long on a slow tracker.
+        dying: how many trackers die while the jobs run. Each loses its attempts and its map output.
+        down_s: a dead tracker starts again after this time.
+        far_cost: a map takes this many times as long on a tracker that does not have its input. With 1, the input has no location.
+        replicas: how many trackers have the input of a map.
+        spread: tasks of a job differ in size. Each takes between 1 / spread and spread times the usual time.
+        heartbeat_s: seconds between two heartbeats of a tracker. The JobTracker counts a tracker as lost after ten.
+        tick_s: the JobTracker receives its messages this often. A shorter time is more exact, and needs more CPU time.
+
+    Raises:
+        UsageError: a value is out of range.
+    """
+
+    trackers: int = field(default=100, validator=_number(1, whole=True))
+    map_slots: int = field(default=2, validator=_number(1, whole=True))
+    reduce_slots: int = field(default=2, validator=_number(1, whole=True))
+    slow: int = field(default=0, validator=_number(0, whole=True))
+    slowdown: float = field(default=4.0, validator=_number(1))
+    dying: int = field(default=0, validator=_number(0, whole=True))
+    down_s: float = field(default=300.0, validator=_number(0))
+    far_cost: float = field(default=1.0, validator=_number(1))
+    replicas: int = field(default=3, validator=_number(1, whole=True))
+    spread: float = field(default=1.25, validator=_number(1))
+    heartbeat_s: float = field(default=3.0, validator=_number(0, above=True))
+    tick_s: float = field(default=0.5, validator=_number(0, above=True))
+
+    def __attrs_post_init__(self) -> None:
+        for name, some in (("slow", self.slow), ("dying", self.dying)):
+            if some > self.trackers:
+                raise UsageError(f"{some} of {self.trackers} trackers cannot be {name}", hint="give fewer, or more trackers")
+        if self.tick_s > self.heartbeat_s:
+            hint = "give a shorter time between ticks, or a longer one between heartbeats"
+            raise UsageError(f"tick_s is {self.tick_s:g}, more than heartbeat_s, {self.heartbeat_s:g}", hint=hint)

@@ -1,0 +1,52 @@
+"""What a simulation returns."""
+
+from __future__ import annotations
+
+from attrs import field, frozen
+
+from bloompy_mr.simulation.model import SimulatedJob
+
+
+@frozen
+class AttemptResult:
+    """An attempt that got a slot.
+
+    Attributes:
+        task: the number of the task in its job; maps come first.
+        n: counts the attempts of a task from 0.
+        kind: "map" or "reduce".
+        tracker: the name of the TaskTracker.
+        start_s, end_s: seconds since the job was submitted.
+        succeeded: whether it finished first. If not, it was killed or died with its tracker.
+        speculative: whether the JobTracker started it beside another attempt of the task.
+        near: whether a map ran on a tracker that has its input; None if the input has no location.
+    """
+
+    task: int
+    n: int
+    kind: str
+    tracker: str
+    start_s: float
+    end_s: float
+    succeeded: bool
+    speculative: bool
+    near: bool | None
+
+
+@frozen
+class JobResult:
+    """A job that has ended.
+
+    Attributes:
+        job: the job as it was given.
+        jobid: its number at the JobTracker.
+        status: SUCCEEDED, unless a policy ended it as FAILED or KILLED.
+        took_s: seconds from its submission to its end.
+        attempts: in the order of their start.
+    """
+
+    job: SimulatedJob
+    jobid: int
+    status: str
+    took_s: float
+    attempts: tuple[AttemptResult, ...] = field(repr=False)

@@ -1,0 +1,139 @@
+"""A simulated TaskTracker. It sends the messages of `rules/slots.py`, but its attempts only let time pass."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from itertools import count
+from typing import Any
+
+from bloompy_mr.jobs.questions import WAITING
+from bloompy_mr.simulation.agenda import Agenda
+from bloompy_mr.simulation.model import SimulatedCluster
+from bloompy_mr.simulation.work import Attempt, Key, Work
+
+JOBTRACKER = "jobtracker"
+"""The address of the JobTracker."""
+_LEAST_S = 1e-6
+
+
+class Tracker:
+    """A simulated TaskTracker; its name is also that of its host.
+
+    Attributes:
+        slowdown: attempts that start from now on take this many times as long.
+        alive: whether it runs.
+    """
+
+    def __init__(self, name: str, cluster: SimulatedCluster, agenda: Agenda, send: Callable[[str, tuple[Any, ...]], None]) -> None:
+        self.name, self.slowdown, self.alive = name, 1.0, True
+        self._cluster, self._agenda, self._send = cluster, agenda, send
+        self._seq, self._incarnation = count(1), 0
+        self._reset()
+
+    def _reset(self) -> None:
+        self._attempts: dict[Key, Attempt] = {}
+        self._free = {"map": self._cluster.map_slots, "reduce": self._cluster.reduce_slots}
+        self._waiting: dict[str, deque[Attempt]] = {"map": deque(), "reduce": deque()}
+        self._outputs: dict[int, tuple[Work, set[int]]] = {}
+
+    @property
+    def working(self) -> bool:
+        """Whether an attempt here will end by itself."""
+        return any(one.works_since is not None and one.end is None for one in self._attempts.values())
+
+    def die(self) -> None:
+        """Stop at once. Attempts and map output are lost."""
+        for attempt in self._attempts.values():
+            if attempt.end is None:
+                attempt.end = self._agenda.now
+        for work, taskids in self._outputs.values():
+            work.output_lost(taskids)
+        self.alive = False
+        self._reset()
+
+    def restart(self) -> None:
+        """Start again, empty."""
+        self.die()
+        self.alive, self._incarnation = True, self._incarnation + 1
+        self.heartbeat()
+
+    def heartbeat(self) -> None:
+        """Send a heartbeat, and the progress of all attempts."""
+        if not self.alive:
+            return
+        slots = self._cluster.map_slots, self._cluster.reduce_slots
+        self._send("heartbeat", (JOBTRACKER, self.name, next(self._seq), str(self._incarnation), self.name, self.name, *slots))
+        for attempt in self._attempts.values():
+            if attempt.end is None:
+                self._report(attempt, "RUNNING", WAITING if attempt.start is None else "", attempt.progress(self._agenda.now))
+
+    # -- messages of the JobTracker
+
+    def launch(self, key: Key, kind: str, work: Work) -> None:
+        """Start an attempt, or let it wait for a slot."""
+        if key in self._attempts:
+            return
+        attempt = self._attempts[key] = Attempt(key, kind, self.name, work)
+        if kind == "commit":
+            attempt.end = self._agenda.now
+            self._report(attempt, "DONE")
+        else:
+            self._waiting[kind].append(attempt)
+            self._fill(kind)
+
+    def commit(self, key: Key) -> None:
+        """Publish the output of an attempt, which takes no time."""
+        if attempt := self._attempts.get(key):
+            self._report(attempt, "COMMITTED")
+
+    def release(self, key: Key, state: str) -> None:
+        """An attempt has succeeded, or must stop."""
+        attempt = self._attempts.pop(key, None)
+        if attempt is None:
+            return
+        attempt.succeeded = state == "SUCCEEDED"
+        if attempt.end is None:
+            self._stop(attempt)
+        elif attempt.succeeded and attempt.kind == "map":
+            self._outputs.setdefault(key[0], (attempt.work, set()))[1].add(key[1])
+            attempt.work.output_ready(key[1])
+
+    def forget(self, jobid: int) -> None:
+        """A job is over."""
+        self._outputs.pop(jobid, None)
+
+    # -- attempts
+
+    def _fill(self, kind: str) -> None:
+        while self._waiting[kind] and self._free[kind]:
+            self._free[kind] -= 1
+            self._start(self._waiting[kind].popleft())
+
+    def _start(self, attempt: Attempt) -> None:
+        attempt.start = self._agenda.now
+        attempt.work.attempts.append(attempt)
+        if attempt.kind == "reduce":
+            attempt.shuffle = attempt.work.fetch(lambda: self._work(attempt))
+        else:
+            self._work(attempt)
+
+    def _work(self, attempt: Attempt) -> None:
+        attempt.works_since, attempt.takes_s = self._agenda.now, max(self.slowdown * attempt.work.takes_s(attempt), _LEAST_S)
+        self._agenda.at(self._agenda.now + attempt.takes_s, self._finish, attempt)
+
+    def _finish(self, attempt: Attempt) -> None:
+        if attempt.end is None:
+            self._report(attempt, "DONE")
+            self._stop(attempt)
+
+    def _stop(self, attempt: Attempt) -> None:
+        attempt.end = self._agenda.now
+        if attempt.start is None:
+            self._waiting[attempt.kind].remove(attempt)
+        else:
+            self._free[attempt.kind] += 1
+            self._fill(attempt.kind)
+
+    def _report(self, attempt: Attempt, state: str, phase: str = "", progress: float = 1.0) -> None:
+        self._send("report", (JOBTRACKER, self.name, *attempt.key, next(self._seq), state, phase, progress, (), ""))
