@@ -214,8 +214,7 @@ class Client:
 
             watch = watch_of(job, placed, early)
         jobid = self.submit_work(job, watch.placed if watch else placed, output, priority, watch)
-        for workplace in _without_orphans(left):
-            _log.warning("%s belongs to a job that was interrupted, or still runs elsewhere; if none runs, remove it", workplace)
+        _tidy(left)
         return jobid
 
     def submit_work(
@@ -440,6 +439,18 @@ def _check_output(output: str, secret: bytes) -> list[str]:
         what = "already contains output" if whole else f"already contains output, perhaps incomplete: it has {name}, but no {SUCCESS}"
         raise JobError(f"{output} {what}", hint="choose another directory, or remove this one")
     return leftovers(files, output)
+
+
+def free_output(output: str, secret: bytes) -> str:
+    """The name by which all machines know a directory for output, for `submit_work`. Raises JobError if it contains output already."""
+    output = _absolute(output)
+    _tidy(_check_output(output, secret))
+    return output
+
+
+def _tidy(workplaces: list[str]) -> None:
+    for workplace in _without_orphans(workplaces):
+        _log.warning("%s belongs to a job that was interrupted, or still runs elsewhere; if none runs, remove it", workplace)
 
 
 def _without_orphans(workplaces: list[str]) -> list[str]:

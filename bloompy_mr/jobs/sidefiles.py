@@ -20,6 +20,7 @@ from typing import BinaryIO
 
 from bloompy_mr.errors import InputError, JobError, OutputFailed
 from bloompy_mr.jobs.jobfile import SideFile
+from bloompy_mr.jobs.work import Renamed
 from bloompy_mr.places.storage import FS_SCHEME, Files, files_of, join
 from bloompy_mr.places.writing import Written, naming
 
@@ -30,17 +31,18 @@ UNTOUCHED_S = 1.0
 """When they were written last, as they say until somebody writes to them."""
 
 
-def sent(paths: Sequence[str], workplace: str, secret: bytes) -> tuple[SideFile, ...]:
+def sent(given: Sequence[str | Renamed], workplace: str, secret: bytes) -> tuple[SideFile, ...]:
     """Put side files where trackers find them.
 
     Args:
-        paths: as the user wrote them.
+        given: their paths as the user wrote them.
         secret: of the file systems.
 
     Raises:
         JobError: one is not there or no file, or two would have one name.
     """
-    names = [_names(path) for path in paths]
+    paths = [one.path if isinstance(one, Renamed) else one for one in given]
+    names = [[one.name] if isinstance(one, Renamed) else _names(one) for one in given]
     first = Counter(chain.from_iterable(_places(some[:1]) for some in names))
     all_names = Counter(chain.from_iterable(map(_places, names)))
     for path, some in zip(paths, names, strict=True):
@@ -143,7 +145,7 @@ class Store:
         if digest != one.digest:
             made.unlink()
             raise InputError(f"the side file {one.names[0]} has changed since the job was submitted", hint="submit the job again")
-        made.chmod(0o444)
+        made.chmod(0o555)  # it may be the program of a task
         os.utime(made, (UNTOUCHED_S, UNTOUCHED_S))
         made.rename(path)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, BinaryIO, ClassVar
+from typing import TYPE_CHECKING, Any, BinaryIO, ClassVar, NamedTuple
 
 from attrs import frozen
 
@@ -16,6 +16,13 @@ if TYPE_CHECKING:
     from bloompy_mr.places.splits import Split
     from bloompy_mr.worker.reducing import Shuffled
     from bloompy_mr.worker.trail import Trail
+
+
+class Renamed(NamedTuple):
+    """A side file that tasks find under another name, a relative path."""
+
+    path: str
+    name: str
 
 
 @frozen
@@ -30,6 +37,7 @@ class Task:
         secret: of the file systems.
         named: gives the file of another output, a directory of this name in that of the job, with a part for each task that asks for it.
         trail: told each record of a map, since the process that ran the task before has crashed.
+        attempt: the numbers of the job, the task and this attempt.
     """
 
     partition: int
@@ -39,6 +47,7 @@ class Task:
     secret: bytes = b""
     named: Callable[[str], BinaryIO] | None = None
     trail: Trail | None = None
+    attempt: tuple[int, int, int] = (0, 0, 0)
 
     def files(self, path: str) -> Files:
         """The file system that a path belongs to."""
@@ -60,7 +69,7 @@ class Work(ABC):
 
     name: str = ""
     keeps_state: bool = False
-    side_files: Sequence[str] = ()
+    side_files: Sequence[str | Renamed] = ()
 
     @property
     def reduce_tasks(self) -> int:

@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
 from logging import WARNING
+from typing import BinaryIO, TypeAlias
 
 import msgspec
 from attrs import define, field, frozen
@@ -19,6 +20,8 @@ from bloompy_mr.places.storage import FS_SCHEME, Block, Files, files_of
 from bloompy_mr.text.encodings import Encoding, named
 from bloompy_mr.text.form import Form, form_of
 from bloompy_mr.text.remarks import Remarks
+
+Examine: TypeAlias = Callable[[BinaryIO, str, Encoding | None, Remarks], Form]
 
 LEAST_BYTES = 1 << 20
 """No file is cut for the sake of more tasks into pieces shorter than this."""
@@ -180,7 +183,9 @@ class _Task:
         return PlacedSplit(replace(first, more=tuple(more)) if more else first, hosts)
 
 
-def files_in(inputs: Sequence[str], secret: bytes = b"", whole_files: bool = False, encoding: str | None = None) -> list[InputFile]:
+def files_in(
+    inputs: Sequence[str], secret: bytes = b"", whole_files: bool = False, encoding: str | None = None, examine: Examine = form_of
+) -> list[InputFile]:
     """The files that inputs stand for, and how they are written.
 
     Args:
@@ -189,6 +194,7 @@ def files_in(inputs: Sequence[str], secret: bytes = b"", whole_files: bool = Fal
         secret: of the file systems.
         whole_files: that none is to be cut; a compressed file never is.
         encoding: of files without a byte-order mark, as `Job.encoding`.
+        examine: finds out how a file is written, and rejects what the job cannot read.
 
     Raises:
         JobError: no input, no file there, or one that cannot be read as text.
@@ -204,7 +210,7 @@ def files_in(inputs: Sequence[str], secret: bytes = b"", whole_files: bool = Fal
         paths = [path for path in expanded if first.setdefault(path, pattern) == pattern]
         for path in set(expanded).difference(paths):
             remarks.add(path, "read only once, although several inputs contain it", WARNING)
-        forms = _each(partial(_form, files, wanted, remarks), paths)
+        forms = _each(partial(_form, examine, files, wanted, remarks), paths)
         for path, form in zip(paths, forms, strict=True):
             blocks = files.blocks(path)
             whole = whole_files or bool(form.packing)
@@ -228,9 +234,9 @@ def _each(look: Callable[[str], Form], paths: Sequence[str]) -> list[Form]:
     return found
 
 
-def _form(files: Files, wanted: Encoding | None, remarks: Remarks, path: str) -> Form:
+def _form(examine: Examine, files: Files, wanted: Encoding | None, remarks: Remarks, path: str) -> Form:
     with _unreadable(path), files.open(path) as source:
-        return form_of(source, path, wanted, remarks)
+        return examine(source, path, wanted, remarks)
 
 
 @contextmanager

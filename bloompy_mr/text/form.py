@@ -50,6 +50,26 @@ def form_of(source: BinaryIO, path: str, wanted: Encoding | None = None, remarks
         InputError: it cannot be read as text, as far as its beginning shows.
     """
     remarks = remarks or Remarks()
+    source, head, packing = _beginning(source, path, remarks)
+    encoding = _encoding(head, path, wanted, remarks)
+    _check_characters(head, path, encoding)
+    return Form(packing, encoding.name, encoding.errors, _remarked(_line_end(source, head, encoding.name), path, remarks))
+
+
+def form_of_bytes(source: BinaryIO, path: str, wanted: Encoding | None, remarks: Remarks) -> Form:
+    """As `form_of`, for jobs that take lines as bytes, in any encoding that extends ASCII.
+
+    Raises:
+        InputError: the file is not text, or its line ends have several bytes.
+    """
+    source, head, packing = _beginning(source, path, remarks)
+    if (name := marked(head) or shown(head)) not in ("", UNICODE):
+        raise InputError(f"{path} is in {name}, but this job splits lines at single bytes", hint=f"convert it: iconv -f {name} -t utf-8")
+    return Form(packing, line_end=_remarked(_line_end(source, head, UNICODE), path, remarks))
+
+
+def _beginning(source: BinaryIO, path: str, remarks: Remarks) -> tuple[BinaryIO, bytes, str]:
+    """The unpacked file, the bytes that were read from it, and how it is compressed."""
     head = source.read(HEAD_BYTES)
     if packing := packing_of(head):
         source.seek(0)
@@ -57,12 +77,13 @@ def form_of(source: BinaryIO, path: str, wanted: Encoding | None = None, remarks
         head = source.read(HEAD_BYTES)
         remarks.add(path, f"{packing} data, so one map task reads the whole file")
     _check_kind(head, packing, path)
-    encoding = _encoding(head, path, wanted, remarks)
-    _check_characters(head, path, encoding)
-    line_end = _line_end(source, head, encoding.name)
+    return source, head, packing
+
+
+def _remarked(line_end: str, path: str, remarks: Remarks) -> str:
     if line_end == "\r":
         remarks.add(path, "lines end with CR, because the file has no LF")
-    return Form(packing, encoding.name, encoding.errors, line_end)
+    return line_end
 
 
 def content(file: BinaryIO, path: str, form: Form, *, as_it_is: bool = False) -> BinaryIO:

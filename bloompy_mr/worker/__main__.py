@@ -169,7 +169,7 @@ class Worker:
         directory = self.directory / f"job-{start.jobid}" / f"{start.kind}-{start.taskid}-{start.n}.runs"
         trail = Trail(self.hello.trail) if start.careful else None
         try:
-            yield Task(start.partition, settings.reduces, directory, self.gauge, self.hello.fs_secret, named.open, trail)
+            yield Task(start.partition, settings.reduces, directory, self.gauge, self.hello.fs_secret, named.open, trail, self._attempt)
         finally:
             if trail:
                 trail.close()
