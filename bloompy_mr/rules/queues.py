@@ -27,9 +27,9 @@ class Queues(Relations):
     passed_over = scratch("jobid, kind")   # there was a free slot, far from its input
 
     served = scratch("tracker, incarnation, jobid")
-    due = scratch("jobid, kind -> priority, submit, pool")
-    waiting = scratch("jobid, taskid -> kind, priority, submit, pool, failed")
-    page = scratch("kind, pool, host, failed, rank -> jobid, tasks")
+    due = scratch("jobid, kind -> priority, submit")
+    waiting = scratch("jobid, taskid -> kind, priority, submit, failed")
+    page = scratch("kind, host, failed, rank -> jobid, tasks")
     next_page = scratch("kind, pool, host, failed, held -> rank")
     queued = scratch("kind, pool")         # has tasks that wait
     at_limit = scratch("kind, pool")
@@ -44,12 +44,11 @@ class Queues(Relations):
 
     @rule
     def queue(self) -> None:
-        jobs = (row(j, self.pool_of[j]) for j in self.active)
-        self.due <= (row(j, kind="map") for j in jobs)
-        self.due <= (row(j, kind="reduce") for j in jobs if self.finished[j.jobid, "map"].tasks >= self.slow_start * j.maps)
+        self.due <= (row(j, kind="map") for j in self.active)
+        self.due <= (row(j, kind="reduce") for j in self.active if self.finished[j.jobid, "map"].tasks >= self.slow_start * j.maps)
         # To answer early, they run from the first map on (NSDI'10 §3.1).
-        self.due <= (row(j, kind="reduce") for j in jobs if j in self.eager and self.served(jobid=j.jobid))
-        self.due <= (row(j, kind="commit") for j in jobs
+        self.due <= (row(j, kind="reduce") for j in self.active if j in self.eager and self.served(jobid=j.jobid))
+        self.due <= (row(j, kind="commit") for j in self.active
                      if self.finished[j.jobid, "map"].tasks == j.maps and self.finished[j.jobid, "reduce"].tasks == j.reduces)
         self.waiting <= (row(t, d, failed=t in self.failures) for d in self.due for t in self.task(jobid=d.jobid, kind=d.kind)
                          if t not in self.taken and self.failures[t].attempts < self.max_attempts)
@@ -59,7 +58,8 @@ class Queues(Relations):
         self.page <= (row(w, host=x.host, rank=rank(w.priority, w.submit, w.jobid, w.taskid, w.kind, w.failed, True),
                           tasks=agg.collect(w.taskid)) for w in self.waiting for x in self.task_loc(jobid=w.jobid, taskid=w.taskid))
         # A job that is held does not hide the jobs behind it.
-        self.next_page <= (row(p, held=not p.host and not p.failed and p in self.held, rank=agg.min(p.rank)) for p in self.page)
+        self.next_page <= (row(p, self.pool_of[p], held=not p.host and not p.failed and p in self.held, rank=agg.min(p.rank))
+                           for p in self.page)
         self.queued <= (row(f) for f in self.next_page)
         self.at_limit <= (row(s) for s in self.share if s.running >= s.most)
         self.front <= (row(f, p) for f in self.next_page if f not in self.at_limit for p in self.page(f))
