@@ -147,6 +147,7 @@ class Client:
         timeout_s: how long to wait for a reply, including retries.
         fs_secret: the secret of the file systems. The default is the secret of the cluster.
         quiet_s: after this time without an answer, the client logs a warning that names the server.
+        user: whose jobs these are, for fair sharing and queues. The default is your login name. The JobTracker does not check it.
     """
 
     def __init__(
@@ -158,7 +159,9 @@ class Client:
         timeout_s: float = 10.0,
         fs_secret: bytes | None = None,
         quiet_s: float = QUIET_S,
+        user: str | None = None,
     ) -> None:
+        self.user = user
         self.fs_secret = secret if fs_secret is None else fs_secret
         self.jobtracker, self.secret, self.timeout_s, self.quiet_s = jobtracker, secret, timeout_s, quiet_s
         self.listen = listen or own_address([jobtracker])
@@ -178,6 +181,7 @@ class Client:
         output: str,
         *,
         priority: int = 0,
+        user: str | None = None,
         split_bytes: int = SPLIT_BYTES,
         early: Callable[[EarlyOutput], object] | None = None,
         **changes: Any,
@@ -190,6 +194,7 @@ class Client:
             output: the directory for the output. All its files appear together when the job has succeeded. It may contain other files, but
                 no output.
             priority: jobs with a lower number run first.
+            user: whose job this is. The default is the user of the client.
             split_bytes: the size of the pieces into which large files are split. The default is 32 MiB, or less if slots would be idle.
             early: a function for partial results. `wait` calls it after 25, 50 and 75 % of the map tasks.
             changes: attributes of the job to change, such as reduces=4 or encoding="cp1252".
@@ -213,28 +218,32 @@ class Client:
             from bloompy_mr.online.early import watch_of
 
             watch = watch_of(job, placed, early)
-        jobid = self.submit_work(job, watch.placed if watch else placed, output, priority, watch)
+        jobid = self.submit_work(job, watch.placed if watch else placed, output, priority, watch, user)
         _tidy(left)
         return jobid
 
     def submit_work(
-        self, job: Job | Work, placed: Sequence[PlacedSplit], output: str, priority: int = 0, watch: Watch | None = None, **settings: Any
+        self, job: Job | Work, placed: Sequence[PlacedSplit], output: str, priority: int = 0, watch: Watch | None = None,
+        user: str | None = None, **settings: Any,
     ) -> int:
         """Submit work whose input is cut, and whose output directory is free; returns the number of the job.
 
         Args:
-            job, placed, output, priority: it.
+            job, placed, output, priority, user: it.
             watch: for early answers, which `wait` then looks for.
             settings: further ones (`jobfile.Settings`).
 
         Raises:
             as `submit`.
         """
+        user = user or self.user or getpass.getuser()
+        if not isinstance(user, str):
+            raise JobError(f"user={user!r:.200} is not a name", hint='write user="ann"')
         sent = partial(sidefiles.sent, job.side_files, secret=self.fs_secret)
         after = watch.after if watch else ()
         file = jobfile.make(job, tuple(one.split for one in placed), output, self.secret, sent, early=after, **settings)
         hosts = tuple(one.hosts for one in placed)
-        row = (job.name, getpass.getuser(), priority, len(placed), job.reduce_tasks, hosts, file.code, file.settings, file.signature)
+        row = (job.name, user, priority, len(placed), job.reduce_tasks, hosts, file.code, file.settings, file.signature)
         try:
             reply = self._questions.ask("submit", *row)
         except WireError as error:

@@ -19,7 +19,8 @@ from bloompy.tools.cluster import LocalServers
 from bloompy_mr.client import Client
 from bloompy_mr.errors import ClusterError
 from bloompy_mr.jobs.jobfile import output_of
-from bloompy_mr.jobtracker import JobTracker
+from bloompy_mr.jobtracker import FcfsJobTracker
+from bloompy_mr.policies import make_jobtracker
 from bloompy_mr.tracker.launched import Launched, launched
 from bloompy_mr.tracker.pool import Limits
 from bloompy_mr.tracker.tasktracker import TaskTracker
@@ -53,7 +54,8 @@ class LocalCluster(LocalServers):
         fs_secret: the secret of the file systems. The default is `secret`.
         memory_mb: the memory limit of a task, in MiB; 0 for no limit.
         task_timeout_s: a task fails after this time without progress.
-        parameters: params of the JobTracker.
+        parameters: params of the JobTracker, and how it schedules: `policy`, `shares`, `queues`, `locality_wait_s` and `speculation`
+            (see `bloompy_mr.policies.make_jobtracker`).
 
     Attributes:
         client: a connected `Client`.
@@ -64,7 +66,7 @@ class LocalCluster(LocalServers):
     MODULE = "bloompy_mr"
     secret: bytes
     address: str
-    jobtracker: JobTracker
+    jobtracker: FcfsJobTracker
     trackers: list[TaskTracker]
     client: Client
 
@@ -96,7 +98,7 @@ class LocalCluster(LocalServers):
         stack = self._stack
         self.launched += launched(self.count - len(self.launched))
         stack.callback(lambda: [one.end() for one in self.launched])  # those that no TaskTracker has taken
-        self.jobtracker = JobTracker(secret=self.secret, **self.parameters)
+        self.jobtracker = make_jobtracker(secret=self.secret, **self.parameters)
         stack.callback(self._discard_output)
         for one in (self.jobtracker.tracker, self.jobtracker.over):
             one.on_insert(self._tell)

@@ -17,6 +17,7 @@ import click
 from attrs import field, frozen
 
 from bloompy.base.display import closest, printable
+from bloompy.tools.options import FlagOrChoice
 from bloompy.tools.textfiles import read_text, warn_if_others_read
 
 NAME = "bloompy.toml"
@@ -145,6 +146,8 @@ class Entry:
 
 def _wanted(option: click.Option) -> tuple[tuple[type, ...], str, str]:
     """The types of an option's value in a file, in words, and an example."""
+    if isinstance(option, FlagOrChoice):
+        return (str, bool), "text", f'"{option.choices[0]}"'
     if option.is_flag:
         return (bool,), "true or false", "true"
     if isinstance(option.type, click.types.IntParamType):

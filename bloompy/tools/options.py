@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import copy
 import functools
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, TypeAlias
@@ -32,6 +32,34 @@ class Renamed(click.Option):
         shown = copy.copy(self)
         shown.opts = self.opts[:1]
         return shown
+
+
+class FlagOrChoice(click.Option):
+    """A flag --NAME/--no-NAME that also takes one of some choices: --NAME CHOICE. Files and variables can have either, too.
+
+    Args:
+        names: as for any flag.
+        choices: the command gets one of them. The flag alone means the first, and --no-NAME the last.
+    """
+
+    def __init__(self, names: Sequence[str], choices: Sequence[str], **about: Any) -> None:
+        super().__init__(names, **about)
+        self.choices = choices
+
+    def add_to_parser(self, parser: Any, context: click.Context) -> None:
+        """As a flag; then its first name again, as an option whose value can be left out."""
+        super().add_to_parser(parser, context)
+        click.Option(self.opts, is_flag=False, flag_value=self.choices[0]).add_to_parser(parser, context)
+
+    def type_cast_value(self, context: click.Context, value: Any) -> Any:
+        """The choice that a value stands for."""
+        with suppress(click.BadParameter):
+            return self.choices[0 if super().type_cast_value(context, value) else -1]
+        return click.Choice(self.choices).convert(value, self, context)
+
+    def get_help_record(self, context: click.Context) -> tuple[str, str] | None:
+        """As a choice."""
+        return f"{self.opts[0]} [{'|'.join(self.choices)}]", f"{self.help}  [default: {self.type_cast_value(context, self.default)}]"
 
 
 def shared_option(*names: str, **about: Any) -> Decorator:

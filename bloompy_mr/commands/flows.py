@@ -10,7 +10,7 @@ from bloompy.base.display import printable
 from bloompy.tools.options import secret_option
 from bloompy.tools.output import data_of, json_option, prints_to_stderr, write_json, write_out
 from bloompy.tools.targets import Target
-from bloompy_mr.commands.group import connection_options, mr, needed
+from bloompy_mr.commands.group import connection_options, mr, needed, user_option
 from bloompy_mr.commands.watching import watched
 
 
@@ -23,6 +23,7 @@ from bloompy_mr.commands.watching import watched
 @click.option(
     "--small-mb", type=click.FloatRange(0), default=16.0, show_default=True, help="Inputs of up to this many MiB together need no job."
 )
+@user_option
 @click.option("--explain", "explains", is_flag=True, help="Show which jobs are needed, without running them.")
 @click.option("--quiet", is_flag=True, help="Show only the result, not the progress.")
 @json_option
@@ -35,6 +36,7 @@ def flow(
     work: str | None,
     workers: int | None,
     small_mb: float,
+    user: str | None,
     explains: bool,
     quiet: bool,
     as_json: bool,
@@ -57,7 +59,7 @@ def flow(
             made, outputs = flow_of(target, given)
         client = None
         if jobtracker:
-            client = stack.enter_context(Client(jobtracker, secret=needed(secret), timeout_s=timeout_s))
+            client = stack.enter_context(Client(jobtracker, secret=needed(secret), timeout_s=timeout_s, user=user))
         elif secret and is_in_file_system(made, given):
             client = stack.enter_context(LocalCluster(1, map_slots=workers, reduce_slots=workers, secret=secret)).client
         small = int(small_mb * (1 << 20))

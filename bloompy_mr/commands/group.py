@@ -13,6 +13,10 @@ from bloompy.tools.options import client_options, shared_option
 
 jobtracker_option = shared_option("--jobtracker", metavar="HOST:PORT", help="Address of the JobTracker.")
 connection_options = client_options(jobtracker_option, timeout_s=10.0)
+user_option = click.option(
+    "--user", metavar="NAME", callback=lambda context, option, given: given and given.partition(":")[0],  # `bloompy fs` takes groups, too
+    help="Whose job this is, for fair sharing and queues.  [default: your login name]",
+)  # fmt: skip
 
 
 @click.group(cls=Commands)

@@ -9,7 +9,7 @@ import click
 
 from bloompy.base.display import printable
 from bloompy.tools.output import data_of, json_option, number_of, prints_to_stderr, write_json
-from bloompy_mr.commands.group import connection_options, mr, needed
+from bloompy_mr.commands.group import connection_options, mr, needed, user_option
 from bloompy_mr.commands.jobs import TIMES
 from bloompy_mr.commands.logs import first_lines, show_logs
 from bloompy_mr.commands.naming import job_named
@@ -30,6 +30,7 @@ LINES_SHOWN = 100
 @click.option("--reduces", type=click.IntRange(0), help="Number of reduce tasks.")
 @click.option("--encoding", help="Encoding of files without a byte-order mark, such as cp1252 or utf-8:replace.  [default: Unicode]")
 @click.option("--priority", default=0, help="Jobs with a lower number run first.")
+@user_option
 @click.option(
     "--split-mb",
     type=click.FloatRange(0, min_open=True),
@@ -55,6 +56,7 @@ def run(
     output: str,
     jobtracker: str | None,
     priority: int,
+    user: str | None,
     split_mb: float,
     workers: int | None,
     memory_mb: int,
@@ -87,6 +89,7 @@ def run(
             client, trackers = stack.enter_context(cluster).client, cluster.trackers
         else:
             client = stack.enter_context(Client(jobtracker, secret=needed(secret), timeout_s=timeout_s))
+        client.user = user
         split_bytes = max(1, int(split_mb * (1 << 20)))
         status = client.run(found, list(inputs), output, priority=priority, split_bytes=split_bytes, progress=bar.show, **given)
         bar.end()

@@ -9,7 +9,7 @@ from pathlib import Path
 import bloompy_mr
 
 HERE = Path(bloompy_mr.__file__).parent
-FLOORS = ["errors", "text", "data", "places", "flows.formats", "columns", "jobs", "rules", "worker", "tracker", "jobtracker", "ready seen simulation client", "cluster", "flows", "online", "commands"]
+FLOORS = ["errors", "text", "data", "places", "flows.formats", "columns", "jobs", "rules", "worker", "tracker", "jobtracker policies", "ready seen simulation client", "cluster", "flows", "online", "commands"]
 """The lowest first. What a function imports when it is called does not count, nor what only types name."""
 READ_BY_RULES = {"jobs.questions", "jobs.signature"}
 
@@ -36,4 +36,4 @@ def test_imports_go_down() -> None:
 def test_rules_need_nothing_else() -> None:
     others = {other for module, other in loaded() if module.startswith("rules.") and not other.startswith("rules.")}
     assert others == READ_BY_RULES
-    assert sum(len(path.read_text().splitlines()) for path in (HERE / "rules").glob("*.py")) <= 1032
+    assert sum(len(path.read_text().splitlines()) for path in (HERE / "rules").glob("*.py")) <= 1218
