@@ -14,6 +14,7 @@ from bloompy.ui.given import number
 from bloompy.ui.reasons import rules_of
 from bloompy_mr.jobs.questions import ANSWERED, WAITING
 from bloompy_mr.rules.short_jobs import LateForShortJobs
+from bloompy_mr.seen.unaided import saved_s
 
 WINDOW = 40
 """So many jobs are told of."""
@@ -35,7 +36,7 @@ def jobs(read: Read, given: Mapping[str, str]) -> dict[str, Any]:
         "rules", by which a second attempt is begun; "of", how many attempts the job had; "steps", the jobs of the same run of a flow, with
         what they fill. An attempt is {job, task, n, kind, number, tracker, asked, start, end, state, error, second, progress, slow, early}:
         it was `asked` for before it had a slot to `start` in; `slow` has, for a second one, the number of the first, how far it was, and
-        the seconds that it needed; `early` from how many maps it answered, and when.
+        the seconds that it needed; `early` from how many maps it answered, and when. "unaided" is as of `_unaided`.
     """
     read = cache(read)  # of an earlier moment of a simulation each look costs
     listed = [_job(read, row) for row in islice(reversed(read("job").values()), WINDOW)]  # type: ignore[call-overload]  # they are dicts
@@ -54,6 +55,7 @@ def jobs(read: Read, given: Mapping[str, str]) -> dict[str, Any]:
         told = sum(one["job"] == job["id"] for one in found["attempts"])
         found["of"] = sum(one[2] for one in states if one) if len(found["attempts"]) == BARS else told
         found["slower"] = _slower(found["attempts"], job["id"])
+        found["unaided"] = _unaided(read, job)
         found["rules"] = rules_of(LateForShortJobs, "slow") if any(one["slow"] for one in found["attempts"]) else ()
     return found
 
@@ -72,6 +74,12 @@ def _job(read: Read, row: tuple[Any, ...]) -> dict[str, Any]:
         "id": jobid, "name": name, "user": user, "status": status, "start": submit, "end": finish, "error": error,
         "maps": maps, "reduces": reduces, "done": sum(done),
     }  # fmt: skip
+
+
+def _unaided(read: Read, job: Mapping[str, Any]) -> dict[str, float | None] | None:
+    """{"end"}: an estimate of when a job that has succeeded would have ended without its speculative attempts; None if unknown."""
+    saved = saved_s(read, job["id"], job["maps"], job["reduces"]) if job["status"] == "SUCCEEDED" else None
+    return None if saved is None else {"end": job["end"] + saved if isfinite(saved) else None}
 
 
 def _steps(read: Read, jobid: int) -> list[dict[str, Any]]:

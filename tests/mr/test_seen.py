@@ -12,8 +12,10 @@ import pytest
 
 from bloompy.program import machine_of
 from bloompy.ui.page import page
+from bloompy_mr.jobtracker import FcfsJobTracker, JobTracker
 from bloompy_mr.seen import jobs as seen
 from bloompy_mr.seen.jobs import jobs
+from bloompy_mr.simulation import SimulatedCluster, SimulatedJob, Simulator, simulate
 from tests.mr.simulated import run_job
 from tests.ui.browser import browser, expect
 
@@ -45,6 +47,25 @@ def test_a_slow_tracker_is_seen_with_what_overtook_it(read: Callable[[str], Any]
             assert so_far_s + left_s == pytest.approx(180, rel=0.05)
             assert done == pytest.approx(so_far_s / 180, abs=0.05)
     assert [(tracker, round(times)) for tracker, times in answer["slower"]] == [("t3", 6)]
+
+
+@pytest.mark.parametrize(("maps", "reduces", "slowdown"), [(10, 0, 4), (9, 10, 4), (25, 5, 8)])
+def test_the_estimate_without_speculation_is_near_the_run_without_it(maps: int, reduces: int, slowdown: float) -> None:
+    work = [SimulatedJob(maps=maps, map_s=20, reduces=reduces, reduce_s=15)]
+    cluster = SimulatedCluster(trackers=6, slow=1, slowdown=slowdown, heartbeat_s=1.0, tick_s=1.0)
+    simulator = Simulator(JobTracker, work, cluster)
+    (aided,), (unaided,) = simulator.run(), simulate(FcfsJobTracker, work, cluster)
+    answer = jobs(machine_of(simulator.jobtracker).evaluator.read, {})
+    assert unaided.took_s > 1.3 * aided.took_s
+    assert answer["unaided"]["end"] - answer["job"]["start"] == pytest.approx(unaided.took_s, rel=0.1)
+
+
+@pytest.mark.parametrize(("slowdown", "expected"), [(1, None), (1e12, {"end": None})])
+def test_there_is_no_estimate_without_speculation_or_without_progress(slowdown: float, expected: Any) -> None:
+    cluster = SimulatedCluster(trackers=2, slow=1, slowdown=slowdown, spread=1.0)
+    simulator = Simulator(JobTracker, [SimulatedJob(maps=4, map_s=5)], cluster)
+    simulator.run()
+    assert jobs(machine_of(simulator.jobtracker).evaluator.read, {})["unaided"] == expected
 
 
 def test_steps_of_a_flow_and_early_answers_are_seen() -> None:
@@ -79,6 +100,7 @@ def test_the_page_shows_them_in_a_browser(read: Callable[[str], Any], tmp_path: 
         shown.goto(saved.as_uri())
         expect(shown.locator("h1")).to_have_text(re.compile(r"Job 1 took \d+ s<b>a job"))
         expect(shown.locator(".said p")).to_contain_text(re.compile(r"t3 takes 6(\.\d)? times as long as the others\."))
+        expect(shown.locator(".said p")).to_contain_text(re.compile(r"it would have taken about \d+ s \(an estimate\)\. t3"))
         expect(shown.locator("svg .bar.again[data-key]")).to_have_count(len(second))
         expect(shown.locator("svg .bar.beaten[data-key]")).to_have_count(len(second))
         expect(shown.locator(".jump")).to_have_count(len(second))

@@ -51,6 +51,11 @@ VIEWS.jobs = (() => {
     return one || there.filter((other) => own(other) && other.second).sort((a, b) => b.start - a.start)[0] || there.filter((other) => own(other) && done(other) && other.state === "FAILED")[0] || there.filter(own)[0] || there[0];
   }
 
+  /** In words what a job that has ended would have taken without its speculative attempts. */
+  const unaided = (time) => (time === null ? "Its time without speculative attempts is unknown: an overtaken attempt reported no progress."
+    : time - found.job.end < 0.02 * span() ? "Without speculative attempts it would have taken about as long (an estimate)."
+      : ["Without speculative attempts it would have taken about ", h("strong", {}, clock(time)), " (an estimate)."]);
+
   function said() {
     const job = found.job;
     if (!job) return h("div", {}, h("h1", {}, found.lost ? h("em", {}, "The JobTracker does not answer") : "There are no jobs yet"));
@@ -60,8 +65,8 @@ VIEWS.jobs = (() => {
     // What LATE expected when it began the second one: the only thing that is known of a run that did not happen.
     const alone = won.filter((one) => one.slow && one.slow[2] !== null).sort((a, b) => b.start + b.slow[2] - a.start - a.slow[2])[0], saved = alone && alone.start + alone.slow[2] - alone.end;
     const why = over && job.status !== "SUCCEEDED" ? clip(job.error.trim().split("\n").pop(), 160) : [
-      saved > 0.05 * span() ? ["Without its speculative attempt, ", name(alone), " would have run until about ", h("strong", {}, clock(alone.start + alone.slow[2])), `, not ${clock(alone.end)}`, slow.length ? ": " : "."] : null,
-      slow.map(([tracker, times], i) => `${i ? ", " : ""}${labels()[tracker]} takes ${times < 10 ? +times.toFixed(1) : Math.round(times)} times as long as the others`), slow.length ? "." : null].flat(9).filter(Boolean);
+      over && found.unaided ? unaided(found.unaided.end) : saved > 0.05 * span() ? ["Without its speculative attempt, ", name(alone), " would have run until about ", h("strong", {}, clock(alone.start + alone.slow[2])), `, not ${clock(alone.end)}`, "."] : null,
+      slow.length ? " " : null, slow.map(([tracker, times], i) => `${i ? ", " : ""}${labels()[tracker]} takes ${times < 10 ? +times.toFixed(1) : Math.round(times)} times as long as the others`), slow.length ? "." : null].flat(9).filter(Boolean);
     return [h("div", {}, h("h1", {}, head, h("small", {}, clip(plain(job.name), 40))), h("p", {}, why.length ? why : `${count(job.maps, "map")} and ${count(job.reduces, "reduce")} on ${count(Object.keys(found.trackers).length, "TaskTracker")}.`), steps()),
       h("div", { class: "aside" }, figure("tasks", tasks.toLocaleString("en")), figure("speculative", String(extra.length)), figure("finished first", String(won.length)))];
   }
