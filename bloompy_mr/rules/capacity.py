@@ -60,5 +60,6 @@ class Capacity(Fcfs):
         self.running <= (row(a, self.pool_of[a], tasks=agg.count()) for a in self.live)
         self.all_slots <= (row(c, slots=agg.sum(c.slots)) for c in self.capacity)
         # Also for queues in which nothing waits: speculative attempts must keep to the limit, too.
-        self.share <= (row(d, running=self.running[d].tasks, minimum=minimum, weight=weight, most=most) for d in self.due
-                       for s in self.all_slots(kind=d.kind) for minimum, weight, most in [terms(d.pool, self.queues, s.slots)])
+        self.share <= (row(s, pool=pool, running=self.running[s.kind, pool].tasks, minimum=minimum, weight=weight, most=most)
+                       for s in self.all_slots for pool in (*self.queues, DEFAULT)
+                       for minimum, weight, most in [terms(pool, self.queues, s.slots)])

@@ -40,5 +40,5 @@ class Fair(Fcfs):
     @rule
     def sharing(self) -> None:
         self.running <= (row(a, self.pool_of[a], tasks=agg.count()) for a in self.live)
-        self.share <= (row(d, running=self.running[d].tasks, minimum=minimum, weight=weight, most=inf)
-                       for d in self.due for minimum, weight in [self.shares.get(d.pool, Share())])
+        self.share <= (row(q, running=self.running[q].tasks, minimum=minimum, weight=weight, most=inf)
+                       for q in self.queued for minimum, weight in [self.shares.get(q.pool, Share())])
