@@ -13,7 +13,7 @@
         cluster.client.run(Job(map=words, combine=add, reduce=add), "books/*.txt", "counts")
 
 The `JobTracker` is a Bloom program: jobs, tasks, attempts and TaskTrackers are relations, and its two scheduling policies, FCFS and LATE,
-are rules (MapReduce, OSDI 2004; BOOM-MR, EuroSys 2010, section 3.3). It keeps jobs in memory, so it forgets them when it restarts. Each
+are rules (MapReduce, OSDI 2004; BOOM-MR, EuroSys 2010, section 3.3). On a `Node` with a store, its jobs survive a crash. Each
 `TaskTracker` runs map, combine and reduce functions in its own worker processes.
 
 Begin with `jobs`, which packs the user's functions; from there a job passes through the other folders. `places` finds the input, and

@@ -39,6 +39,7 @@ _log = logging.getLogger("bloompy.client")
 
 OVER = frozenset({"SUCCEEDED", "FAILED", "KILLED"})
 POLL_S, MOST_POLL_S = 0.01, 0.5
+RESTART_S = 600.0
 
 
 @frozen
@@ -148,6 +149,7 @@ class Client:
         fs_secret: the secret of the file systems. The default is the secret of the cluster.
         quiet_s: after this time without an answer, the client logs a warning that names the server.
         user: whose jobs these are, for fair sharing and queues. The default is your login name. The JobTracker does not check it.
+        restart_s: how long `wait` and `run` wait for a JobTracker that has stopped answering. With a store, it continues the job.
     """
 
     def __init__(
@@ -160,10 +162,12 @@ class Client:
         fs_secret: bytes | None = None,
         quiet_s: float = QUIET_S,
         user: str | None = None,
+        restart_s: float = RESTART_S,
     ) -> None:
         self.user = user
         self.fs_secret = secret if fs_secret is None else fs_secret
         self.jobtracker, self.secret, self.timeout_s, self.quiet_s = jobtracker, secret, timeout_s, quiet_s
+        self.restart_s = restart_s
         self.listen = listen or own_address([jobtracker])
         self._watches: dict[int, Watch] = {}
 
@@ -267,7 +271,8 @@ class Client:
         """
         reply = self._questions.ask("ask_status", jobid)
         if reply.status == "UNKNOWN":
-            raise UnknownJob(f"the JobTracker has no job {jobid}", hint="bloompy mr jobs lists all jobs")
+            hint = "bloompy mr jobs lists all jobs; a JobTracker without --store forgets them when it restarts"
+            raise UnknownJob(f"the JobTracker has no job {jobid}", hint=hint)
         *columns, attempts, counters = tuple(reply)[3:]
         values: list[Any] = [*columns, dict(attempts), dict(counters)]
         return JobStatus(*values)
@@ -283,7 +288,12 @@ class Client:
         Raises:
             JobFailed: the job failed, or somebody killed it. The message has the traceback of your code.
             TimeoutError: the job has not finished in time.
+            CallTimeout: the JobTracker has not answered for `restart_s`. UnknownJob: it has restarted without a store.
         """
+        with self._questions.patiently(self.restart_s, timeout_s):
+            return self._wait(jobid, progress, timeout_s)
+
+    def _wait(self, jobid: int, progress: Callable[[JobStatus], object] | None, timeout_s: float | None) -> JobStatus:
         began = time.monotonic()
         deadline = None if timeout_s is None else began + timeout_s
         look, obstacle, watch = began + QUIET_S, "", self._watches.get(jobid)

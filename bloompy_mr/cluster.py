@@ -34,7 +34,7 @@ class _Near(Client):
     """
 
     def __init__(self, cluster: LocalCluster) -> None:
-        super().__init__(cluster.address, secret=cluster.secret, fs_secret=cluster.fs_secret, quiet_s=inf)
+        super().__init__(cluster.address, secret=cluster.secret, fs_secret=cluster.fs_secret, quiet_s=inf, restart_s=0.0)
         self._cluster = cluster
 
     def _rest(self, jobid: int, pause_s: float) -> None:

@@ -325,7 +325,7 @@ class Node(Generic[P]):
     def _open_store(self) -> None:
         tables = tables_of(type(self.program))
         if self._store is None:
-            if tables:
+            if tables and getattr(self.program, "__needs_store__", True):
                 _LOG.warning("%s: %s would be durable, but the node has no store", self.program.me, ", ".join(tables))
             return
         if not tables:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from pathlib import Path
 from typing import Any
 
 import click
@@ -17,20 +18,27 @@ from bloompy_mr.commands.scheduling import scheduling_options
 @click.option(
     "--listen", default="127.0.0.1:9001", show_default=True, metavar="HOST:PORT", help="Address to listen on. Port 0 takes any free port."
 )
+@click.option("--store", type=click.Path(dir_okay=False), help="File that keeps jobs across restarts.  [default: memory only]")
 @click.option("--expiry-s", default=10.0, show_default=True, help="A TaskTracker is lost after this time without a heartbeat.")
 @scheduling_options
 @secret_option
 @serving_options
 def jobtracker_command(
-    listen: str, expiry_s: float, scheduling: dict[str, Any], secret: bytes | None, serving: Serving
+    listen: str, store: str | None, expiry_s: float, scheduling: dict[str, Any], secret: bytes | None, serving: Serving
 ) -> None:
     """Run a JobTracker, which schedules tasks. Ctrl-C stops it."""
+    from bloompy.monitoring.health import Health
     from bloompy.runtime.node import Node
+    from bloompy.tools.private import worded
     from bloompy_mr.policies import make_jobtracker
     from bloompy_mr.seen.monitored import jobtracker_health, jobtracker_metrics
 
     first_job = int(time.time()) * 20  # trackers may still know jobs of a JobTracker that ran a second before
     program = make_jobtracker(**scheduling, secret=needed(secret), first_job=first_job, expiry_s=expiry_s)
-    node = Node(program, listen=listen, secret=secret)
-    with serving.shown(node, secret, lambda: jobtracker_metrics(program), lambda: jobtracker_health(program)):
+    node = Node(program, listen=listen, secret=secret, store=store)
+
+    def health() -> Health:
+        return worded(jobtracker_health(program), Path(store)) if store else jobtracker_health(program)
+
+    with serving.shown(node, secret, lambda: jobtracker_metrics(program), health):
         node.run(lambda node: serving.begin(f"jobtracker {node.address}", node.address))

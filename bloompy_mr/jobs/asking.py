@@ -4,6 +4,10 @@ from __future__ import annotations
 
 import math
 import random
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
 from bloompy.errors import CallTimeout, WireError
@@ -26,20 +30,28 @@ class AsyncQuestions(Conversation):
         listen: own address, for the answers.
         timeout_s: for a question with all its retries.
         quiet_s: seconds without an answer after which a warning is logged.
+
+    Attributes:
+        has_answered: whether the JobTracker has ever answered this client.
     """
+
+    has_answered = False
 
     def __init__(self, jobtracker: str, secret: bytes, listen: str, timeout_s: float, quiet_s: float) -> None:
         answers = [name for name, schema in QUESTIONS.items() if schema.startswith("@client")]
         super().__init__(QUESTIONS, answers, [jobtracker], secret, timeout_s, _PATIENCE, listen)
         self.quiet_s, self._next = quiet_s, random.getrandbits(40) << 20  # a later client at this address has other numbers
 
-    async def ask(self, question: str, values: tuple[Any, ...]) -> Any:
-        """The answer to a question, which is a channel.
+    async def ask(self, question: str, values: tuple[Any, ...], timeout_s: float | None = None) -> Any:
+        """The answer to a question, which is a channel; `timeout_s` replaces that of the client.
 
         Raises:
             CallTimeout: the JobTracker does not answer, or has another secret. WireError: no message can hold the question.
         """
-        return await self.converse((question, values))
+        timeout_s = self.timeout_s if timeout_s is None else timeout_s
+        answer = await self.converse((question, values, timeout_s), timeout_s=timeout_s)
+        self.has_answered = True
+        return answer
 
     # -- what the conversation asks for
 
@@ -49,7 +61,7 @@ class AsyncQuestions(Conversation):
 
     def row_of(self, request: Request, acked: int) -> tuple[str, tuple[Any, ...]]:
         """Each question has a channel of its own."""
-        question, values = request.content
+        question, values, _ = request.content
         return question, (self.target, self._peer.address, request.number, *values)
 
     def number_of(self, row: Any) -> int:
@@ -59,7 +71,7 @@ class AsyncQuestions(Conversation):
     def unanswered(self, request: Request) -> Exception:
         """It may have arrived all the same."""
         hint = f"check that it runs there, and that its machine can reach this one at {self._peer.address}"
-        return CallTimeout(f"{self.named()}{self.troubles()} did not answer in {self.timeout_s:g} s", hint=hint)
+        return CallTimeout(f"{self.named()}{self.troubles()} did not answer in {round(request.content[2], 2):g} s", hint=hint)
 
     def unsendable(self, request: Request, error: str) -> Exception:
         """It has left this client nowhere."""
@@ -73,6 +85,28 @@ class AsyncQuestions(Conversation):
 class Questions(Blocking[AsyncQuestions]):
     """The same for programs without an event loop; use it by `with`."""
 
+    def __init__(self, client: AsyncQuestions) -> None:
+        super().__init__(client)
+        self._of_thread = threading.local()
+
     def ask(self, question: str, *values: Any) -> Any:
         """See `AsyncQuestions.ask`."""
-        return self._run(self._client.ask, question, values)
+        return self._run(self._client.ask, question, values, self._timeout_s())
+
+    @contextmanager
+    def patiently(self, restart_s: float, limit_s: float | None = None) -> Iterator[None]:
+        """Let the questions of this thread wait for a JobTracker that restarts: for `restart_s` each, and `limit_s` in all."""
+        before = getattr(self._of_thread, "patience", None)
+        self._of_thread.patience = restart_s, math.inf if limit_s is None else time.monotonic() + limit_s
+        try:
+            yield
+        finally:
+            self._of_thread.patience = before
+
+    def _timeout_s(self) -> float | None:
+        """A JobTracker that has never answered is more likely at another address than restarting."""
+        patience = getattr(self._of_thread, "patience", None)
+        if patience is None or not self._client.has_answered:
+            return None
+        restart_s, deadline = patience
+        return float(max(self._client.timeout_s, min(restart_s, deadline - time.monotonic())))

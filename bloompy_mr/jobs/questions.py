@@ -1,6 +1,8 @@
-"""The messages between clients and the JobTracker, by channel, and phases of attempts that have a meaning for all."""
+"""The messages between clients and the JobTracker, by channel; the phases of attempts that all know; the wording of answers."""
 
 from __future__ import annotations
+
+from math import isfinite
 
 WAITING = "WAITING"
 """The phase of an attempt that waits at its tracker for a slot."""
@@ -35,3 +37,20 @@ QUESTIONS = {
     "tracker_list": "@client: str, jobtracker: str, reqid: int -> trackers: tuple",
 }
 """A reply carries the key of its request."""
+
+MOST_COUNTERS = 10_000
+"""Those of all tasks together may be more than one answer holds."""
+
+
+def outpaced(n: int, progress: float, left_s: float) -> str:
+    """Why another attempt was begun beside the one of this number; "" for none."""
+    if n < 0:
+        return ""
+    done = f"attempt {n} was {progress:.0%} done".replace("%", " %")
+    return f"{done} and needed {left_s:.0f} s more" if isfinite(left_s) else f"attempt {n} had made no progress"
+
+
+def shown(totals: tuple[tuple[str, int], ...]) -> tuple[tuple[str, int], ...]:
+    """The counters of a job as they fit into one answer."""
+    more = len(totals) - MOST_COUNTERS
+    return (*totals[:MOST_COUNTERS], ("(counters not shown)", more)) if more > 0 else totals

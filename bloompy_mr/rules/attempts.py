@@ -14,7 +14,7 @@ from bloompy_mr.rules.windows import Windows
 class Attempts(Windows):
     """What becomes of attempts."""
 
-    grant = table("jobid: int, taskid: int -> n: int")
+    grant = table("jobid: int, taskid: int -> n: int", durable=True)
     notice = table("jobid: int, taskid: int, n: int, reduce_taskid: int, reduce_n: int, seq: int")
 
     holder = scratch("jobid, taskid -> n")
@@ -71,7 +71,8 @@ class Attempts(Windows):
         self.ending <= (row(r, rank=1) for r in self.report(state="FAILED") if r in self.live)
         self.ending <= (row(a, rank=1, state="FAILED", error=f"the TaskTracker at {a.tracker} did not start it within {self.launch_s:g} s; "
                             "check that the JobTracker can reach that address")
-                        for o in self.overdue for a in self.live if o.time - a.start > self.launch_s and a not in self.progress)
+                        for o in self.overdue if not self.recovering
+                        for a in self.live if o.time - a.start > self.launch_s and a not in self.progress)
         self.ending <= (row(a, rank=2, state="KILLED", error="another attempt finished first") for a in self.live if a in self.done)
         self.ending <= (row(a, rank=3, state="KILLED", error="the job has ended") for a in self.live if a in self.over)
         self.ending <= (row(a, rank=4, state="KILLED", error="lost with tracker " + a.tracker)

@@ -5,30 +5,11 @@ The last task of a job, `commit`, lets its output appear (see `output`); only th
 
 from __future__ import annotations
 
-from math import isfinite
-
 from bloompy import agg, param, periodic, row, rule, scratch, table
 from bloompy.base.display import counted
-from bloompy_mr.jobs.questions import FINAL, WAITING
+from bloompy_mr.jobs.questions import FINAL, WAITING, outpaced, shown
 from bloompy_mr.jobs.signature import refusal, terms_of
 from bloompy_mr.rules.relations import Relations
-
-MOST_COUNTERS = 10_000
-"""Those of all tasks together may be more than one answer holds."""
-
-
-def outpaced(n: int, progress: float, left_s: float) -> str:
-    """Why another attempt was begun beside the one of this number; "" for none."""
-    if n < 0:
-        return ""
-    done = f"attempt {n} was {progress:.0%} done".replace("%", " %")
-    return f"{done} and needed {left_s:.0f} s more" if isfinite(left_s) else f"attempt {n} had made no progress"
-
-
-def shown(totals: tuple[tuple[str, int], ...]) -> tuple[tuple[str, int], ...]:
-    """The counters of a job as they fit into one answer."""
-    more = len(totals) - MOST_COUNTERS
-    return (*totals[:MOST_COUNTERS], ("(counters not shown)", more)) if more > 0 else totals
 
 
 class Jobs(Relations):
@@ -39,9 +20,9 @@ class Jobs(Relations):
     retire_s = param(600.0)
     keep_jobs = param(100)
 
-    last_job = table("-> jobid: int", default=0)
-    submission = table("client: str, reqid: int -> jobid: int")
-    destination = table("jobid: int -> output: str")
+    last_job = table("-> jobid: int", default=0, durable=True)
+    submission = table("client: str, reqid: int -> jobid: int", durable=True)
+    destination = table("jobid: int -> output: str", durable=True)
     sweep = periodic(5.0)
 
     refused = scratch("client, reqid -> error")
@@ -50,6 +31,7 @@ class Jobs(Relations):
     new_job = scratch("client, reqid -> jobid")
     job_ending = scratch("jobid, rank, status, error")
     job_verdict = scratch("jobid -> ending")
+    newer = scratch("jobid -> jobs")
 
     asked = scratch("jobid")
     underway = scratch("jobid, taskid -> kind, progress")
@@ -169,8 +151,9 @@ class Jobs(Relations):
         self.answered <- (a for r in self.retired for a in self.answered(jobid=r.jobid))
         self.counter <- (c for r in self.retired for c in self.counter(jobid=r.jobid))
         self.submission <- (s for r in self.retired for s in self.submission(jobid=r.jobid))
-        # Name, status and times of the last keep_jobs jobs stay.
-        forgotten = (r for r in self.retired if r.jobid <= self.last_job.jobid - self.keep_jobs)
+        # Name, status and times of the last keep_jobs jobs stay. Their numbers have a gap at each restart.
+        self.newer <= (row(j, jobs=agg.rank(-j.jobid)) for s in self.sweep for j in self.job)
+        forgotten = (r for r in self.retired if self.newer[r].jobs >= self.keep_jobs)
         self.job <- forgotten
         self.over <- forgotten
         self.flow <- forgotten

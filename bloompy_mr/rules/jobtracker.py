@@ -15,6 +15,7 @@ class FcfsJobTracker(Jobs, Attempts, Trackers, Fcfs):
     """A JobTracker that serves first come, first served, and runs no task twice unless it must."""
 
     __views__ = {"jobs": "bloompy_mr.seen.jobs:jobs"}
+    __needs_store__ = False
     __known__, __silent__ = {"TaskTracker": "tracker"}, {"TaskTracker": "silent"}
 
 
@@ -27,9 +28,11 @@ class LateJobTracker(FcfsJobTracker, Reasons):
 class JobTracker(FcfsJobTracker, LateForShortJobs, Reasons):
     """Schedules tasks: first come, first served. It runs slow tasks a second time elsewhere (LATE, changed so that short jobs gain, too).
 
+    With `Node(JobTracker(…), store="jobs.db")`, its jobs continue after a restart. Without a store, it forgets them.
+
     Args:
         secret: the secret of the cluster. The JobTracker rejects jobs that are not signed with it.
-        first_job: job numbers begin after this one. Choose another number for each start, because TaskTrackers may still know old jobs.
+        first_job: job numbers begin after this one. Without a store, choose a higher one for each start: TaskTrackers may know old jobs.
         max_attempts: a job fails when one of its tasks has failed this often.
         launch_s: an attempt fails if its TaskTracker has not started it after this time. Such a TaskTracker can send, but not receive.
         expiry_s, check_s: a TaskTracker is lost after `expiry_s` without a heartbeat. The JobTracker checks that every `check_s`.

@@ -43,7 +43,7 @@ class Late(Fcfs):
 
     @rule
     def requests(self) -> None:
-        self.asks <= (row(f) for h in self.heartbeat for f in self.free(tracker=h.tracker)
+        self.asks <= (row(f) for h in self.heartbeat if not self.recovering for f in self.free(tracker=h.tracker)
                       if f.kind != "commit" and not self.front(kind=f.kind) and len(self.live(kind=f.kind, speculative=True))
                       < max(LEAST_CAP, int(self.speculative_cap * sum(c.slots for c in self.capacity(kind=f.kind)))))
 

@@ -26,7 +26,7 @@ class Native(Fcfs):
 
     @rule
     def stragglers(self) -> None:
-        self.asks <= (row(f) for h in self.heartbeat for f in self.free(tracker=h.tracker)
+        self.asks <= (row(f) for h in self.heartbeat if not self.recovering for f in self.free(tracker=h.tracker)
                       if f.kind != "commit" and not self.front(kind=f.kind))
         running = (row(a, self.progress[a]) for kind in ("map", "reduce") if self.asks(kind=kind)
                    for a in self.live(kind=kind) if a in self.active and a not in self.done)

@@ -78,7 +78,7 @@ class LateForShortJobs(Late):
     def slow_trackers(self) -> None:
         # A speculative attempt was faster than the first one there.
         self.outrun <= (row(a) for e in self.ended(state="KILLED") for a in self.attempt(e)
-                        if self.count_finished and not a.speculative and a in self.done and self.progress[a].phase != WAITING)
+                        if self.count_finished and not a.speculative and a in self.done for p in self.progress(a) if p.phase != WAITING)
         self.slow <= (row(r, tracker=q.tracker) for q in self.asks for r in self.rate(kind=q.kind, speculative=False)
                       if (r.tracker, r.jobid) in self.outrun and (q.tracker, r.jobid) not in self.outrun
                       and not self.live(jobid=r.jobid, taskid=r.taskid, speculative=True))

@@ -1,8 +1,8 @@
-"""TaskTrackers: registration by heartbeat, expiry."""
+"""TaskTrackers: registration by heartbeat, expiry, and the time after a restart of the JobTracker."""
 
 from __future__ import annotations
 
-from bloompy import agg, param, periodic, row, rule, scratch, table
+from bloompy import agg, bootstrap, param, periodic, row, rule, scratch, table
 from bloompy_mr.rules.relations import Relations
 
 
@@ -31,6 +31,16 @@ class Trackers(Relations):
         self.lost <= (row(s) for c in self.check for s in self.last_seen if c.time - s.time > self.expiry_s)
         self.tracker <- self.lost
         self.last_seen <- self.lost
+
+    @bootstrap
+    def restart(self) -> None:
+        self.recovering <= ((self.now,) for t in self.tracker)
+
+    @rule
+    def recovery(self) -> None:
+        # Trackers from the store have expiry_s to report again. Until then, no attempt counts as slow, or as not started.
+        self.last_seen <+ (row(tracker=t.name, time=self.now) for c in self.check for t in self.tracker if t.name not in self.last_seen)
+        self.recovering <- (r for c in self.check for r in self.recovering if c.time - r.since > self.expiry_s)
 
     @rule
     def missing(self) -> None:

@@ -60,7 +60,8 @@ services:
   jobtracker:
     <<: *server
     hostname: jobtracker
-    command: mr jobtracker --listen jobtracker:9001 --web 0.0.0.0:7070
+    command: mr jobtracker --listen jobtracker:9001 --store jobs.db --web 0.0.0.0:7070
+    volumes: [jobtracker:/data]
   tasktracker:
     <<: *server
     hostname: tasktracker
@@ -73,3 +74,4 @@ volumes:
   datanode1:
   datanode2:
   datanode3:
+  jobtracker:

@@ -11,10 +11,12 @@ from __future__ import annotations
 import os
 import shutil
 import signal
+import subprocess
 import sys
 import tarfile
 import tempfile
 import time
+from importlib import import_module
 from multiprocessing import get_context
 from pathlib import Path
 from typing import Any
@@ -22,6 +24,7 @@ from typing import Any
 from kept_places import HOST, MEMBERS, SECRET, served
 from kept_programs import CHUNK_BYTES, FILES, KEYS, ROWS, Ledger
 
+import bloompy_mr
 from bloompy import Node
 from bloompy_fs.blocking import Client as FsClient
 from bloompy_fs.cluster import LocalCluster
@@ -110,6 +113,25 @@ def _fill(client: FsClient) -> None:
     client.rm("/removed")
 
 
+def jobtracker(directory: Path) -> None:
+    """The store of a JobTracker as kill -9 leaves it: one job has succeeded, and the reduce of another waits for a slot."""
+    command = [sys.executable, "-m", "bloompy", "mr", "jobtracker", "--listen=127.0.0.1:0", f"--store={directory / 'jobs.db'}"]
+    server = subprocess.Popen(command, env={**os.environ, "BLOOMPY_SECRET": SECRET}, stdout=subprocess.PIPE, text=True)
+    address = server.stdout.readline().split()[-1]
+    with (
+        tempfile.TemporaryDirectory() as files,
+        bloompy_mr.TaskTracker(address, secret=SECRET.encode(), host="h1", reduce_slots=0),
+        bloompy_mr.Client(address, secret=SECRET.encode(), user="ann") as client,
+    ):
+        Path(files, "in").write_text("a b\nb c\n")
+        job = import_module("bloompy_mr.ready.wordcount").make()
+        client.run(job, f"{files}/in", f"{files}/done", name="done", reduce=None, combine=None, reduces=0, split_bytes=4)
+        running = client.submit(job, f"{files}/in", f"{files}/running", name="running", reduces=1, split_bytes=4)
+        _wait(lambda: client.status(running).maps_done == 2)
+        server.kill()
+        server.wait()
+
+
 def failure(directory: Path) -> None:
     """A failing run as `pytest --bloompy-save` keeps it, beside its test."""
     shutil.copy(Path(__file__).with_name("saved_failure.py"), directory / "test_lost.py")
@@ -121,7 +143,7 @@ def _wait(condition: Any) -> None:
         time.sleep(0.01)
 
 
-KINDS = (ledger, ledger_killed, replicas, file_system, replicated_file_system, partitioned_file_system, failure)
+KINDS = (ledger, ledger_killed, replicas, file_system, replicated_file_system, partitioned_file_system, jobtracker, failure)
 
 
 def main(target: Path, *names: str) -> None:

@@ -39,7 +39,8 @@ class Stage:
     """A JobTracker stepped by hand. It gives no tasks ahead, unless `ahead_s` is given."""
 
     def __init__(self, kind: str = "fcfs", **parameters: Any) -> None:
-        self.jt: Any = KINDS[kind](me="jt", secret=SECRET, **{"ahead_s": 0.0, **parameters})
+        self.make = lambda **more: KINDS[kind](me="jt", secret=SECRET, **{"ahead_s": 0.0, **parameters, **more})
+        self.jt: Any = self.make()
         self.now, self.seq = 0.0, 0
         self.slots = (2, 2)
         self.last: dict[str, list[Any]] = defaultdict(list)
@@ -97,6 +98,13 @@ class Stage:
         """Heartbeats; the host of tracker t1 is h1."""
         for name in trackers:
             self.jt.heartbeat.insert(("jt", name, self.next(), incarnation, name.replace("t", "h"), f"{name}:data", *self.slots))
+
+    def crash(self, seconds: str = "0", first_job: str = "0") -> None:
+        """The JobTracker starts again so many seconds later, with its durable tables."""
+        kept = {one.name: list(map(tuple, getattr(self.jt, one.name))) for one in type(self.jt).program_ir.collections if one.durable}
+        self.jt = self.make(first_job=int(first_job))
+        self.jt._machine.restore(kept)
+        self.now += float(seconds)
 
     def restart(self, tracker: str) -> None:
         self.beat(tracker, incarnation=f"again {self.next()}")

@@ -191,7 +191,7 @@ def test_a_question_whose_answer_is_lost_is_sent_again_and_counts_once(
     lost, answered = list[str](), AsyncQuestions._answered
 
     def losing(self: AsyncQuestions, row: Any) -> None:
-        question, _ = self._waiting[self.number_of(row)].content
+        question, *_ = self._waiting[self.number_of(row)].content
         if question in lost:
             answered(self, row)
         else:
