@@ -21,6 +21,7 @@ NAMES = [
     "empty_tasks", "local_jobs", "replicated_log", "least_log", "replicated_namenode",  # processes
     "files", "hdfs_file", "hdfs_names", "appended_lines", "formats",
     "linearizability", "exploration", "provenance", "lineage", "schedules",
+    "policies",  # in simulated time
     "networks", "inference",  # of many nodes
 ]  # fmt: skip
 

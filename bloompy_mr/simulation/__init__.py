@@ -11,13 +11,19 @@ Messages take no time and always arrive, so thousands of trackers fit into one p
 `bloompy.sim` instead.
 
 Begin with `running`, which ticks the JobTracker. `model` describes jobs and cluster, `trackers` runs attempts, and `work` knows how long
-they take.
+they take. `reading` reads jobs from a file, `comparison` tries several policies, and `picture` draws the result.
 """
 
 from __future__ import annotations
 
+from bloompy_mr.simulation.comparison import Comparison, Summary, compare
 from bloompy_mr.simulation.model import SimulatedCluster, SimulatedJob
+from bloompy_mr.simulation.picture import Picture, cdfs
+from bloompy_mr.simulation.reading import read_jobs
 from bloompy_mr.simulation.results import AttemptResult, JobResult
 from bloompy_mr.simulation.running import Simulator, simulate
 
-__all__ = ["AttemptResult", "JobResult", "SimulatedCluster", "SimulatedJob", "Simulator", "simulate"]
+__all__ = [
+    "AttemptResult", "Comparison", "JobResult", "Picture", "SimulatedCluster", "SimulatedJob", "Simulator", "Summary", "cdfs", "compare",
+    "read_jobs", "simulate",
+]  # fmt: skip

@@ -1,0 +1,137 @@
+"""`bloompy mr simulate`."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Iterable, Mapping
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import click
+
+from bloompy.base.display import printable
+from bloompy.tools.output import json_option, write_json, write_out
+from bloompy_mr.commands.group import mr
+from bloompy_mr.commands.scheduling import scheduling_options
+from bloompy_mr.commands.watching import watched
+
+_CLUSTER = [
+    ("--trackers", 100, 1, "Number of TaskTrackers."),
+    ("--map-slots", 2, 1, "Map tasks that a TaskTracker runs at once."),
+    ("--reduce-slots", 2, 1, "Reduce tasks that a TaskTracker runs at once."),
+    ("--slow", 0, 0, "Number of slow TaskTrackers."),
+    ("--slowdown", 4.0, 1, "Tasks take this many times as long on a slow TaskTracker."),
+    ("--dying", 0, 0, "Number of TaskTrackers that die, each at a random time."),
+    ("--down-s", 300.0, 0, "A dead TaskTracker starts again after this time."),
+    ("--far-cost", 1.0, 1, "A map takes this many times as long far from its input. With 1, the input has no location."),
+    ("--replicas", 3, 1, "Number of TaskTrackers that have the input of a map."),
+    ("--spread", 1.25, 1, "A task takes between 1/SPREAD and SPREAD times the time in the file."),
+    ("--heartbeat-s", 3.0, 0.001, "Time between two heartbeats of a TaskTracker."),
+    ("--tick-s", 0.5, 0.001, "The JobTracker receives its messages this often. Raise this and --heartbeat-s to save CPU time."),
+]
+"""The attributes of `SimulatedCluster`: option, default, least value, help. To import that class would make --help slow."""
+
+
+def _cluster_options(command: Callable[..., Any]) -> Callable[..., Any]:
+    for name, default, least, about in reversed(_CLUSTER):
+        kind = click.IntRange(int(least)) if isinstance(default, int) else click.FloatRange(least)
+        command = click.option(name, type=kind, default=default, show_default=True, help=about)(command)
+    return command
+
+
+@mr.command()
+@click.argument("file", type=click.Path(exists=True, dir_okay=False))
+@scheduling_options
+@click.option(
+    "--versus", multiple=True, metavar="'POLICY [OPTIONS]'",
+    help="Compare with another policy, such as fair or 'fair --locality-wait-s 3'. It takes the options above, and inherits none. "
+    "Can be repeated.",
+)  # fmt: skip
+@_cluster_options
+@click.option("--seed", default=0, show_default=True, help="Decides all that is random.")
+@click.option("--seeds", type=click.IntRange(1), default=1, show_default=True, help="Run each policy with this many seeds, from --seed on.")
+@click.option("--svg", type=click.Path(dir_okay=False, writable=True, path_type=Path), help="Draw the times of the jobs into this file.")
+@click.option("--encoding", help="Encoding of a file without a byte-order mark, such as cp1252.  [default: Unicode]")
+@click.option("--quiet", "-q", is_flag=True, help="Show no progress.")
+@json_option
+def simulate(
+    file: str, scheduling: dict[str, Any], versus: tuple[str, ...], seed: int, seeds: int, svg: Path | None, encoding: str | None,
+    quiet: bool, as_json: bool, **machines: Any,
+) -> None:  # fmt: skip
+    """Try scheduling policies on a simulated cluster.
+
+    The real JobTracker schedules the jobs of FILE, on TaskTrackers that only let time pass. FILE is CSV, with a line for each job:
+
+    \b
+        submit_s,user,maps,map_s,reduces,reduce_s
+        0,ann,600,60,50,60
+        30,bob,4,15,1,5
+
+    Times are in seconds; map_s and reduce_s are those of one task. Only submit_s, maps and map_s are required. You can add the columns
+    priority and group. The table shows the seconds from submission to end for each group, by default for each user.
+    """
+    from bloompy_mr.policies import make_jobtracker
+    from bloompy_mr.simulation import SimulatedCluster, compare, read_jobs
+
+    choices, cluster = _named([scheduling, *map(_choice, versus)]), SimulatedCluster(**machines)
+    if cluster.far_cost == 1 and any(one["locality_wait_s"] for one in choices.values()):
+        raise click.UsageError("--locality-wait-s has no effect while the input has no location: add, for example, --far-cost 1.5")
+    _check_picture(svg, file)
+    with watched(quiet) as bar:
+        jobs = read_jobs(file, encoding)
+        for user in sorted(_users(choices.values()) - {job.user for job in jobs}):
+            click.echo(printable(f"warning: the options name the user {user!r}, who has no job in {file}"), err=True)
+        policies = {name: partial(make_jobtracker, **one) for name, one in choices.items()}
+        found = compare(policies, jobs, cluster, seeds=range(seed, seed + seeds), on_progress=lambda text: bar.say(printable(text)))
+    if svg:
+        svg.write_text(found.picture().svg + "\n", encoding="utf-8")
+    if as_json:
+        write_json(found.data())
+    else:
+        write_out(repr(found))
+
+
+@click.command(add_help_option=False)
+@scheduling_options
+def _versus(scheduling: dict[str, Any]) -> dict[str, Any]:
+    return scheduling
+
+
+def _choice(text: str) -> dict[str, Any]:
+    """The arguments of `make_jobtracker` that a value of --versus means."""
+    try:
+        words = shlex.split(text)
+        if not words:
+            raise ValueError("name a policy, such as fair")
+        with _versus.make_context("--versus", words if words[0].startswith("-") else ["--policy", *words]) as context:
+            return dict(_versus.invoke(context))
+    except (click.UsageError, ValueError) as error:
+        why = error.format_message() if isinstance(error, click.UsageError) else error
+        raise click.BadParameter(f"{text!r}: {why}", param_hint="--versus") from None
+
+
+def _named(choices: list[dict[str, Any]]) -> dict[str, dict[str, Any]]:
+    """A name for each choice. Those that differ only in params get numbers."""
+    names = list(map(_name, choices))
+    numbered = [f"{name} ({names[: i + 1].count(name)})" if names.count(name) > 1 else name for i, name in enumerate(names)]
+    return dict(zip(numbered, choices, strict=True))
+
+
+def _name(choice: Mapping[str, Any]) -> str:
+    speculation = {"late": "", "none": "no speculation"}.get(choice["speculation"], f"{choice['speculation']} speculation")
+    wait = f"wait {choice['locality_wait_s']:g} s" if choice["locality_wait_s"] else ""
+    return ", ".join(filter(None, [getattr(choice["policy"], "__name__", choice["policy"]), speculation, wait]))
+
+
+def _users(choices: Iterable[Mapping[str, Any]]) -> set[str]:
+    """The users that have shares or queues."""
+    return {user for one in choices for named in (one.get("shares", ()), *(q[2] for q in one.get("queues", {}).values())) for user in named}
+
+
+def _check_picture(svg: Path | None, file: str) -> None:
+    """Find mistakes before the simulation, which can take minutes."""
+    if svg and not svg.parent.is_dir():
+        raise click.BadParameter(f"the directory {svg.parent} does not exist: create it first", param_hint="--svg")
+    if svg and svg.exists() and svg.samefile(file):
+        raise click.BadParameter(f"the picture would overwrite the jobs in {file}: choose another name", param_hint="--svg")
