@@ -40,7 +40,16 @@ def _cluster_options(command: Callable[..., Any]) -> Callable[..., Any]:
     return command
 
 
-@mr.command()
+class _OnePolicy(click.Command):
+    """click keeps only the last of repeated options, but a user who repeats --policy wants a comparison."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        if sum(word == "--policy" or word.startswith("--policy=") for word in args) > 1:
+            raise click.UsageError("--policy is given twice; to compare policies, write --policy fcfs --versus fair", ctx)
+        return super().parse_args(ctx, args)
+
+
+@mr.command(cls=_OnePolicy)
 @click.argument("file", type=click.Path(exists=True, dir_okay=False))
 @scheduling_options
 @click.option(

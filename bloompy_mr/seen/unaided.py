@@ -45,7 +45,7 @@ def _end_alone(read: Read, winner: Key, mapped: float) -> float:
     """When a task would have ended without the speculative attempt that finished first."""
     jobid, taskid, n = winner
     first = next(key for earlier in reversed(range(n)) if not read("attempt")[key := (jobid, taskid, earlier)][7])
-    end, won = read("ended")[first][4], read("ended")[winner][4]
+    end, won = _last_end(read, [first]), _last_end(read, [winner])
     silent = read("silent").get(read("attempt")[first][4])
     if end < won or (silent and silent[1] < won):  # it failed, or its tracker died: the task would have started again about then
         return end + _worked_s(read, winner, won, mapped)

@@ -11,6 +11,9 @@ from attrs import field, frozen
 
 from bloompy.errors import UsageError
 
+MOST_TASKS = 1_000_000
+"""A larger job is probably a mistake, such as bytes in the column of maps, and would fill the memory."""
+
 
 def _number(least: float = -inf, *, whole: bool = False, above: bool = False) -> Callable[[Any, Any, Any], None]:
     """A validator for finite numbers from `least` on, or above it."""
@@ -52,6 +55,11 @@ class SimulatedJob:
     priority: int = field(default=0, validator=_number(whole=True))
     group: str = ""
 
+    def __attrs_post_init__(self) -> None:
+        if self.maps + self.reduces > MOST_TASKS:
+            hint = f"a simulated job can have {MOST_TASKS:,} at most; check that maps and reduces are numbers of tasks"
+            raise UsageError(f"the job has {self.maps + self.reduces:,} tasks", hint=hint)
+
 
 @frozen(kw_only=True)
 class SimulatedCluster:
@@ -90,7 +98,7 @@ class SimulatedCluster:
     def __attrs_post_init__(self) -> None:
         for name, some in (("slow", self.slow), ("dying", self.dying)):
             if some > self.trackers:
-                raise UsageError(f"{some} of {self.trackers} trackers cannot be {name}", hint="give fewer, or more trackers")
+                raise UsageError(f"{some} of {self.trackers} trackers cannot be {name}", hint=f"give {self.trackers} at most")
         if self.tick_s > self.heartbeat_s:
             hint = "give a shorter time between ticks, or a longer one between heartbeats"
             raise UsageError(f"tick_s is {self.tick_s:g}, more than heartbeat_s, {self.heartbeat_s:g}", hint=hint)

@@ -54,7 +54,7 @@ class Work:
         self.hosts = tuple(tuple(places.sample(hosts, replicas)) for _ in range(job.maps))
         self.attempts: list[Attempt] = []
         self._far_cost = cluster.far_cost
-        self._sizes = [cluster.spread ** sizes.uniform(-1, 1) for _ in range(job.maps + job.reduces)]
+        self._sizes: list[float] = [cluster.spread ** sizes.uniform(-1, 1) for _ in range(job.maps + job.reduces)]
         self._shuffles = [Shuffle(set(range(job.maps)))]
 
     def takes_s(self, attempt: Attempt) -> float:

@@ -57,6 +57,7 @@ def test_the_options_have_the_defaults_of_python() -> None:
     (["--versus", "fiar"], "--versus: 'fiar': there is no policy"),
     (["--versus", "fair --trackers 3"], "No such option"),
     (["--versus", "fair --locality-wait-s 3"], "add, for example, --far-cost"),
+    (["--policy", "fcfs", "--policy=fair"], "write --policy fcfs --versus fair"),
     (["--svg", "nowhere/p.svg"], "the directory nowhere does not exist"),
     (["--svg", "jobs.csv"], "would overwrite the jobs"),
 ])  # fmt: skip
@@ -80,6 +81,7 @@ def test_jobs_are_read_as_spreadsheets_save_them(data: bytes, tmp_path: Path) ->
 @pytest.mark.parametrize(("text", "said"), [
     ("submit_s,maps,map_s\n0,1,1\n\n0,1,2 min\n", "jobs.csv, line 4: map_s is '2 min', but must be a number"),
     ("submit_s,maps,map_s\n0,1,1\n\n0,1.5,2\n", "jobs.csv, line 4: maps is 1.5\nhint: give a whole number of 1 or more"),
+    ("submit_s,maps,map_s\n0,1e9,1\n", "line 2: the job has 1,000,000,000 tasks"),
     ("submit_s,maps,map_s\n-1,1,1\n", "line 2: submit_s is -1"),
     ("submit_s,maps,map_s\n0,1\n0,1,1\n", "line 2: has 2 fields, not 3"),
     ("submit_s,maps,map_s,reduces,reduce_s\n0,1,1,2,\n", "line 2: reduce_s is empty"),

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from itertools import accumulate
+from itertools import accumulate, product
 from random import Random
 from typing import Any
 
@@ -11,6 +11,7 @@ import pytest
 
 from bloompy.errors import UsageError
 from bloompy_mr.jobtracker import FcfsJobTracker, JobTracker
+from bloompy_mr.policies import POLICIES, SPECULATIONS, jobtracker_class
 from bloompy_mr.simulation import JobResult, SimulatedCluster, SimulatedJob, Simulator, running, simulate
 from tests.mr.simulated import run_job
 
@@ -58,20 +59,31 @@ def test_idle_time_costs_no_ticks() -> None:
     assert simulator.jobtracker._machine.step < 200
 
 
-def random_run(seed: int) -> tuple[SimulatedCluster, list[JobResult]]:
+def random_run(seed: int, jobtracker: Any = JobTracker) -> tuple[SimulatedCluster, list[JobResult]]:
     random = Random(seed)
     jobs = [
         SimulatedJob(maps=random.randint(1, 20), map_s=random.choice([0, 0.3, 8]), reduces=random.randint(0, 3), reduce_s=random.uniform(0, 9),
-                     submit_s=random.uniform(0, 30))
+                     submit_s=random.uniform(0, 30), user=random.choice("ab"))
         for _ in range(4)
     ]  # fmt: skip
     cluster = SimulatedCluster(trackers=4, slow=1, dying=random.randint(0, 4), down_s=random.choice([0, 50]), far_cost=1.5, replicas=1)
-    return cluster, simulate(JobTracker, jobs, cluster, seed=seed)
+    return cluster, simulate(jobtracker, jobs, cluster, seed=seed)
 
 
 @pytest.mark.parametrize("seed", range(4))
 def test_all_tasks_succeed_and_no_tracker_runs_more_than_its_slots(seed: int) -> None:
-    cluster, results = random_run(seed)
+    check(*random_run(seed))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("choice", list(product(POLICIES, (0, 5), SPECULATIONS)), ids=str)
+def test_so_it_is_with_every_policy(choice: tuple[str, float, str]) -> None:
+    """`python -m pytest -m slow tests/mr/test_simulator.py`"""
+    for seed in range(4, 9):
+        check(*random_run(seed, jobtracker_class(*choice)))
+
+
+def check(cluster: SimulatedCluster, results: list[JobResult]) -> None:
     changes: dict[tuple[str, str], Counter[float]] = {}
     for result in results:
         assert result.status == "SUCCEEDED"
