@@ -11,13 +11,14 @@ from functools import partial
 from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
+from weakref import WeakSet
 
 from attrs import frozen
 
 from bloompy.base.display import counted
 from bloompy.errors import WireError
 from bloompy.runtime.conversation import QUIET_S
-from bloompy.transports.addresses import own_address
+from bloompy.transports.addresses import join_address, own_address, split_address
 from bloompy_mr.data.sizes import SPLIT_BYTES
 from bloompy_mr.errors import FetchFailed, JobError, JobFailed, UnknownJob
 from bloompy_mr.jobs import jobfile, sidefiles
@@ -33,6 +34,9 @@ from bloompy_mr.tracker.tasklogs import LEFT_OUT_BYTES
 from bloompy_mr.worker.reasons import with_source
 
 if TYPE_CHECKING:
+    from concurrent.futures import Executor
+
+    from bloompy_mr.calls.executor import ClusterExecutor
     from bloompy_mr.online.early import EarlyOutput, Watch
 
 _log = logging.getLogger("bloompy.client")
@@ -76,6 +80,10 @@ class JobStatus:
     def over(self) -> bool:
         """Whether the job has finished, successfully or not."""
         return self.status in OVER
+
+    def failure(self) -> JobFailed:
+        """Return the exception for a job that failed or was killed."""
+        return JobFailed(f"job {self.jobid} ({self.name}) {self.status}: {with_source(self.error)}", jobid=self.jobid, status=self.status)
 
 
 class ListedJob(NamedTuple):
@@ -170,12 +178,15 @@ class Client:
         self.restart_s = restart_s
         self.listen = listen or own_address([jobtracker])
         self._watches: dict[int, Watch] = {}
+        self._executors: WeakSet[ClusterExecutor] = WeakSet()
 
     def __enter__(self) -> Self:
         self._questions = Questions(AsyncQuestions(self.jobtracker, self.secret, self.listen, self.timeout_s, self.quiet_s)).__enter__()
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
+        for executor in list(self._executors):
+            executor.abandon()
         self._questions.close()
 
     def submit(
@@ -246,22 +257,58 @@ class Client:
         sent = partial(sidefiles.sent, job.side_files, secret=self.fs_secret)
         after = watch.after if watch else ()
         file = jobfile.make(job, tuple(one.split for one in placed), output, self.secret, sent, early=after, **settings)
-        hosts = tuple(one.hosts for one in placed)
-        row = (job.name, user, priority, len(placed), job.reduce_tasks, hosts, file.code, file.settings, file.signature)
+        try:
+            jobid = self.submit_file(job.name, file, tuple(one.hosts for one in placed), job.reduce_tasks, priority, user)
+        except JobError:
+            jobfile.output_of(file.settings, self.fs_secret).discard()
+            raise
+        if watch:
+            watch.output = jobfile.output_of(file.settings, self.fs_secret)
+            self._watches[jobid] = watch
+        return jobid
+
+    def submit_file(
+        self, name: str, file: jobfile.JobFile, hosts: tuple[tuple[str, ...], ...], reduces: int, priority: int, user: str = ""
+    ) -> int:
+        """Submit a signed job, with the hosts that store the input of each map task; returns the number of the job.
+
+        Raises:
+            as `submit`.
+        """
+        user = user or self.user or getpass.getuser()
+        row = (name, user, priority, len(hosts), reduces, hosts, file.code, file.settings, file.signature)
         try:
             reply = self._questions.ask("submit", *row)
         except WireError as error:
-            sizes = f"{len(file.code):,} bytes of code and data, {counted(len(placed), 'map task')}"
+            sizes = f"{len(file.code):,} bytes of code and data, {counted(len(hosts), 'map task')}"
             hint = "move large data from your functions to side_files, or use larger splits, which make fewer tasks"
-            jobfile.output_of(file.settings, self.fs_secret).discard()
-            raise JobError(f"job {job.name!r} is too large to submit: {sizes}", hint=hint) from error
+            raise JobError(f"job {name!r} is too large to submit: {sizes}", hint=hint) from error
         if reply.error:
-            jobfile.output_of(file.settings, self.fs_secret).discard()
             raise JobError(f"the JobTracker rejected the job: {reply.error}")
-        if watch:
-            watch.output = jobfile.output_of(file.settings, self.fs_secret)
-            self._watches[int(reply.jobid)] = watch
         return int(reply.jobid)
+
+    def executor(self, *, name: str = "calls", priority: int = 0, listen: str | None = None) -> Executor:
+        """Return a `concurrent.futures.Executor` that runs calls on the cluster. Use it in a `with` statement.
+
+            with client.executor() as executor:
+                squares = list(executor.map(lambda x: x * x, range(100)))
+
+        Each call is a map task, and calls that are submitted together share a job. A call may run more than once: when its worker dies, or
+        when it is slow. The first result counts. Workers fetch calls from this process, so they need no shared directory.
+
+        Args:
+            name: the name of its jobs in lists.
+            priority: jobs with a lower number run first.
+            listen: the address to which workers connect, "host:port". The default is a free port of the client's own address.
+
+        Raises:
+            ClusterError: the executor cannot listen at this address.
+        """
+        from bloompy_mr.calls.executor import ClusterExecutor
+
+        executor = ClusterExecutor(self, listen or join_address(split_address(self.listen)[0], 0), name, priority)
+        self._executors.add(executor)
+        return executor
 
     def status(self, jobid: int) -> JobStatus:
         """Return the state of a job.
@@ -310,8 +357,7 @@ class Client:
                     watch.end()
                 return status
             if status.over:
-                why = with_source(status.error)
-                raise JobFailed(f"job {jobid} ({status.name}) {status.status}: {why}", jobid=jobid, status=status.status)
+                raise status.failure()
             if time.monotonic() > look:
                 before, obstacle, look = obstacle, self.obstacle(status), time.monotonic() + QUIET_S
                 if obstacle and obstacle != before:

@@ -128,3 +128,12 @@ class TooLarge(BloomError):
         places = ", ".join(rule.place for rule in rules)
         hint = "join large inputs by equal columns, repeat steps with <+- and run(ticks=…), or allow larger inputs with run(small=…)"
         super().__init__(f"{places} {why}, so it cannot run as a job, and its inputs are too large for one process: {inputs}", hint=hint)
+
+
+class CallFailed(BloomError):
+    """An executor cannot send a call to the cluster, or cannot bring its result back.
+
+    Use functions, arguments, results and exceptions that can be pickled. Keep the client open until all calls are done.
+    """
+
+    code = "BMR112"

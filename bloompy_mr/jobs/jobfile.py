@@ -10,8 +10,10 @@ import os
 import secrets
 import socket
 import sys
+import threading
 from collections import ChainMap
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from functools import cache, lru_cache
 from io import BytesIO
 from types import CodeType, ModuleType
@@ -48,13 +50,14 @@ class Settings(msgspec.Struct, frozen=True):
 
     Attributes:
         splits: one map task each, in order.
-        output: directory of the part files.
+        output: directory of the part files; "" for a job that writes none.
         nonce: makes every signature one of its own.
         workplace: directory of this job alone, in which its output is made.
         side_files: those that its functions open.
         early: numbers of maps. Once the first so many are done, reduce tasks answer from what these have for them; see `early`.
         run, fills: that of a flow of which the job is a step, and the collections that this fills.
         python: the version for which its functions are compiled, such as "3.11"; "" if workers import them all.
+        session: jobs with the same one may share worker processes; "" for a job that shares none.
     """
 
     splits: tuple[Split, ...]
@@ -67,6 +70,7 @@ class Settings(msgspec.Struct, frozen=True):
     run: str = ""
     fills: tuple[str, ...] = ()
     python: str = ""
+    session: str = ""
 
     @property
     def parts(self) -> int:
@@ -112,6 +116,13 @@ def make(
     return JobFile(code, settings, sign(secret, code, settings))
 
 
+def without_output(work: Work, splits: tuple[Split, ...], session: str, secret: bytes) -> JobFile:
+    """Sign a job whose map tasks deliver their results themselves. Workers must be able to import its work."""
+    code = cloudpickle.dumps((work, []))
+    settings = msgspec.json.encode(Settings(splits, "", 0, secrets.token_hex(8), python=PYTHON, session=session))
+    return JobFile(code, settings, sign(secret, code, settings))
+
+
 def settings_of(settings: bytes) -> Settings:
     """Settings whose signature was found right."""
     return msgspec.json.decode(settings, type=Settings)
@@ -146,17 +157,30 @@ def load(file: JobFile, secret: bytes) -> tuple[Job | Work, Settings]:
 
 def pickled(job: Job | Work) -> bytes:
     """The job with the modules of its functions, and those that lie beside them, by value: workers could not import them."""
-    sent = _own_modules(job.functions if isinstance(job, Job) else job.written)
-    for module in sent:
-        cloudpickle.register_pickle_by_value(module)
-    try:
+    with by_value(_own_modules(job.functions if isinstance(job, Job) else job.written)):
         file = BytesIO()
-        pickler = _Pickler(file)
+        pickler = Pickler(file)
         pickler.dump((job, pickler.classes))  # in this order: pickling the job finds them
         return file.getvalue()
-    finally:
-        for module in sent:
-            cloudpickle.unregister_pickle_by_value(module)
+
+
+_REGISTRY = threading.RLock()
+"""cloudpickle has one list of such modules for all threads."""
+
+
+@contextmanager
+def by_value(modules: Iterable[ModuleType]) -> Iterator[None]:
+    """Pickle the functions and classes of these modules whole meanwhile, not by name."""
+    with _REGISTRY:
+        known = cloudpickle.list_registry_pickle_by_value()
+        added = {module for module in modules if module.__name__ not in known}
+        for module in added:
+            cloudpickle.register_pickle_by_value(module)
+        try:
+            yield
+        finally:
+            for module in added:
+                cloudpickle.unregister_pickle_by_value(module)
 
 
 def _with_file(code: CodeType) -> tuple[Callable[..., CodeType], tuple[Any, ...]]:
@@ -181,7 +205,7 @@ def _cached(function: Callable[..., Any], parameters: dict[str, Any]) -> Any:
     return lru_cache(**parameters)(function)
 
 
-class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
+class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
     """Says in which files functions stand, for the tracebacks that users see; cloudpickle by itself does not from 3.1.3 on.
 
     Attributes:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, BinaryIO, ClassVar, NamedTuple
 
-from attrs import frozen
+from attrs import field, frozen
 
 from bloompy_mr.jobs.gauge import Gauge
 from bloompy_mr.places.storage import Files, files_of
@@ -37,6 +37,7 @@ class Task:
         secret: of the file systems.
         named: gives the file of another output, a directory of this name in that of the job, with a part for each task that asks for it.
         trail: told each record of a map, since the process that ran the task before has crashed.
+        cluster_secret: authenticates what the task exchanges with its submitter.
         attempt: the numbers of the job, the task and this attempt.
     """
 
@@ -47,6 +48,7 @@ class Task:
     secret: bytes = b""
     named: Callable[[str], BinaryIO] | None = None
     trail: Trail | None = None
+    cluster_secret: bytes = field(default=b"", repr=False)
     attempt: tuple[int, int, int] = (0, 0, 0)
 
     def files(self, path: str) -> Files:

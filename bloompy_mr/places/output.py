@@ -129,6 +129,8 @@ class Output:
 
     def discard(self) -> None:
         """Remove what the job leaves, after its end. Parts of which some have appeared already all do."""
+        if not self.directory:  # the job has no output
+            return
         complete(self.files, self.directory)
         self.files.remove(join(self.directory, MOVING, self._job))  # there still: another job's output was first
         self.files.prune(join(self.directory, MOVING))

@@ -52,8 +52,9 @@ class Attempts(Windows):
         self.holder <= (g for g in self.grant if self.ended[g].state in ("RUNNING", "SUCCEEDED"))
         self.first <= (row(r, n=agg.min(r.n)) for r in self.report(state="DONE")
                        if r in self.live and r not in self.holder and r not in self.done and r in self.active)
-        # A map whose output goes to reduce tasks has nothing left to commit.
+        # A map whose output goes to reduce tasks has nothing left to commit, nor has a task of a job without output.
         self.success <= (row(f) for f in self.first if f.taskid < self.active[f].maps and self.active[f].reduces > 0)
+        self.success <= (row(f) for f in self.first if self.destination(jobid=f.jobid, output=""))
         self.grant <+- (row(f) for f in self.first if f not in self.success)
         self.grant <- (g for r in self.retired for g in self.grant(jobid=r.jobid))
         self.commit <~ (row(a) for g in self.grant for a in self.live(g))

@@ -1,6 +1,7 @@
 """Jobs: submission, end, status, retirement.
 
 The last task of a job, `commit`, lets its output appear (see `output`); only then the job has succeeded.
+A job without output has no commit.
 """
 
 from __future__ import annotations
@@ -22,7 +23,6 @@ class Jobs(Relations):
 
     last_job = table("-> jobid: int", default=0, durable=True)
     submission = table("client: str, reqid: int -> jobid: int", durable=True)
-    destination = table("jobid: int -> output: str", durable=True)
     sweep = periodic(5.0)
 
     refused = scratch("client, reqid -> error")
@@ -48,7 +48,7 @@ class Jobs(Relations):
         self.wanted <= (row(s, output=x.output, early=x.early, run=x.run, fills=x.fills) for s in self.submit
                         if s not in self.submission and s not in self.refused for x in [terms_of(s.settings)])
         self.contested <= (row(w, jobid=agg.min(d.jobid)) for w in self.wanted for d in self.destination(output=w.output)
-                           if d in self.active)
+                           if w.output and d in self.active)
         self.new_job <= (row(w, jobid=max(self.last_job.jobid, self.first_job) + 1 + agg.rank((w.client, w.reqid)))
                          for w in self.wanted if w not in self.contested)
         self.last_job <+- (agg.max(n.jobid) for n in self.new_job)
@@ -62,7 +62,7 @@ class Jobs(Relations):
         self.flow <+ (row(n) for n in new if n.run)
         self.task <+ (row(n, taskid=taskid, kind="map", partition=taskid) for n in new for taskid in range(n.maps))
         self.task <+ (row(n, taskid=n.maps + partition, kind="reduce", partition=partition) for n in new for partition in range(n.reduces))
-        self.task <+ (row(n, taskid=n.maps + n.reduces, kind="commit", partition=0) for n in new)
+        self.task <+ (row(n, taskid=n.maps + n.reduces, kind="commit", partition=0) for n in new if n.output)
         self.task_loc <+ (row(n, taskid=taskid, host=host) for n in new for taskid, hosts in enumerate(n.hosts) for host in hosts)
 
         # A repeated request gets the first answer.
@@ -76,6 +76,8 @@ class Jobs(Relations):
     def end_of_jobs(self) -> None:
         # Where there are several ends, that of the least rank counts.
         self.job_ending <= (row(j, rank=0, status="SUCCEEDED", error="") for j in self.active if (j.jobid, "commit") in self.finished)
+        self.job_ending <= (row(j, rank=0, status="SUCCEEDED", error="") for j in self.active
+                            if self.destination(jobid=j.jobid, output="") and self.finished[j.jobid, "map"].tasks == j.maps)
         self.job_ending <= (row(f, rank=1, status="FAILED",
                                 error=f"task {f.taskid} failed {counted(f.attempts, 'time')}; one error was:\n{e.error}")
                             for f in self.failures if f.attempts >= self.max_attempts and f in self.active

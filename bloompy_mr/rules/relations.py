@@ -16,6 +16,7 @@ class Relations(Messages):
 
     job = table("jobid: int -> name: str, user: str, priority: int, submit: float, maps: int, reduces: int", durable=True)
     job_code = table("jobid: int -> code: bytes, settings: bytes, signature: bytes", durable=True)
+    destination = table("jobid: int -> output: str", durable=True)
     eager = table("jobid: int", durable=True)                                                            # answers before all maps are done
     flow = table("jobid: int -> run: str, fills: tuple", durable=True)                                   # whose step it is
     over = table("jobid: int -> status: str, finish: float, error: str", default=("RUNNING", 0.0, ""), durable=True)

@@ -8,6 +8,8 @@ attempt after another until one fails; to kill an attempt is to kill its process
 all this, in an event loop, so that no process can keep another waiting, nor the tracker.
 
 What attempts say is passed on at once, unless many others wait for a slot: then nobody waits for it yet, and it is said some at a time.
+
+The jobs of one session, such as an executor's, count as one job here: its idle processes keep their imports for the next one.
 """
 
 from __future__ import annotations
@@ -42,6 +44,7 @@ _log = logging.getLogger(__name__)
 CHECK_S = 0.1
 WEIGH_S = 1.0
 HOLD_S = 0.25
+SESSION_IDLE_S = 10.0
 CLOSE_TIMEOUT_S = 5.0
 KINDS = ("map", "reduce", "commit")
 _NEEDS = {talk.RULES: b"bloompy_mr.flows.work", talk.FILES: FS_SCHEME.encode()}
@@ -74,15 +77,22 @@ class Attempt:
     Attributes:
         start: all that its worker needs.
         tell: says something to it while it runs: where map output is, that it may commit. Set when it is launched.
+        session: that of its job; "" for none.
     """
 
     start: talk.Start
     tell: Callable[[talk.ToWorker], None] = _nobody
+    session: str = ""
 
     @property
     def key(self) -> Key:
         """Which it is."""
         return self.start.jobid, self.start.taskid, self.start.n
+
+    @property
+    def kin(self) -> str | int:
+        """Attempts with the same one may run in the same process."""
+        return self.session or self.start.jobid
 
 
 @frozen
@@ -265,11 +275,12 @@ class Pool:
 
     def _free(self, attempt: Attempt) -> _Worker | None:
         """A process that has served this job and is idle, now taken for the attempt."""
-        worker = next((one for one in self._workers if not one.running and one.key[0] == attempt.key[0]), None)
+        worker = next((one for one in self._workers if not one.running and one.attempt.kin == attempt.kin), None)
         if worker is not None:
+            start, has_job = attempt.start, worker.key[0] == attempt.key[0]
             worker.attempt, worker.last_heard, worker.running = attempt, self._loop.time(), True
             self.logs.begin(attempt.key, worker.log)
-            worker.process.send(replace(attempt.start, code=b"", settings=b"", signature=b""))  # it has them
+            worker.process.send(replace(start, code=b"", settings=b"", signature=b"") if has_job else start)
         return worker
 
     def _new(self, attempt: Attempt) -> _Worker:
@@ -326,7 +337,7 @@ class Pool:
         self.logs.end(worker.key)
         self._fill(kind)
         if not worker.running and not worker.written and sum(not one.running for one in self._workers) > self.limits.idle_workers:
-            self._drop(worker)
+            self._drop(min((one for one in self._workers if not one.running and not one.written), key=lambda one: one.last_heard))
 
     def _ended(self, worker: _Worker, why: str) -> None:
         """A process has ended by itself, or was killed for a reason. What has crashed runs again, to find out at which record."""
@@ -351,7 +362,7 @@ class Pool:
         for waiting in self._waiting.values():
             for key in [key for key in waiting if key[0] == jobid]:
                 del waiting[key]
-        for worker in [one for one in self._workers if one.key[0] == jobid]:
+        for worker in [one for one in self._workers if one.key[0] == jobid and (one.running or not one.attempt.session)]:
             worker.written.clear()
             self._drop(worker)
         self.logs.forget(jobid)
@@ -392,8 +403,11 @@ class Pool:
         self._loop.call_later(CHECK_S, self._check)
         for worker in list(self._workers):
             worker.process.check()
-            if (worker.running or worker.written) and self._loop.time() - worker.last_heard > self.limits.task_timeout_s:
+            silent_s = self._loop.time() - worker.last_heard
+            if (worker.running or worker.written) and silent_s > self.limits.task_timeout_s:
                 worker.process.kill(f"no progress for {self.limits.task_timeout_s:g} s")
+            elif worker.attempt.session and not worker.running and silent_s > SESSION_IDLE_S:
+                self._drop(worker)
         self._killed = [one for one in self._killed if not one.gone()]
         self.logs.bound()
 

@@ -21,7 +21,7 @@ from bloompy.transports.addresses import own_address, split_address
 from bloompy.transports.tcp import TcpTransport
 from bloompy_mr.data.outputs import index_path, map_output_path
 from bloompy_mr.data.shuffle import ShuffleServer
-from bloompy_mr.jobs.jobfile import output_of
+from bloompy_mr.jobs.jobfile import Settings, settings_of
 from bloompy_mr.jobs.questions import FINAL
 from bloompy_mr.jobs.signature import is_signed
 from bloompy_mr.places.output import Output
@@ -78,6 +78,7 @@ class TaskTracker:
         self.limits = limits or Limits(idle_workers=map_slots + reduce_slots)
         self._launched = launched
         self._stack = ExitStack()
+        self._sessions: dict[int, str] = {}
         self._outputs: dict[int, Output] = {}
         self._owned: dict[int, IO[Any] | None] = {}
         self._attempts: dict[Key, Attempt] = {}
@@ -151,13 +152,19 @@ class TaskTracker:
 
     def _start(self, row: Any) -> None:
         start = talk.Start(row.jobid, row.taskid, row.n, row.kind, row.partition, row.maps, row.code, row.settings, row.signature)
-        if row.jobid not in self._outputs and is_signed(self.secret, row.code, row.settings, row.signature):
-            output = self._outputs[row.jobid] = output_of(row.settings, self.fs_secret)
-            with suppress(OSError):  # if nothing can be written there, the attempt will say so
-                self._owned[row.jobid] = output.own()
-        attempt = Attempt(start)
+        if row.jobid not in self._sessions and is_signed(self.secret, row.code, row.settings, row.signature):
+            self._meet(row.jobid, settings_of(row.settings))
+        attempt = Attempt(start, session=self._sessions.get(row.jobid, ""))
         self._attempts[attempt.key] = attempt
         self.pool.launch(attempt)
+
+    def _meet(self, jobid: int, settings: Settings) -> None:
+        """The first attempt of a job begins here."""
+        self._sessions[jobid] = settings.session
+        if settings.output:
+            output = self._outputs[jobid] = Output(settings.output, settings.workplace, self.fs_secret)
+            with suppress(OSError):  # if nothing can be written there, the attempt will say so
+                self._owned[jobid] = output.own()
 
     def _tell(self, row: Any, message: talk.ToWorker) -> None:
         if attempt := self._attempts.get((row.jobid, row.taskid, row.n)):
@@ -176,6 +183,7 @@ class TaskTracker:
     def _forget(self, row: Any) -> None:
         """A job is over: its processes end, then its files go. A file system may take its time, so not in the node's thread."""
         self.pool.forget(row.jobid)
+        self._sessions.pop(row.jobid, None)
         for key in [key for key in self._attempts if key[0] == row.jobid]:
             del self._attempts[key]
         shutil.rmtree(self._work / f"job-{row.jobid}", ignore_errors=True)

@@ -16,6 +16,7 @@ import traceback
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
+from io import BytesIO
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, BinaryIO
 
@@ -116,6 +117,8 @@ class Worker:
             work, settings = self._load(start)
             if start.kind == "commit":
                 self._publish(settings)
+            elif not settings.output:
+                self._deliver(start, work, settings)
             elif start.kind == "map" and settings.reduces:
                 self._map(start, work, settings)
             else:
@@ -161,6 +164,12 @@ class Worker:
         with naming(settings.output):
             for name, written in named.written.items():  # before it is done: a map has no leave to wait for
                 output.keep(written, start.partition, name, "map-")
+        self._end(talk.Done(running.taken()))
+
+    def _deliver(self, start: talk.Start, work: Work, settings: Settings) -> None:
+        """A task of a job without output delivers its result itself."""
+        task = Task(start.partition, 0, self.directory, self.gauge, self.hello.fs_secret, cluster_secret=self.hello.secret)
+        work.write(settings.splits[start.partition], BytesIO(), task)
         self._end(talk.Done(running.taken()))
 
     @contextmanager

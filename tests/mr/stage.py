@@ -115,7 +115,7 @@ class Stage:
         given = dict(word.split("=") for word in more)
         splits = tuple(Split(f"/in/{i}", 0, 10) for i in range(int(maps)))
         early = tuple(map(int, given["early"].split(","))) if "early" in given else ()
-        output = given.get("output") or f"/out/{self.next()}"
+        output = given["output"] if "output" in given else f"/out/{self.next()}"
         file = jobfile.make(evolve(make(), reduces=int(reduces)), splits, output, secret, early=early)
         hosts = tuple(tuple(one.split(",")) for one in given["hosts"].split("/")) if "hosts" in given else ((),) * len(splits)
         hosts = tuple((("elsewhere", "h1")[i == int(given["far"])],) for i in range(len(splits))) if "far" in given else hosts

@@ -1,0 +1,235 @@
+"""Calls on a cluster, through `concurrent.futures`: what comes back, what fails, who may talk to the executor, and who else can use it."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import pickle
+import socket
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import Executor, ThreadPoolExecutor, as_completed, wait
+from contextlib import closing, contextmanager
+from importlib import import_module
+from pathlib import Path
+from typing import Any
+
+import psutil
+import pytest
+
+from bloompy_mr import Client, LocalCluster
+from bloompy_mr.calls.line import SEAL_BYTES, Line
+from bloompy_mr.errors import CallFailed, ClusterError, JobFailed
+from bloompy_mr.tracker import pool
+from tests.mr.common import SECRET, until
+
+SLOTS = 4
+PATIENCE_S = 120
+
+
+@pytest.fixture(scope="module")
+def executor(cluster: LocalCluster) -> Iterator[Executor]:
+    with cluster.client.executor() as made:
+        yield made
+
+
+def waiting_for(go: Path) -> Callable[[], str]:
+    def call() -> str:
+        while not go.exists():
+            time.sleep(0.02)
+        return "went"
+
+    return call
+
+
+def test_lambdas_closures_and_large_values_travel(executor: Executor) -> None:
+    offset, large = 5, os.urandom(1000) * 2000
+    assert executor.submit(lambda x, *, fn: x + offset + fn, 1, fn=2).result() == 8
+    assert executor.submit(os.getpid).result() != os.getpid()
+    assert executor.submit(lambda: None).result() is None
+    assert executor.submit(lambda data: data + b"!", large).result() == large + b"!"
+    assert isinstance(executor.submit(KeyError).result(), KeyError)  # returned, not raised
+
+
+def test_many_calls_share_few_jobs_and_processes(cluster: LocalCluster) -> None:
+    with cluster.client.executor(name="many") as executor:
+        futures = [executor.submit(lambda x: (x, os.getpid()), x) for x in range(200)]
+        assert set(as_completed(futures, PATIENCE_S)) == set(futures)
+        assert [one.result()[0] for one in futures] == list(range(200))
+        assert len([job for job in cluster.client.jobs() if job.name == "many"]) <= 50
+        assert len({executor.submit(os.getpid).result() for _ in range(4 * SLOTS)}) <= 2 * SLOTS  # a job each
+    until(lambda: {job.status for job in cluster.client.jobs() if job.name == "many"} == {"SUCCEEDED"})
+
+
+def test_idle_workers_end(executor: Executor, monkeypatch: pytest.MonkeyPatch) -> None:
+    pid = executor.submit(os.getpid).result()
+    monkeypatch.setattr(pool, "SESSION_IDLE_S", 0.0)
+    until(lambda: not psutil.pid_exists(pid))
+    assert executor.submit(os.getpid).result() != pid
+
+
+def test_map_keeps_the_order_in_chunks_and_has_a_timeout(cluster: LocalCluster, executor: Executor, tmp_path: Path) -> None:
+    for chunksize in (1, 3, 100):
+        assert list(executor.map(pow, range(10), [2] * 11, chunksize=chunksize)) == [x * x for x in range(10)]
+    assert list(executor.map(abs, [], chunksize=2)) == []
+    with pytest.raises(ValueError, match="chunksize must be at least 1"):
+        executor.map(abs, [1], chunksize=0)
+    with cluster.client.executor() as another:  # its end waits for the call, which needs the directory
+        with pytest.raises(TimeoutError):
+            next(another.map(lambda call: call(), [waiting_for(tmp_path / "go")], timeout=0.01, chunksize=2))
+        (tmp_path / "go").touch()
+
+
+def test_an_exception_comes_with_the_traceback_and_is_not_retried(executor: Executor, tmp_path: Path) -> None:
+    def divide(x: int) -> float:
+        (tmp_path / f"{os.getpid()} {time.time()}").touch()
+        return 1 / x
+
+    error = executor.submit(divide, 0).exception()
+    assert isinstance(error, ZeroDivisionError)
+    assert "in divide\n    return 1 / x" in str(error.__cause__)
+    assert "bloompy_mr" not in str(error.__cause__)
+    assert len(list(tmp_path.iterdir())) == 1
+    assert isinstance(executor.submit(sys.exit, 3).exception(), SystemExit)
+
+
+def test_what_cannot_travel_fails_its_own_call(executor: Executor) -> None:
+    class Odd(Exception):
+        def __init__(self, one: Any, other: Any) -> None:
+            super().__init__(one)
+
+    def fail(first: Callable[[], Any]) -> None:
+        raise Odd(first(), 2)
+
+    for future, what, remote in [
+        (executor.submit(id, threading.Lock()), "the call cannot be pickled", "lock"),
+        (executor.submit(lambda: threading.Lock()), "the result of the call cannot be pickled", "None"),
+        (executor.submit(fail, lambda: threading.Lock()), "the exception of the call cannot be pickled", "in fail"),
+        (executor.submit(fail, int), "the exception of the call cannot be unpickled", "in fail"),
+    ]:
+        with pytest.raises(CallFailed, match=what) as raised:
+            future.result()
+        assert remote in str(raised.value.__cause__)
+
+
+def test_own_modules_travel_and_their_classes_come_back(executor: Executor, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "only_here.py").write_text("class Point:\n    def moved(self): return Point()\n")
+    monkeypatch.syspath_prepend(tmp_path)
+    point = import_module("only_here").Point
+    method = point.moved
+    assert type(executor.submit(lambda some: some[0].moved(), [point()]).result()) is point
+    assert point.moved is method
+    del sys.modules["only_here"]
+
+
+def test_a_call_that_ends_its_worker_runs_again_and_then_fails_alone(executor: Executor, tmp_path: Path) -> None:
+    def once() -> str:
+        if not (tmp_path / "ran").exists():
+            (tmp_path / "ran").touch()
+            os._exit(3)
+        return "again"
+
+    assert executor.submit(once).result() == "again"
+    futures = [executor.submit(call) for call in (int, lambda: os._exit(7), waiting_for(tmp_path / "go"), int)]
+    with pytest.raises(JobFailed, match=r"(?s)failed 4 times.*ended with status 7"):
+        futures.pop(1).result()
+    (tmp_path / "go").touch()
+    assert [one.result() for one in futures] == [0, "went", 0]
+
+
+def test_calls_that_have_not_begun_can_be_cancelled(cluster: LocalCluster, tmp_path: Path) -> None:
+    executor = cluster.client.executor(name="cancelled")
+    running = [executor.submit(waiting_for(tmp_path / "go")) for _ in range(SLOTS)]
+    until(lambda: all(one.running() for one in running))
+    queued = [executor.submit((tmp_path / "ran").touch) for _ in range(3)]
+    assert (running[0].cancel(), queued[0].cancel()) == (False, True)
+    executor.shutdown(wait=False, cancel_futures=True)
+    assert not wait(queued, PATIENCE_S).not_done
+    with pytest.raises(RuntimeError, match="after shutdown"):
+        executor.submit(int)
+    (tmp_path / "go").touch()
+    executor.shutdown()
+    assert all(one.done() and one.result() == "went" for one in running)
+    until(lambda: all(job.status != "RUNNING" for job in cluster.client.jobs()))
+    assert not (tmp_path / "ran").exists()
+
+
+def test_a_killed_job_and_a_closed_client_end_their_calls(cluster: LocalCluster, tmp_path: Path) -> None:
+    def jobs() -> list[int]:
+        return [job.jobid for job in cluster.client.jobs() if job.name == "ended" and job.status == "RUNNING"]
+
+    with Client(cluster.address, secret=SECRET) as client:
+        executor = client.executor(name="ended")
+        killed = executor.submit(waiting_for(tmp_path / "never"))
+        client.kill(*until(jobs))
+        with pytest.raises(JobFailed, match="KILLED"):
+            killed.result()
+        left = executor.submit(waiting_for(tmp_path / "never"))
+        until(left.running)
+    with pytest.raises(CallFailed, match="the client was closed"):
+        left.result(0)
+    assert not jobs()
+
+
+def test_an_executor_that_workers_cannot_reach_says_so(cluster: LocalCluster) -> None:
+    with cluster.client.executor() as executor:
+        desk = executor._desk  # type: ignore[attr-defined]
+        with pytest.raises(ClusterError, match="cannot listen at"):
+            cluster.client.executor(listen=f"127.0.0.1:{desk.work.port}")
+        desk._secret = b"so no worker gets in"
+        for future in [executor.submit(int), executor.submit(int)]:
+            with pytest.raises(JobFailed, match=r"(?s)cannot reach the executor at 127.0.0.1.*listen="):
+                future.result()
+
+
+def test_a_peer_with_another_secret_is_turned_away(executor: Executor) -> None:
+    work = executor._desk.work  # type: ignore[attr-defined]
+    for secret, name in [(b"another", work.session), (SECRET, "another executor")]:
+        with pytest.raises(ConnectionError):
+            Line(socket.create_connection((work.host, work.port)), secret, name, serves=False)
+    assert executor.submit(int).result() == 0
+
+
+@contextmanager
+def lines() -> Iterator[tuple[Line, Line]]:
+    with socket.create_server(("127.0.0.1", 0)) as server, ThreadPoolExecutor(1) as thread:
+        served = thread.submit(lambda: Line(server.accept()[0], SECRET, "name", serves=True))
+        with closing(Line(socket.create_connection(server.getsockname()), SECRET, "name", serves=False)) as near, closing(served.result()):
+            yield near, served.result()
+
+
+@pytest.mark.parametrize("changed", [0, 8, 8 + SEAL_BYTES, -1, "repeated", "reflected"])
+def test_a_message_that_is_not_as_it_was_sent_is_rejected(changed: Any) -> None:
+    with lines() as (near, far):
+        near.send(content := pickle.dumps(1))
+        message = bytearray(far._connection.recv(8 + 2 * SEAL_BYTES + len(content), socket.MSG_WAITALL))
+        if changed == "repeated":
+            near._connection.sendall(message)
+            assert far.receive() == content
+        elif changed == "reflected":
+            near, far = far, near
+        else:
+            message[changed] ^= 1
+        near._connection.sendall(message)
+        with pytest.raises(ConnectionError, match="not signed"):
+            far.receive()
+
+
+def test_asyncio_uses_it(executor: Executor) -> None:
+    async def main() -> list[int]:
+        return await asyncio.gather(*(asyncio.get_running_loop().run_in_executor(executor, pow, x, 2) for x in range(5)))
+
+    assert asyncio.run(main()) == [0, 1, 4, 9, 16]
+
+
+@pytest.mark.slow
+def test_dask_uses_it(executor: Executor) -> None:
+    """Slow, because each worker imports dask: `python -m pytest -m slow tests/mr/test_executor.py`."""
+    dask, bag = pytest.importorskip("dask"), pytest.importorskip("dask.bag")
+    squares = bag.from_sequence(range(100), npartitions=10).map(lambda x: x * x).sum()
+    total, pid = dask.compute(squares, dask.delayed(os.getpid)(), scheduler=executor)
+    assert (total, pid == os.getpid()) == (328350, False)
+    with pytest.raises(ZeroDivisionError):
+        dask.delayed(lambda: 1 / 0)().compute(scheduler=executor)
