@@ -11,6 +11,7 @@ from typing import Any
 import click
 
 from bloompy.base.display import printable
+from bloompy.tools.groups import Command
 from bloompy.tools.output import json_option, write_json, write_out
 from bloompy_mr.commands.group import mr
 from bloompy_mr.commands.scheduling import scheduling_options
@@ -40,7 +41,7 @@ def _cluster_options(command: Callable[..., Any]) -> Callable[..., Any]:
     return command
 
 
-class _OnePolicy(click.Command):
+class _OnePolicy(Command):
     """click keeps only the last of repeated options, but a user who repeats --policy wants a comparison."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
