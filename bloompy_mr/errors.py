@@ -137,3 +137,12 @@ class CallFailed(BloomError):
     """
 
     code = "BMR112"
+
+
+class CommandFailed(BloomError):
+    """A command of a streaming job or an mrjob job did not start, ended with an error, or did not read all its input.
+
+    Read what the command wrote to standard error, in the message. Try it in a shell: `cat input | mapper | sort | reducer`.
+    """
+
+    code = "BMR120"

@@ -12,5 +12,6 @@ from bloompy_mr.commands import jobtracker as jobtracker
 from bloompy_mr.commands import logs as logs
 from bloompy_mr.commands import run as run
 from bloompy_mr.commands import simulate as simulate
+from bloompy_mr.commands import streaming as streaming
 from bloompy_mr.commands import tasktracker as tasktracker
 from bloompy_mr.commands.group import mr as mr

@@ -11,6 +11,7 @@ import sys
 from collections.abc import Sequence
 from functools import reduce
 from importlib import import_module
+from types import ModuleType
 
 from bloompy_mr.errors import DataError
 
@@ -56,6 +57,11 @@ class Classes:
         if isinstance(reference, str) and found.__module__ in STANDARD:  # a notebook may make its own anew
             self._named[reference] = found
         return found
+
+    def publish(self) -> None:
+        """Let `pickle` find the classes that came with the job. It looks for them in their modules, which this process may lack."""
+        for one in self._own:
+            vars(sys.modules.setdefault(one.__module__, ModuleType(one.__module__))).setdefault(one.__qualname__, one)
 
     def _found(self, name: str) -> object:
         module, _, path = name.partition(":")

@@ -1,0 +1,56 @@
+"""An `MRJob` as a program: it shows its progress, prints its output, and reports errors as messages."""
+
+from __future__ import annotations
+
+import sys
+from typing import TYPE_CHECKING, NoReturn
+
+import click
+
+from bloompy.base.display import printable
+from bloompy.errors import BloomError
+from bloompy.tools.output import hear_no_more, told
+from bloompy.tools.signals import Terminated
+from bloompy_mr.commands.site import summary
+from bloompy_mr.commands.watching import watched
+from bloompy_mr.mrjob.step import StepFailedException
+
+if TYPE_CHECKING:
+    from bloompy_mr.client import Client, JobStatus
+    from bloompy_mr.mrjob.job import MRJob
+
+
+def run_as_script(job: MRJob) -> None:
+    """Run a job. If that fails, exit with the status that bloompy's commands would have."""
+    try:
+        _run(job)
+    except BrokenPipeError:
+        hear_no_more()
+    except (BloomError, OSError, StepFailedException) as error:
+        _exit(job, f"Error: {told(error).message}", 1)
+    except KeyboardInterrupt as error:
+        _exit(job, *(("terminated", 143) if isinstance(error, Terminated) else ("interrupted", 130)))
+
+
+def _run(job: MRJob) -> None:
+    options = job.options
+    with watched(options.quiet) as bar, job.make_runner() as runner:
+
+        def finished(client: Client, status: JobStatus) -> None:
+            bar.end()
+            if not options.quiet:
+                runner._site.show_logs(client, status.jobid)
+                click.echo(summary(status), err=True)
+
+        runner._run(bar.show, finished)
+        if options.output_dir and not options.quiet:
+            click.echo(f"output in {printable(options.output_dir)}", err=True)
+        if not options.output_dir if options.cat_output is None else options.cat_output:
+            job.stdout.writelines(runner.cat_output())
+            job.stdout.flush()
+
+
+def _exit(job: MRJob, message: str, status: int) -> NoReturn:
+    job.stderr.write(f"{message}\n".encode(errors="backslashreplace"))
+    job.stderr.flush()
+    sys.exit(status)

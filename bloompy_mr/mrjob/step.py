@@ -1,0 +1,88 @@
+"""The steps of a job."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from bloompy.base.display import did_you_mean
+from bloompy_mr.errors import JobError
+
+ROLES = ("mapper", "combiner", "reducer")
+PARTS = (*(role + part for role in ROLES for part in ("", "_init", "_final", "_cmd", "_pre_filter")), "mapper_raw")
+"""What a step can have. A job with one step defines methods of these names."""
+
+INPUT, OUTPUT, GENERIC_ARGS = "<input>", "<output>", "<generic args>"
+
+
+class StepFailedException(Exception):  # noqa: N818 - as mrjob calls it
+    """A step has failed. `reason` says why; `step_num` is its number, from 0, among `num_steps`."""
+
+    def __init__(self, reason: str | None = None, step_num: int | None = None, num_steps: int | None = None) -> None:
+        self.reason, self.step_num, self.num_steps = reason, step_num, num_steps
+        step = "a step" if step_num is None else f"step {step_num + 1}" + (f" of {num_steps}" if num_steps else "")
+        super().__init__(f"{step} failed" + (f": {reason}" if reason else ""))
+
+
+class MRStep:
+    """One MapReduce job within an `MRJob`. `step["mapper"]` returns a part, or None.
+
+    Args:
+        jobconf: Hadoop's properties for this step.
+        parts: the functions `mapper`, `combiner` and `reducer`, and for each of them, as for the mapper: `mapper_init` and `mapper_final`,
+            which run before and after it; `mapper_pre_filter`, a shell command that its input passes first; or `mapper_cmd`, a command
+            in its place. `mapper_raw(path, uri)` gets whole files instead of lines.
+
+    Raises:
+        ValueError: the step is empty, or has parts that exclude each other.
+        TypeError: a part has an unknown name or a wrong type.
+    """
+
+    def __init__(self, *, jobconf: dict[str, Any] | None = None, **parts: Any) -> None:
+        for name, part in parts.items():
+            _check(name, part)
+        self._parts = {name: part for name, part in parts.items() if part is not None}
+        if not self._parts:
+            raise ValueError("the step is empty: give it a mapper or a reducer")
+        for role in ROLES:
+            self._exclude(f"{role}_cmd", role, f"{role}_init", f"{role}_final", f"{role}_pre_filter", f"{role}_raw")
+        self._exclude("mapper_raw", "mapper", "mapper_pre_filter")
+        self._parts["jobconf"] = jobconf or {}
+
+    def __getitem__(self, name: str) -> Any:
+        return self._parts.get(name)
+
+    def has(self, role: str) -> bool:
+        """Return whether the step has any part for "mapper", "combiner" or "reducer"."""
+        return any(name.startswith(role) for name in self._parts)
+
+    def _exclude(self, name: str, *others: str) -> None:
+        for other in others:
+            if name in self._parts and other in self._parts:
+                raise ValueError(f"a step cannot have both {name} and {other}: remove one, or make two steps")
+
+
+def _check(name: str, part: Any) -> None:
+    if name not in PARTS:
+        raise TypeError(f"a step has no part {name!r}; {did_you_mean(name, PARTS, 'use mapper, combiner or reducer')}")
+    is_command = name.endswith(("_cmd", "_pre_filter"))
+    if part is not None and not (isinstance(part, str | list | tuple) if is_command else callable(part)):
+        raise TypeError(f"{name} must be a {'command' if is_command else 'function'}, not {part!r:.100}")
+
+
+class _Unsupported:
+    """A kind of step that jobs can import, but not run."""
+
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        raise JobError(f"bloompy cannot run a {type(self).__name__}", hint="it has neither Java nor Spark: write the step as an MRStep")
+
+
+class JarStep(_Unsupported): ...
+
+
+class SparkStep(_Unsupported): ...
+
+
+class SparkJarStep(_Unsupported): ...
+
+
+class SparkScriptStep(_Unsupported): ...
