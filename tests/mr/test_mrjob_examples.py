@@ -8,11 +8,12 @@ from __future__ import annotations
 import gzip
 import importlib.util
 import json
-import os
 import re
+import runpy
 import shutil
 import subprocess
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -42,7 +43,7 @@ ARGUMENTS = {
     "wc": ["a.txt", "b.txt.gz"],
     "word_freq_count": ["docs-to-classify", "a.txt"],
 }
-QUICK = ["most_used_word", "next_word_stats"]
+QUICK = ["most_used_word", "next_word_stats", "wc"]
 WITH_COMMANDS = ["grep", "words_containing_u_freq_count"]
 PAGES = {"http://a.example/": "call 415-555-0100 or (212) 555 0199", "http://b.example/contact": "415.555.0100", "http://c.example/": "no"}
 
@@ -65,11 +66,20 @@ def folder(tmp_path: Path) -> Path:
     return folder
 
 
-def run(folder: Path, script: str, arguments: list[str], **variables: str) -> subprocess.CompletedProcess[bytes]:
-    command = [sys.executable, script, "--no-conf"]
-    for one in arguments:  # as a shell would
-        command += sorted(map(str, folder.resolve().glob(one.removeprefix("$PWD/")))) if one.startswith("$PWD/") else [one]
-    return subprocess.run(command, cwd=folder, env={**os.environ, "TMPDIR": str(folder), **variables}, capture_output=True)
+def arguments_of(name: str, folder: Path) -> Iterator[str]:
+    """As a shell would pass them."""
+    yield "--no-conf"
+    for one in ARGUMENTS[name]:
+        yield from sorted(map(str, folder.resolve().glob(one.removeprefix("$PWD/")))) if one.startswith("$PWD/") else [one]
+
+
+def status_of(script: str) -> object:
+    """Run a script in this process, which saves the time to start one."""
+    try:
+        runpy.run_path(script, run_name="__main__")
+    except SystemExit as end:
+        return end.code
+    return 0
 
 
 def unordered(line: bytes) -> str:
@@ -78,13 +88,20 @@ def unordered(line: bytes) -> str:
 
 
 @pytest.mark.parametrize("name", [pytest.param(name, marks=() if name in QUICK else pytest.mark.slow) for name in ARGUMENTS])
-def test_an_example_gives_the_output_of_mrjob(name: str, folder: Path, cluster: LocalCluster) -> None:
+def test_an_example_gives_the_output_of_mrjob(
+    name: str, folder: Path, cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch, capsysbinary: pytest.CaptureFixture[bytes]
+) -> None:
     if name == "phone_to_url":
         pytest.importorskip("warcio")
-    runner = ["-r", "local", "--no-bootstrap-mrjob", "--num-cores", "1"] if name in WITH_COMMANDS else ["-r", "inline"]
-    theirs = run(folder, f"mr_{name}.py", [*runner, *ARGUMENTS[name]])
-    ours = run(folder, f"changed_mr_{name}.py", ARGUMENTS[name], BLOOMPY_JOBTRACKER=cluster.address, BLOOMPY_SECRET=SECRET.decode())
-    assert ours.returncode == theirs.returncode == (name == "boom"), (ours.stderr + theirs.stderr).decode()
-    assert all(b"Exception: BOOM" in one.stderr for one in (ours, theirs)) if name == "boom" else theirs.stdout
+    monkeypatch.chdir(folder)
+    monkeypatch.setenv("BLOOMPY_JOBTRACKER", cluster.address)
+    monkeypatch.setenv("BLOOMPY_SECRET", SECRET.decode())
+    monkeypatch.setattr(sys, "argv", ["", "--quiet", *arguments_of(name, folder)])
+    runner = ["-r", "local", "--no-bootstrap-mrjob"] if name in WITH_COMMANDS else ["-r", "inline"]
+    command = [sys.executable, f"mr_{name}.py", *runner, "--local-tmp-dir", folder, *arguments_of(name, folder)]
+    theirs = subprocess.run(command, capture_output=True)
+    status, ours = status_of(f"changed_mr_{name}.py"), capsysbinary.readouterr()
+    assert status == theirs.returncode == (name == "boom"), (ours.err + theirs.stderr).decode()
+    assert all(b"Exception: BOOM" in said for said in (ours.err, theirs.stderr)) if name == "boom" else theirs.stdout
     read = unordered if name == "text_classifier" else bytes
-    assert sorted(map(read, ours.stdout.splitlines())) == sorted(map(read, theirs.stdout.splitlines()))
+    assert sorted(map(read, ours.out.splitlines())) == sorted(map(read, theirs.stdout.splitlines()))

@@ -21,7 +21,6 @@ from bloompy_mr import LocalCluster
 from bloompy_mr.commands import mr
 from bloompy_mr.errors import CommandFailed, JobError
 from bloompy_mr.jobs import running
-from bloompy_mr.places.storage import files_of
 from bloompy_mr.streaming.command import command_of
 from bloompy_mr.streaming.keys import Fields, Keys, parts_of
 from tests.mr.common import MR, SECRET, TEXT, counts_of, lines_of, until
@@ -81,17 +80,16 @@ def test_fields_of_keys_partition_and_sort(streaming: Streaming) -> None:
     assert parts == [[f"{user}.{time},page.html" for user in some for time in (100, 20, 9)] for some in users]
 
 
-def test_a_command_has_its_files_and_variables(streaming: Streaming, root: str) -> None:
+def test_a_command_has_its_files_and_variables(streaming: Streaming, tmp_path: Path) -> None:
     Path("map.sh").write_text('#!/bin/sh\nmkdir "own$(cat)"; echo $(cat alias lib/x) $GREETING $my_setting $map_input_file $mapreduce_task_ismap\n')
     Path("lib").mkdir()
     Path("lib/x").write_text("within")
     Path("side").write_text("beside\n")
     for name in "abcdefghi":  # more files than tasks
-        with files_of(root, SECRET).create(f"{root}/streamed/{name}") as file:
-            file.write(name.encode())
+        Path(f"{name}.in").write_text(name)
     given = ["-file", "map.sh", "-files", "side#alias,lib", "-cmdenv", "GREETING=a=b", "-D", "my.setting=3", "-D", "mapreduce.map.memory.mb=1"]
-    said = succeeded(streaming("-input", f"{root}/streamed", "-mapper", "map.sh", "-reducer", "NONE", "-combiner", "false", *given))
-    assert sorted(lines_of(Path("out"))) == [f"beside within a=b 3 {root}/streamed/{name} true" for name in "abcdefghi"]
+    said = succeeded(streaming("-input", "*.in", "-mapper", "map.sh", "-reducer", "NONE", "-combiner", "false", *given))
+    assert sorted(lines_of(Path("out"))) == [f"beside within a=b 3 file://{tmp_path.resolve()}/{name}.in true" for name in "abcdefghi"]
     assert "mapreduce.map.memory.mb has no effect" in said
     assert "the combiner `false` does not run" in said
 
