@@ -145,4 +145,4 @@ class CommandFailed(BloomError):
     Read what the command wrote to standard error, in the message. Try it in a shell: `cat input | mapper | sort | reducer`.
     """
 
-    code = "BMR120"
+    code = "BMR113"
