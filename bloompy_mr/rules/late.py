@@ -67,7 +67,7 @@ class Late(Fcfs):
                       if r.tracker != q.tracker and not self.live(jobid=r.jobid, taskid=r.taskid, speculative=True)
                       and r.rate < self.slow_task_threshold[r].rate
                       and self.node_score[q.tracker, r.jobid, r.kind].score >= self.slow_node_threshold[r].score)
-        self.pick <= (row(s, choice=agg.argmax(s.taskid, s.time_left)) for s in self.slow)
+        self.pick <= (row(s, choice=agg.argmax(s.taskid, s.time_left)) for s in self.slow if s not in self.done)
         self.chosen <= (row(p, tracker=agg.min(p.tracker)) for p in self.pick)
         self.candidate <= (row(f, j, rank=speculative_rank(j.priority, j.submit, j.jobid), tasks=(p.choice,), free=f.slots, room=f.slots)
                            for s in self.chosen for f in self.free(tracker=s.tracker, kind=s.kind)

@@ -77,7 +77,7 @@ def late_choices(
                     a = category[key]
                     speculated = any(other[:2] == key[:2] and b.speculative for other, b in category.items())
                     is_slow = (rate < slow_task and not is_slow_node) or (a.tracker in outrun and tracker not in outrun)
-                    if not a.speculative and not speculated and a.tracker != tracker and is_slow:
+                    if not a.speculative and not speculated and a.tracker != tracker and is_slow and key[:2] not in done:
                         eligible[key[1]] = (1 - progress.get(key, 0.0)) / rate if rate > 0 else math.inf
                 if eligible:
                     longest = max(eligible.values())
