@@ -15,11 +15,12 @@ from attrs import evolve
 from bloompy_mr.jobs import jobfile
 from bloompy_mr.jobtracker import FcfsJobTracker, JobTracker, LateJobTracker
 from bloompy_mr.places.splits import Split
+from bloompy_mr.policies import make_jobtracker
 from bloompy_mr.ready.wordcount import make
 from bloompy_mr.rules.slots import Slots
 
 SECRET = b"secret of the tests"
-KINDS = {"fcfs": FcfsJobTracker, "late": LateJobTracker, "default": JobTracker}
+KINDS = {"fcfs": FcfsJobTracker, "late": LateJobTracker, "default": JobTracker, "made": make_jobtracker}
 SENT = {"launch": "runs", "commit": "commits", "release": "drops", "forget_job": "forgets"}
 SILENT = ("job_file", "map_output")
 """What stories ask for by `sent`."""
@@ -110,7 +111,7 @@ class Stage:
         self.beat(tracker, incarnation=f"again {self.next()}")
 
     def job(self, maps: str, reduces: str, *more: str, jobtracker: str = "jt", secret: bytes = SECRET) -> None:
-        """A job of so many tasks; more: `priority=1`, `output=/out`, `request=7`, `client=a`, `early=1`, `hosts=h1,h2/h3` (by map), `far=150`
+        """A job of so many tasks; more: `user=ann`, `priority=1`, `output=/out`, `request=7`, `client=a`, `early=1`, `hosts=h1,h2/h3` (by map), `far=150`
         (the only map near t1), `maps=3` (as it says)."""
         given = dict(word.split("=") for word in more)
         splits = tuple(Split(f"/in/{i}", 0, 10) for i in range(int(maps)))
@@ -120,7 +121,7 @@ class Stage:
         hosts = tuple(tuple(one.split(",")) for one in given["hosts"].split("/")) if "hosts" in given else ((),) * len(splits)
         hosts = tuple((("elsewhere", "h1")[i == int(given["far"])],) for i in range(len(splits))) if "far" in given else hosts
         request = int(given.get("request", 0)) or self.next()
-        row = ("a job", "me", int(given.get("priority", 0)), int(given.get("maps", maps)), int(reduces), hosts)
+        row = ("a job", given.get("user", "me"), int(given.get("priority", 0)), int(given.get("maps", maps)), int(reduces), hosts)
         self.jt.submit.insert((jobtracker, given.get("client", "c"), request, *row, file.code, file.settings, file.signature))
 
     def finish(self, seconds: str) -> None:

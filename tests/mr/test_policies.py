@@ -1,0 +1,120 @@
+"""Fair sharing, capacity queues, delay scheduling and native speculation: against their statements, and under faults.
+
+The long campaigns: python -m pytest -m slow tests/mr/test_policies.py
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from itertools import count, product
+from typing import Any
+
+import pytest
+from attrs import evolve
+
+from bloompy.sim import Faults, Simulation
+from bloompy.tools.counting import count_target
+from bloompy_mr.jobs import jobfile
+from bloompy_mr.places.splits import Split
+from bloompy_mr.policies import POLICIES, SPECULATIONS, Queue, jobtracker_class
+from bloompy_mr.ready.wordcount import make
+from bloompy_mr.rules.messages import Messages
+from bloompy_mr.rules.slots import Slots
+from tests.mr.common import SECRET
+from tests.mr.policy_streams import USERS, Stream
+from tests.mr.test_restart import Life
+
+Choice = tuple[str, float, str]
+"""Policy, locality wait, speculation."""
+QUICK = [("fair", 2.0, "none"), ("capacity", 2.0, "native")]
+
+
+def cases(quick: list[Any], slow: list[Any]) -> list[Any]:
+    return [*quick, *(pytest.param(*case, marks=pytest.mark.slow) for case in slow)]
+
+
+def test_a_policy_is_a_few_rules() -> None:
+    rules = {one.name: one.count.rules for name in ("fair", "capacity", "delay", "late") for one in count_target(f"bloompy_mr.rules.{name}")}
+    assert max(rules["Fair"], rules["Capacity"], rules["Delay"]) <= 5 and rules["Late"] <= 12
+
+
+# -- against the statements
+
+COMPARED = [*product(POLICIES, (0.0, 2.0), ("none", "native"))]
+
+
+@pytest.mark.parametrize(("choice", "seeds", "evaluator"), cases(
+    [(choice, 2, "codegen") for choice in QUICK],
+    [*((choice, 60, "codegen") for choice in COMPARED), *((choice, 3, "naive") for choice in COMPARED)],
+), ids=str)  # fmt: skip
+def test_rules_and_statement_choose_the_same_in_every_tick(choice: Choice, seeds: int, evaluator: str) -> None:
+    seen = sum((Stream(seed, *choice, evaluator=evaluator).play(60) for seed in range(seeds)), Counter[str]())
+    policy, wait_s, speculation = choice
+    needed = {"retried": True, "lost": True, "at limit": policy == "capacity", "waited": wait_s, "speculative": speculation == "native"}
+    assert {what for what in needed if needed[what]} <= seen.keys(), "the streams are too tame"
+
+
+# -- under faults
+
+FAULTS = Faults(
+    drop=0.1, duplicate=0.1, delay=0.2, corrupt=0.02, partitions=2, partition_s=(0.1, 8.0), crashes=3, down_s=(0.1, 8.0), power_loss=0.5,
+    pauses=2, skew_s=5.0, drift=0.01, until_s=30.0, spare="client",
+)  # fmt: skip
+TRACKERS = ("t1", "t2", "t3")
+TERMS = {
+    "fcfs": {}, "fair": {"shares": {"ann": (3, 1.0), "bob": (0, 2.0)}},
+    "capacity": {"queues": {"small": Queue(0.2, 0.3, ("ann",)), "large": Queue(0.8, 1.0, ("bob",))}},
+}  # fmt: skip
+
+
+class Unreliable(Life):
+    """Workers whose attempts sometimes fail at the end."""
+
+    def say(self, attempt: tuple[int, int, int], state: str, progress: float, phase: str = "") -> None:
+        super().say(attempt, "FAILED" if state == "DONE" and self.sim.chance(0.1) else state, progress, phase)
+
+
+def add_trackers(sim: Simulation) -> None:
+    """The first one is five times slower than the others."""
+    lives = count()
+
+    def begin(node: Any) -> None:
+        task_s = 5.0 if node.address == "t1" else 1.0
+        Unreliable(sim, node, task_s, task_s, 1.0, ()).begin()
+
+    for name in TRACKERS:
+        sim.add(lambda me, **more: Slots(me=me, jobtracker="jt", incarnation=str(next(lives)), host=me, data_address=me, **more), name, setup=begin)
+
+
+def submit(sim: Simulation, client: Any, user: str) -> None:
+    """A job whose input is on random hosts; t4 has no TaskTracker."""
+    maps, reduces = sim.integer(1, 8), sim.integer(0, 2)
+    file = jobfile.make(evolve(make(), reduces=reduces), tuple(Split(f"/in/{i}", 0, 10) for i in range(maps)), f"/out/{user}", SECRET)
+    hosts = tuple((sim.choose([*TRACKERS, "t4"]),) for _ in range(maps))
+    row = ("jt", "client", USERS.index(user), "a job", user, 0, maps, reduces, hosts, file.code, file.settings, file.signature)
+    while not (sim["jt"].up and sim["jt"].job(user=user)):
+        client.call("submit", row, reply="submitted")
+        sim.run(for_s=0.5)
+
+
+def keeps_to_the_limit(jt: Any) -> bool:
+    """Ann's queue may have 0.3 of six slots: two of each kind, speculative attempts included."""
+    return not jt.up or all(len([a for a in jt.live if a.kind == kind and jt.job[a.jobid].user == "ann"]) <= 2 for kind in ("map", "reduce"))
+
+
+@pytest.mark.parametrize(("choice", "seed"), cases(
+    [(choice, 0) for choice in QUICK], [*product(product(POLICIES, (0.0, 2.0), SPECULATIONS), range(1, 11))]
+), ids=str)  # fmt: skip
+def test_all_jobs_succeed_under_faults_and_nothing_is_left_of_them(choice: Choice, seed: int) -> None:
+    sim = Simulation(seed, faults=FAULTS, trace=False)
+    lag = {"speculative_lag_s": 2.0} if choice[2] in ("native", "late-published") else {}
+    jt = sim.add(jobtracker_class(*choice), "jt", secret=SECRET, expiry_s=4.0, max_attempts=20, retire_s=1.0, **TERMS[choice[0]], **lag)
+    add_trackers(sim)
+    if choice[0] == "capacity":
+        sim.always(lambda: keeps_to_the_limit(jt))
+    client = sim.add(Messages, "client")
+    for user in USERS:
+        submit(sim, client, user)
+    sim.run_until(lambda: jt.up and len(jt.job) and not jt.task, limit_s=300)
+    assert [one.status for one in jt.over] == ["SUCCEEDED"] * len(USERS)
+    assert not choice[1] or not jt.skipped
