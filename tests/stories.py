@@ -39,4 +39,4 @@ def live(lines: list[str], begin: Callable[..., Callable[[str], str]]) -> None:
 
 
 def _value(text: str) -> Any:
-    return literal_eval(text) if text[:1].isdigit() else text
+    return literal_eval(text) if text[:1].isdigit() or text[:1] == "{" else text

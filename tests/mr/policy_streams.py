@@ -128,7 +128,8 @@ class Stream:
         self.seen.update({"given": len(given), "passed over": len(passed), "at limit": len(self.jt.at_limit) * bool(state.free)})
         for jobid, taskid, tracker in given:
             expected, _ = self.statement.choice(state, now)
-            assert expected and self.statement.pool(state.users[expected[0]]) == self.statement.pool(state.users[jobid])
+            assert expected
+            assert self.statement.pool(state.users[expected[0]]) == self.statement.pool(state.users[jobid])
             self.seen.update({"retried": any(one[:2] == (jobid, taskid) for one in state.failed), "waited": jobid in self.statement.since})
             state.give(jobid, taskid, tracker)
         self.statement.remember(state, given, passed, self.stage.now)

@@ -35,7 +35,8 @@ def cases(quick: list[Any], slow: list[Any]) -> list[Any]:
 
 def test_a_policy_is_a_few_rules() -> None:
     rules = {one.name: one.count.rules for name in ("fair", "capacity", "delay", "late") for one in count_target(f"bloompy_mr.rules.{name}")}
-    assert max(rules["Fair"], rules["Capacity"], rules["Delay"]) <= 5 and rules["Late"] <= 12
+    assert max(rules["Fair"], rules["Capacity"], rules["Delay"]) <= 5
+    assert rules["Late"] <= 12
 
 
 # -- against the statements

@@ -114,7 +114,8 @@ def test_a_policy_of_ones_own_comes_from_a_file_and_takes_params(tmp_path: Path,
 
 
 def test_a_subclass_of_the_jobtracker_is_a_policy_as_it_is() -> None:
-    assert jobtracker_class(JobTracker) is JobTracker and jobtracker_class(LateJobTracker) is LateJobTracker
+    assert jobtracker_class(JobTracker) is JobTracker
+    assert jobtracker_class(LateJobTracker) is LateJobTracker
 
 
 def test_a_local_cluster_takes_the_choices_and_jobs_name_their_user(text: Path, tmp_path: Path) -> None:
