@@ -12,7 +12,7 @@
     with LocalCluster() as cluster:
         cluster.client.run(Job(map=words, combine=add, reduce=add), "books/*.txt", "counts")
 
-The `JobTracker` is a Bloom program: jobs, tasks, attempts and TaskTrackers are relations, and its two scheduling policies, FCFS and LATE,
+The `JobTracker` is a Bloom program: jobs, tasks, attempts and TaskTrackers are relations, and its scheduling policies (`policies`)
 are rules (MapReduce, OSDI 2004; BOOM-MR, EuroSys 2010, section 3.3). On a `Node` with a store, its jobs survive a crash. Each
 `TaskTracker` runs map, combine and reduce functions in its own worker processes.
 
