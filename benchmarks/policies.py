@@ -1,4 +1,4 @@
-"""What scheduling policies gain, in simulated time: the figures are the same on any machine. It takes about three minutes of CPU time.
+"""What scheduling policies gain, in simulated time: the figures are the same on any machine. It takes about two minutes of CPU time.
 
 Speculation: one job of 600 maps and 50 reduces, each of a minute, on 100 trackers of which six run at a quarter of their speed. Its time
 is divided by that of the same job and seed on healthy trackers.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import shlex
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -39,6 +40,17 @@ def test_policies_are_compared_in_a_table_in_json_and_in_a_picture(jobs: Path, t
     data = json.loads(invoke(*words, "--json").stdout)
     assert [one["mean_s"] for one in data["groups"]] == [45, 15, 40, 50]
     assert [(one["job"], one["took_s"]) for one in data["jobs"] if one["policy"] == "fair"] == [(1, 50), (2, 15)]
+
+
+@pytest.mark.slow
+def test_the_docs_have_the_table_and_picture_of_their_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """`python -m pytest -m slow tests/mr/test_simulate_command.py`, in two minutes."""
+    monkeypatch.chdir(Path(__file__).parents[2])
+    page = Path("docs/scheduling.md").read_text(encoding="utf-8")
+    (command,) = re.findall(r"```bash\nbloompy mr (simulate benchmarks/.*?)```", page, re.DOTALL)
+    table = invoke(*shlex.split(command.replace("\\\n", "")), "--svg", tmp_path / "drawn.svg").stdout
+    assert f"```text\n{table}```" in page
+    assert (tmp_path / "drawn.svg").read_bytes() == Path("docs/policies.svg").read_bytes()
 
 
 def test_a_line_of_the_picture_rises_at_each_duration() -> None:
