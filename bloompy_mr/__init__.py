@@ -20,7 +20,7 @@ Begin with `jobs`, which packs the user's functions; from there a job passes thr
 `text` recognizes its format. The JobTracker (`rules`) assigns tasks to TaskTrackers (`tracker`), whose processes run them (`worker`).
 `data` moves keys and values from map to reduce. `flows` turns rules over files into jobs; `columns` evaluates simple ones a column at a
 time. `online` provides partial results. `simulation` tries policies on simulated clusters. `streaming` runs other programs as
-tasks, and `mrjob` runs classes written for mrjob on it.
+tasks, and `mrjob` runs classes written for mrjob on it. `hosted` starts TaskTrackers on Ray and Dask.
 """
 
 from __future__ import annotations
@@ -32,12 +32,28 @@ if TYPE_CHECKING:
     from bloompy_mr.cluster import LocalCluster
     from bloompy_mr.flows.datasets import files
     from bloompy_mr.flows.flow import Flow
+    from bloompy_mr.hosted.on_dask import DaskCluster
+    from bloompy_mr.hosted.on_ray import RayCluster
     from bloompy_mr.jobs.job import Job
     from bloompy_mr.jobs.running import alive, count, input_file
     from bloompy_mr.jobtracker import JobTracker
     from bloompy_mr.tracker.tasktracker import TaskTracker
 
-__all__ = ["Client", "Flow", "Job", "JobStatus", "JobTracker", "LocalCluster", "TaskTracker", "alive", "count", "files", "input_file"]
+__all__ = [
+    "Client",
+    "DaskCluster",
+    "Flow",
+    "Job",
+    "JobStatus",
+    "JobTracker",
+    "LocalCluster",
+    "RayCluster",
+    "TaskTracker",
+    "alive",
+    "count",
+    "files",
+    "input_file",
+]
 
 
 def __getattr__(name: str) -> Any:

@@ -33,7 +33,7 @@ class _Near(Client):
         cluster: whose client it is.
     """
 
-    def __init__(self, cluster: LocalCluster) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster.address, secret=cluster.secret, fs_secret=cluster.fs_secret, quiet_s=inf, restart_s=0.0)
         self._cluster = cluster
 
@@ -41,7 +41,52 @@ class _Near(Client):
         self._cluster.until(lambda: jobid in self._cluster.jobtracker.over, pause_s)
 
 
-class LocalCluster(LocalServers):
+class Cluster(LocalServers):
+    """A JobTracker in a thread of this process, and a client of it. Subclasses start the TaskTrackers."""
+
+    MODULE = "bloompy_mr"
+    secret: bytes
+    address: str
+    jobtracker: FcfsJobTracker
+    client: Client
+
+    def __init__(self, secret: bytes | None, fs_secret: bytes | None, parameters: dict[str, Any]) -> None:
+        super().__init__()
+        self.secret = secret or secrets.token_bytes(32)
+        self.fs_secret = fs_secret if fs_secret is not None else secret or b""
+        self.parameters = parameters
+        self._news = threading.Condition()
+
+    def _start_jobtracker(self, listen: str) -> None:
+        self.jobtracker = make_jobtracker(secret=self.secret, **self.parameters)
+        self._stack.callback(self._discard_output)
+        for one in (self.jobtracker.tracker, self.jobtracker.over):
+            one.on_insert(self._tell)
+        node: Any = self._stack.enter_context(Node(self.jobtracker, listen=listen, secret=self.secret))
+        self.address = str(node.address)
+
+    def _start_client(self) -> None:
+        self.client = self._stack.enter_context(_Near(self))
+
+    def _discard_output(self) -> None:
+        """Remove what unfinished jobs have written: now that all processes are gone, nobody else can."""
+        ended = {row.jobid for row in self.jobtracker.over if row.status == "SUCCEEDED"}
+        for job in self.jobtracker.job_code:
+            if job.jobid not in ended:
+                with suppress(BloomError, OSError):
+                    output_of(job.settings, self.fs_secret).discard()
+
+    def _tell(self, row: object) -> None:
+        with self._news:
+            self._news.notify_all()
+
+    def until(self, condition: Callable[[], bool], timeout_s: float) -> bool:
+        """Wait for something that begins with a TaskTracker or the end of a job; returns whether it holds."""
+        with self._news:
+            return self._news.wait_for(condition, timeout_s)
+
+
+class LocalCluster(Cluster):
     """A cluster on this machine, for tests and notebooks. Use it in a `with` statement.
 
     The JobTracker and the TaskTrackers are threads of this process. Tasks run in their own processes.
@@ -63,12 +108,7 @@ class LocalCluster(LocalServers):
         launched: processes that start workers, one for each TaskTracker. The cluster starts those that are missing.
     """
 
-    MODULE = "bloompy_mr"
-    secret: bytes
-    address: str
-    jobtracker: FcfsJobTracker
     trackers: list[TaskTracker]
-    client: Client
 
     def __init__(
         self,
@@ -83,27 +123,18 @@ class LocalCluster(LocalServers):
         task_timeout_s: float = 600.0,
         **parameters: Any,
     ) -> None:
-        super().__init__()
+        super().__init__(secret, fs_secret, parameters)
         self.count, self.heartbeat_s = trackers, heartbeat_s
         self.map_slots = map_slots if map_slots is not None else max(1, cores() // trackers)
         self.reduce_slots = reduce_slots if reduce_slots is not None else max(1, cores() // trackers)
-        self.secret = secret or secrets.token_bytes(32)
-        self.fs_secret = fs_secret if fs_secret is not None else secret or b""
         self.limits = Limits(memory_mb << 20, task_timeout_s, self.map_slots + self.reduce_slots)
-        self.parameters = parameters
         self.launched = list[Launched]()
-        self._news = threading.Condition()
 
     def _start(self) -> None:
         stack = self._stack
         self.launched += launched(self.count - len(self.launched))
         stack.callback(lambda: [one.end() for one in self.launched])  # those that no TaskTracker has taken
-        self.jobtracker = make_jobtracker(secret=self.secret, **self.parameters)
-        stack.callback(self._discard_output)
-        for one in (self.jobtracker.tracker, self.jobtracker.over):
-            one.on_insert(self._tell)
-        node: Any = stack.enter_context(Node(self.jobtracker, listen="127.0.0.1:0", secret=self.secret))
-        self.address = str(node.address)
+        self._start_jobtracker("127.0.0.1:0")
         self.trackers = []
         for _ in range(self.count):
             let_interrupts_through()
@@ -118,16 +149,8 @@ class LocalCluster(LocalServers):
                 launched=self.launched.pop() if self.launched else None,
             )
             self.trackers.append(stack.enter_context(tracker))
-        self.client = stack.enter_context(_Near(self))
+        self._start_client()
         self._await_trackers()
-
-    def _discard_output(self) -> None:
-        """Remove what unfinished jobs have written: now that all processes are gone, nobody else can."""
-        ended = {row.jobid for row in self.jobtracker.over if row.status == "SUCCEEDED"}
-        for job in self.jobtracker.job_code:
-            if job.jobid not in ended:
-                with suppress(BloomError, OSError):
-                    output_of(job.settings, self.fs_secret).discard()
 
     def _await_trackers(self, timeout_s: float = 10.0) -> None:
         deadline = time.monotonic() + timeout_s
@@ -135,12 +158,3 @@ class LocalCluster(LocalServers):
             if time.monotonic() > deadline:
                 raise ClusterError(f"only {len(self.jobtracker.tracker)} of {self.count} TaskTrackers have started within {timeout_s:g} s")
             let_interrupts_through()
-
-    def _tell(self, row: object) -> None:
-        with self._news:
-            self._news.notify_all()
-
-    def until(self, condition: Callable[[], bool], timeout_s: float) -> bool:
-        """Wait for something that begins with a TaskTracker or the end of a job; returns whether it holds."""
-        with self._news:
-            return self._news.wait_for(condition, timeout_s)

@@ -9,7 +9,7 @@ from pathlib import Path
 import bloompy_mr
 
 HERE = Path(bloompy_mr.__file__).parent
-FLOORS = ["errors", "text", "data", "places", "flows.formats", "columns", "jobs", "rules", "worker", "tracker calls", "jobtracker policies", "ready seen simulation client", "cluster", "flows", "streaming online", "commands", "mrjob"]
+FLOORS = ["errors", "text", "data", "places", "flows.formats", "columns", "jobs", "rules", "worker", "tracker calls", "jobtracker policies", "ready seen simulation client", "cluster", "hosted flows", "streaming online", "commands", "mrjob"]
 """The lowest first. What a function imports when it is called does not count, nor what only types name."""
 READ_BY_RULES = {"jobs.questions", "jobs.signature"}
 

@@ -1,0 +1,77 @@
+"""`DaskCluster`: each TaskTracker runs in a worker of dask.distributed."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Any
+from urllib.parse import urlsplit
+
+from bloompy_mr.errors import ClusterError
+from bloompy_mr.hosted import guest
+from bloompy_mr.hosted.cluster import Host, HostedCluster
+
+
+class DaskCluster(HostedCluster):
+    """Runs jobs on the workers of Dask. Use it in a `with` statement. It needs `pip install 'bloompy[dask]'`.
+
+        with distributed.Client("scheduler:8786") as dask, DaskCluster(dask) as cluster:
+            cluster.client.run(job, "/shared/logs", "/shared/counts")
+
+    The JobTracker is a thread of this process. Each worker gets one TaskTracker, also a worker that joins later or restarts. Dask does not
+    know that these workers are busy, so its own tasks compete with those of the jobs.
+
+    Args:
+        client: a `distributed.Client` that is not asynchronous. The default is Dask's current client.
+        options: those of `RayCluster`. Each thread of a worker counts as a CPU.
+
+    Attributes:
+        client: a connected `Client` of bloompy.
+
+    Raises:
+        ClusterError: Dask is not installed, its client is not connected, or its workers cannot start TaskTrackers.
+        ParameterError: an argument is wrong.
+    """
+
+    SYSTEM = "Dask"
+    NO_NODES = "add workers, and wait for them with client.wait_for_workers(1)"
+
+    def __init__(self, client: Any = None, **options: Any) -> None:
+        super().__init__(**options)
+        self._dask = client
+
+    def _connect(self) -> None:
+        distributed = self._module("distributed")
+        hint = "write DaskCluster(distributed.Client(…))"
+        try:
+            self._dask = distributed.default_client() if self._dask is None else self._dask
+        except ValueError:
+            raise ClusterError("there is no client of Dask in this process", hint=hint) from None
+        if not isinstance(self._dask, distributed.Client):
+            raise ClusterError(f"{self._dask!r:.80} is not a client of Dask", hint=hint)
+        if self._dask.asynchronous:
+            raise ClusterError("the client of Dask is asynchronous", hint="make another one, without asynchronous=True")
+
+    def _hosts(self) -> list[Host]:
+        if self._dask.status != "running":
+            raise ClusterError(f"the client of Dask is {self._dask.status}", hint="keep it connected until the with block ends")
+        return [Host(name, _machine(name), cpus) for name, cpus in self._dask.nthreads().items()]
+
+    def _start_on(self, host: Host, order: guest.Order) -> str:
+        # The scheduler would keep a plugin, and the secret in it. It only passes a call on.
+        address: str = self._dask.run(_beside_the_loop, guest.start, order, workers=[host.name])[host.name]
+        return address
+
+    def _stop_on(self, host: Host) -> None:
+        if host.name in self._dask.nthreads():  # Dask would try for a long time to reach a worker that is gone
+            self._dask.run(_beside_the_loop, guest.stop, self._name(host), workers=[host.name])
+
+
+def _machine(address: str) -> str:
+    """The host of a worker. One in this process needs no network."""
+    return "127.0.0.1" if address.startswith("inproc://") else urlsplit(address).hostname or "127.0.0.1"
+
+
+async def _beside_the_loop(function: Callable[[Any], Any], argument: Any) -> Any:
+    """A worker runs this in its event loop, which must not block."""
+    return await asyncio.to_thread(function, argument)

@@ -1,0 +1,91 @@
+"""`RayCluster`: each TaskTracker runs in an actor of Ray."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Any
+
+from bloompy_mr.errors import ClusterError
+from bloompy_mr.hosted import guest
+from bloompy_mr.hosted.cluster import STOP_S, Host, HostedCluster
+
+
+class TaskTrackerActor:
+    """It holds CPUs of one node. Ray stores the arguments of constructors, so the secret comes with a later call."""
+
+    def start(self, order: guest.Order) -> str:
+        """See `guest.start`."""
+        return guest.start(order)
+
+    def stop(self, name: str) -> None:
+        """See `guest.stop`."""
+        guest.stop(name)
+
+
+class RayCluster(HostedCluster):
+    """Runs jobs on the nodes of Ray. Use it in a `with` statement, after `ray.init()`. It needs `pip install 'bloompy[ray]'`.
+
+        with RayCluster(cpus=4) as cluster:
+            cluster.client.run(job, "/shared/logs", "/shared/counts")
+
+    The JobTracker is a thread of this process. Each node with CPUs gets one TaskTracker, also a node that joins later. If a TaskTracker
+    dies, the cluster starts another one.
+
+    Args:
+        cpus: how many CPUs of each node the TaskTracker holds. By default it holds all, so Ray can run nothing else there.
+        map_slots, reduce_slots: how many tasks each TaskTracker runs at once. The default is the number of its CPUs.
+        listen: the address of the JobTracker. The default is a free port that the nodes can reach.
+        start_timeout_s: how long to wait for all nodes at the start. After that, the cluster begins with those that it has.
+        heartbeat_s, secret, fs_secret, memory_mb, task_timeout_s: as for a `LocalCluster`.
+        parameters: params of the JobTracker, and how it schedules, as for a `LocalCluster`.
+
+    Attributes:
+        client: a connected `Client`.
+
+    Raises:
+        ClusterError: Ray is not installed or not started, or it cannot start TaskTrackers.
+        ParameterError: an argument is wrong.
+    """
+
+    SYSTEM = "Ray"
+    NO_NODES = "add a node with CPUs, or free some; with RayCluster(cpus=1), one free CPU on a node is enough"
+
+    def _connect(self) -> None:
+        self._ray = self._module("ray")
+        self._check_started()
+        self._actor_class = self._ray.remote(TaskTrackerActor)
+        self._actors: dict[Host, Any] = {}
+        self._started = set[Any]()
+
+    def _check_started(self) -> None:
+        """Most calls would otherwise start a new Ray on this machine."""
+        if not self._ray.is_initialized():
+            raise ClusterError("Ray is not started in this process", hint="call ray.init() first, and ray.shutdown() after the with block")
+
+    def _hosts(self) -> list[Host]:
+        self._check_started()
+        alive = (node for node in self._ray.nodes() if node["Alive"])
+        return [Host(node["NodeID"], node["NodeManagerAddress"], int(node["Resources"].get("CPU", 0))) for node in alive]
+
+    def _start_on(self, host: Host, order: guest.Order) -> str:
+        with suppress(self._ray.exceptions.RayError):  # the actor before it has died, or hangs
+            self._stop_on(host)
+        self._check_started()
+        there = self._module("ray.util.scheduling_strategies").NodeAffinitySchedulingStrategy(host.name, soft=False)
+        actor = self._actors[host] = self._actor_class.options(num_cpus=host.cpus, scheduling_strategy=there).remote()
+        if self._stopping.is_set():  # the with block has ended meanwhile
+            self._ray.kill(actor)
+        address: str = self._ray.get(actor.start.remote(order))
+        self._started.add(actor)
+        return address
+
+    def _stop_on(self, host: Host) -> None:
+        if (actor := self._actors.pop(host, None)) is None:
+            return
+        self._check_started()
+        try:
+            if actor in self._started:  # else it may still wait for its CPUs
+                self._started.remove(actor)
+                self._ray.get(actor.stop.remote(self._name(host)), timeout=STOP_S)
+        finally:
+            self._ray.kill(actor)
