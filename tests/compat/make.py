@@ -125,8 +125,8 @@ def jobtracker(directory: Path) -> None:
     ):
         Path(files, "in").write_text("a b\nb c\n")
         job = import_module("bloompy_mr.ready.wordcount").make()
-        client.run(job, f"{files}/in", f"{files}/done", name="done", reduce=None, combine=None, reduces=0, split_bytes=4)
-        running = client.submit(job, f"{files}/in", f"{files}/running", name="running", reduces=1, split_bytes=4)
+        client.run(job, f"{files}/in", f"{files}/done", reduce=None, combine=None, reduces=0, split_bytes=4)
+        running = client.submit(job, f"{files}/in", f"{files}/running", reduces=1, split_bytes=4)
         _wait(lambda: client.status(running).maps_done == 2)
         server.kill()
         server.wait()

@@ -16,8 +16,10 @@ from bloompy.tools.loading import load
 from bloompy.tools.servers import wait_for
 from bloompy_fs.blocking import Client as FsClient
 from bloompy_fs.cluster import LocalCluster
+from bloompy_mr import Client as JobClient
+from bloompy_mr.policies import make_jobtracker
 from bloompy_paxos.cluster import LocalCluster as Replicas
-from tests.compat.kept_places import MEMBERS, STORES, served, unpacked
+from tests.compat.kept_places import MEMBERS, SECRET, STORES, served, unpacked
 from tests.compat.kept_programs import COUNTS, FILES, KEYS, MERGED, ROWS, SEEN, Ledger
 
 RELEASES = sorted(path.parent.name for path in STORES.glob("*/replicas.tar.xz"))
@@ -89,6 +91,20 @@ def has_all(client: FsClient, replicas: int) -> None:
     assert all(status.owner for status in client.ls("/"))  # earlier versions knew no superuser
     client.append(b"more\n", "/small")
     assert client.read("/small") == FILES["/small"] + b"more\n"
+
+
+@pytest.mark.parametrize("release", sorted(path.parent.name for path in STORES.glob("*/jobtracker.tar.xz")))
+@pytest.mark.parametrize("policy", ["fcfs", "fair"])
+def test_the_jobs_of_a_jobtracker(release: str, policy: str, tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    program, secret = make_jobtracker(policy, secret=SECRET.encode(), expiry_s=600.0), SECRET.encode()
+    store = unpacked(release, "jobtracker", tmp_path) / "jobs.db"
+    with Node(program, listen="127.0.0.1:0", secret=secret, store=store) as node, JobClient(node.address, secret=secret) as client:
+        done, running = client.jobs()
+        assert [(one.name, one.user, one.status) for one in (done, running)] == [("wordcount", "ann", "SUCCEEDED"), ("wordcount", "ann", "RUNNING")]
+        assert client.status(running.jobid).attempts == {"SUCCEEDED": 2}
+        assert [(one.jobid, one.kind) for one in program.waiting] == [(running.jobid, "reduce")]
+        assert program.last_job.jobid == running.jobid
+    assert not [one for one in caplog.records if one.name == "bloompy.store"]
 
 
 def test_a_saved_failure(kept: Any) -> None:
