@@ -18,7 +18,8 @@ NAMES = [
     "closure", "tc", "sg", "apsp", "points_to", "triangles",  # bulk fixpoints
     "memory", "file_memory", "replayed_leader", "store", "looking", "page",
     "requests", "group_commit", "wordcount", "flows",
-    "empty_tasks", "local_jobs", "replicated_log", "least_log", "replicated_namenode",  # processes
+    "empty_tasks", "stored_jobs", "hanging_task",
+    "local_jobs", "replicated_log", "least_log", "replicated_namenode",  # processes
     "files", "hdfs_file", "hdfs_names", "appended_lines", "formats",
     "linearizability", "exploration", "provenance", "lineage", "schedules",
     "policies",  # in simulated time

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import importlib
 import math
+from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
@@ -23,6 +24,8 @@ PEERS = {name: ["numpy", "duckdb"] for name in ("tc", "sg", "apsp", "triangles")
 def test_benchmark_runs(name: str, capfd: pytest.CaptureFixture[str]) -> None:
     for package in PEERS.get(name, []):
         pytest.importorskip(package)
+    if name == "hanging_task" and not find_spec("ray"):  # it sets Ray's environment before it imports it
+        pytest.skip("it takes ray")
     if name in ("files", "hdfs_file", "hdfs_names") and (lacking := files.missing()):
         pytest.skip(f"it takes {lacking}")
     figures = importlib.import_module(f"benchmarks.{name}").figures(True)
