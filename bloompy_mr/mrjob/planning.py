@@ -17,7 +17,7 @@ from bloompy_mr.mrjob.step import ROLES, MRStep
 from bloompy_mr.mrjob.tasks import Method
 from bloompy_mr.mrjob.util import cmd_line
 from bloompy_mr.streaming.command import Command, command_of
-from bloompy_mr.streaming.properties import PARTITIONER, Properties
+from bloompy_mr.streaming.properties import PARTITIONER, REDUCES, Properties
 from bloompy_mr.streaming.submitting import Submission, assignments, path_and_name, side_files_of, submission_of
 from bloompy_mr.streaming.work import Stage
 
@@ -66,8 +66,11 @@ class _Plan:
     def submission(self, number: int) -> Submission:
         job, step = self.job, self.steps[number]
         name = job.options.label or type(job).__name__
+        properties = self._properties(step)
+        if step.has("reducer") and not properties.number(REDUCES, 1, least=0):
+            raise JobError(f"step {number + 1} of {name} has a reducer, but {REDUCES} is 0", hint="remove the reducer, or the property")
         return submission_of(
-            self._properties(step),
+            properties,
             name=f"{name}, step {number + 1} of {len(self.steps)}" if len(self.steps) > 1 else name,
             reduces=step.has("reducer"),
             sort_values=bool(job.sort_values()),

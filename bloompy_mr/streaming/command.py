@@ -40,12 +40,14 @@ class Command:
         text: the command as the user wrote it.
         words: the program and its arguments.
         filters: whether it may end with status 1 if it reports no error, as grep does if nothing matches.
+        any_status: whether it may end with any status. A signal is a failure in any case.
     """
 
     role: str
     text: str
     words: tuple[str, ...]
     filters: bool = False
+    any_status: bool = False
 
     def __str__(self) -> str:
         return f"the {self.role} `{self.text}`"
@@ -80,7 +82,8 @@ class Command:
 
     def _check(self, status: int, feed: _Feed, complained: bool) -> None:
         """The TaskTracker adds the end of the task's log to these errors, and so what the command wrote to standard error."""
-        if status and not (self.filters and status == 1 and not complained):
+        accepted = (self.any_status and status > 0) or (self.filters and status == 1 and not complained)
+        if status and not accepted:
             no_match = status == 1 and self.words[0].endswith("grep")
             hint = "grep ends with status 1 if nothing matches: write sh -c 'grep … || [ $? = 1 ]'"
             raise CommandFailed(f"{self} ended with {_ending(status)}", hint=hint if no_match else None)

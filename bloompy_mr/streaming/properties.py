@@ -69,6 +69,13 @@ class Properties:
             raise JobError(f"{name} cannot be {text!r}", hint=f"use a whole number, at least {least}")
         return int(text)
 
+    def flag(self, name: str, *, default: bool) -> bool:
+        """The value of a property as true or false. Raises JobError for others."""
+        text = self.text(name, str(default)).strip().lower()
+        if text not in ("true", "false"):
+            raise JobError(f"{name} cannot be {text!r}", hint="use true or false")
+        return text == "true"
+
     def separator(self, name: str) -> bytes:
         """The value of a property that separates fields. The default is a tab, which users may also write as backslash and t."""
         text = self.text(name, "\t").replace("\\t", "\t")
@@ -111,11 +118,11 @@ class Properties:
         Raises:
             JobError: the job would give another result without one of them.
         """
-        if self.text("mapreduce.output.fileoutputformat.compress").lower() == "true":
+        if self.flag("mapreduce.output.fileoutputformat.compress", default=False):
             yield "mapreduce.output.fileoutputformat.compress has no effect: bloompy does not compress output"
         for name in sorted(self.values.keys() - self._asked):
-            close = closest(name, self._asked) if name.startswith(_UNSUPPORTED) else None
             if name.startswith(_UNSUPPORTED):
+                close = closest(name, self._asked)
                 raise JobError(
                     f"bloompy does not support the property {name}", hint="leave it out" + (f", or use {close}" if close else "")
                 )

@@ -6,7 +6,7 @@ import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from bloompy_mr.client import Client, JobStatus, free_output
 from bloompy_mr.data.sizes import SPLIT_BYTES
@@ -14,6 +14,7 @@ from bloompy_mr.errors import JobError
 from bloompy_mr.jobs.work import Renamed
 from bloompy_mr.places.splits import PlacedSplit, Split, files_in, tasks_of
 from bloompy_mr.places.storage import FS_SCHEME
+from bloompy_mr.streaming.command import Command
 from bloompy_mr.streaming.properties import NAME, REDUCES, Properties, variables_of
 from bloompy_mr.streaming.work import Streaming
 from bloompy_mr.text.form import Form, form_of_bytes
@@ -58,13 +59,16 @@ def submission_of(
         name: of the job, unless its properties give one.
         reduces: whether the job has reduce tasks, unless its properties say otherwise.
         variables: for the environment of tasks, beside the properties.
-        work: more attributes of `Streaming`.
+        work: the `mapper`, `combiner` and `reducer`, and more attributes of `Streaming`.
 
     Raises:
         JobError: a property is wrong, or not supported.
     """
     tasks = properties.number(REDUCES, 1, least=0) * reduces
     name = properties.text(NAME, name)
+    if not properties.flag("stream.non.zero.exit.is.failure", default=True):
+        for role in ("mapper", "combiner", "reducer"):
+            work[role] = [evolve(stage, any_status=True) if isinstance(stage, Command) else stage for stage in work[role]]
     made = Streaming(
         name=name,
         reduces=tasks,

@@ -189,6 +189,7 @@ def test_settings_without_effect_are_reported(caplog: pytest.LogCaptureFixture) 
         (with_steps(MRStep(mapper_cmd="cat"), FILES="a"), "must be a list"),
         (with_steps(MRStep(mapper_cmd="cat"), HADOOP_INPUT_FORMAT="my.Format"), "cannot run my.Format"),
         (with_steps(MRStep(mapper_cmd="cat"), PARTITIONER="my.Partitioner"), "Java class my.Partitioner"),
+        (with_steps(MRStep(reducer=print, jobconf={"mapred.reduce.tasks": 0})), "has a reducer, but"),
         (type("Sparkling", (MRJob,), {"spark": print}), "is a Spark job"),
         (type("Java", (MRJob,), {"steps": lambda self: [JarStep("a.jar")]}), "cannot run a JarStep"),
     ],

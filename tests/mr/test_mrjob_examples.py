@@ -24,7 +24,7 @@ from tests.mr.common import SECRET
 FOUND = importlib.util.find_spec("mrjob")
 pytestmark = pytest.mark.skipif(
     FOUND is None or importlib.util.find_spec("distutils") is None or importlib.util.find_spec("pipes") is None,
-    reason="needs mrjob, which does not work with Python 3.13 and later",
+    reason="needs mrjob, and a Python that still has the modules distutils and pipes",
 )
 
 ARGUMENTS = {

@@ -11,6 +11,7 @@ import sys
 from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from io import BytesIO
 from pathlib import Path
 
 import psutil
@@ -21,17 +22,23 @@ from bloompy_mr import LocalCluster
 from bloompy_mr.commands import mr
 from bloompy_mr.errors import CommandFailed, JobError
 from bloompy_mr.jobs import running
+from bloompy_mr.jobs.gauge import Gauge
+from bloompy_mr.jobs.work import Task
+from bloompy_mr.places.splits import Split
 from bloompy_mr.streaming.command import command_of
 from bloompy_mr.streaming.keys import Fields, Keys, parts_of
+from bloompy_mr.streaming.work import Streaming
+from bloompy_mr.worker import mapping
+from bloompy_mr.worker.reducing import Shuffled
 from tests.mr.common import MR, SECRET, TEXT, counts_of, lines_of, until
 
-Streaming = Callable[..., Result]
+Run = Callable[..., Result]
 WORDS = """awk '{ for (i = 1; i <= NF; i++) print $i "\\t1"; print "reporter:counter:Text,lines,1" > "/dev/stderr" }'"""
 SUMS = """awk -F '\\t' 'NR > 1 && $1 "" != key { print key "\\t" sum; sum = 0 } { key = $1 ""; sum += $2 } END { if (NR) print key "\\t" sum }'"""
 
 
 @pytest.fixture
-def streaming(cluster: LocalCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Streaming:
+def streaming(cluster: LocalCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
     """Runs the command on the cluster, in a directory of its own, with the output in `out`."""
     monkeypatch.chdir(tmp_path)
     variables = {"BLOOMPY_JOBTRACKER": cluster.address, "BLOOMPY_SECRET": SECRET.decode()}
@@ -46,7 +53,7 @@ def succeeded(result: Result) -> str:
 # -- jobs
 
 
-def test_awk_counts_words(streaming: Streaming, text: Path) -> None:
+def test_awk_counts_words(streaming: Run, text: Path) -> None:
     Path("more.gz").write_bytes(gzip.compress(TEXT.encode()))
     commands = ["-mapper", WORDS, "-combiner", SUMS, "-reducer", SUMS, "-numReduceTasks", "2"]
     said = succeeded(streaming("-D", "mapred.job.name=words", "-input", "text", "-input", "more.gz", *commands))
@@ -55,15 +62,15 @@ def test_awk_counts_words(streaming: Streaming, text: Path) -> None:
     assert "Text, lines: 1,600" in said
 
 
-def test_bytes_pass_unchanged_and_keys_sort_by_them(streaming: Streaming) -> None:
+def test_bytes_pass_unchanged_and_keys_sort_by_them(streaming: Run) -> None:
     lines = [b"\xff\xfe\x00\tx", b"b\ta\rb\t\t", b"", b"B", b"\xc3\xa4\t", b"10\t\xe4", b"9", b"a b", b"a\t2"]
     Path("in").write_bytes(b"\xef\xbb\xbfwindows\r\n" + b"\n".join(lines))
-    succeeded(streaming("-input", "in", "-mapper", "cat", "-reducer", "cat"))
+    succeeded(streaming("-input", "in", "-mapper", "cat", "-reducer", "sh -c 'cat; exit 2'", "-D", "stream.non.zero.exit.is.failure=false"))
     expected = sorted([*lines, b"windows"], key=lambda line: line.partition(b"\t")[0])
     assert Path("out/part-00000").read_bytes() == b"\n".join([*expected, b""])
 
 
-def test_fields_of_keys_partition_and_sort(streaming: Streaming) -> None:
+def test_fields_of_keys_partition_and_sort(streaming: Run) -> None:
     Path("in").write_text("".join(f"{user}.{time}.page.html\n" for time in (9, 100, 20) for user in "abcdefgh"))
     properties = [
         "stream.map.output.field.separator=.", "stream.num.map.output.key.fields=2", "map.output.key.field.separator=.",
@@ -80,7 +87,7 @@ def test_fields_of_keys_partition_and_sort(streaming: Streaming) -> None:
     assert parts == [[f"{user}.{time},page.html" for user in some for time in (100, 20, 9)] for some in users]
 
 
-def test_a_command_has_its_files_and_variables(streaming: Streaming, tmp_path: Path) -> None:
+def test_a_command_has_its_files_and_variables(streaming: Run, tmp_path: Path) -> None:
     Path("map.sh").write_text('#!/bin/sh\nmkdir "own$(cat)"; echo $(cat alias lib/x) $GREETING $my_setting $map_input_file $mapreduce_task_ismap\n')
     Path("lib").mkdir()
     Path("lib/x").write_text("within")
@@ -94,7 +101,7 @@ def test_a_command_has_its_files_and_variables(streaming: Streaming, tmp_path: P
     assert "the combiner `false` does not run" in said
 
 
-def test_the_error_of_a_job_shows_the_command_its_input_and_what_it_said(streaming: Streaming, text: Path) -> None:
+def test_the_error_of_a_job_shows_the_command_its_input_and_what_it_said(streaming: Run, text: Path) -> None:
     result = streaming("-input", "text", "-mapper", "sh -c 'echo no $((6 * 7)) here >&2; exit 3'")
     assert result.exit_code == 1
     assert all(part in result.output for part in ("the mapper `sh -c", "ended with status 3", "no 42 here", str(text.resolve())))
@@ -121,7 +128,7 @@ def test_the_error_of_a_job_shows_the_command_its_input_and_what_it_said(streami
         (["-input", "wide"], "iconv -f utf-16"),
     ],
 )
-def test_what_cannot_run_is_rejected_with_a_remedy(streaming: Streaming, text: Path, given: list[str], said: str) -> None:
+def test_what_cannot_run_is_rejected_with_a_remedy(streaming: Run, text: Path, given: list[str], said: str) -> None:
     Path("wide").write_text(TEXT, encoding="utf-16")
     result = streaming("-input", "text", *given)
     assert result.exit_code
@@ -195,7 +202,7 @@ def test_the_children_of_a_command_end_when_its_task_fails() -> None:
     until(lambda: is_gone(child))
 
 
-def test_the_children_of_a_command_end_when_its_task_is_killed(streaming: Streaming, cluster: LocalCluster, text: Path) -> None:
+def test_the_children_of_a_command_end_when_its_task_is_killed(streaming: Run, cluster: LocalCluster, text: Path) -> None:
     noted = text.with_name("child")
     with ThreadPoolExecutor(1) as pool:
         result = pool.submit(streaming, "-input", "text", "-mapper", f"sh -c 'sleep 1000 & echo $! >> {noted}; wait'")
@@ -217,6 +224,25 @@ def test_keys_sort_as_with_sort(options: str) -> None:
     keys = Keys(separator=b":", sorted_by=parts_of(options, "options"))
     peer = subprocess.run(["sort", "-t:", *options.split()], input=b"\n".join(lines), env={**os.environ, "LC_ALL": "C"}, capture_output=True)
     assert list(keys.in_order(lines)) == peer.stdout.split(b"\n")[:-1]
+
+
+@pytest.mark.parametrize("options", ["", "-k1,1nr -k2,2r"])
+def test_lines_keep_their_order_when_map_tasks_spill(options: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(os, "environ", {})
+    monkeypatch.setattr(mapping, "BUFFERED_VALUES", 100)
+    spills, spill = [], mapping.MapOutput.spill
+    monkeypatch.setattr(mapping.MapOutput, "spill", lambda self: spills.append(spill(self)))
+    draw = random.Random(1)
+    lines = [b"%d.5\t%c\t%0200d" % (draw.randrange(-20, 20), draw.choice(b"ab"), draw.randrange(99)) for _ in range(3000)]
+    size = (tmp_path / "in").write_bytes(b"\n".join(lines))
+    keys = Keys(Fields(count=2), sorted_by=parts_of(options, "options") if options else (), sort_values=True)
+    work, shuffled, out = Streaming(name="sort", keys=keys), Shuffled(tmp_path), BytesIO()
+    for number, split in enumerate([Split(str(tmp_path / "in"), 0, size - 999), Split(str(tmp_path / "in"), size - 999, 999)]):
+        work.map(split, tmp_path / f"map-{number}", Task(number, 1, tmp_path / f"task-{number}", Gauge()))
+        shuffled.add_local(tmp_path / f"map-{number}", 0)
+    work.reduce(shuffled, out, Task(0, 1, tmp_path / "reduce", Gauge()))
+    assert len(spills) > 1
+    assert out.getvalue().splitlines() == list(keys.in_order(lines))
 
 
 def test_flags_without_a_field_hold_for_the_fields_that_have_none() -> None:
