@@ -58,13 +58,14 @@ class Ranking:
     def moved(self, out: Sequence[Binding], into: Sequence[Binding]) -> Ranking:
         """The ranking without some bindings, and with others. O(log n) for each, but for the copy of a chunk."""
         kinds = {_kind(order) for _, order in into}
-        if not self.sorted or not kinds <= self._kinds.keys() or len(out) + len(into) > SIZE:
+        if not self.sorted or not kinds <= self._kinds.keys() or len(into) > SIZE + sum(self._kinds.values()):
             left = list(self)
             for binding in out:
                 take_out(left, binding)
             return Ranking([*left, *into])
         made = Ranking()
-        made._chunks, made._kinds = list(self._chunks), dict(self._kinds)
+        made._chunks = list(self._chunks)
+        made._kinds = {kind: now for kind, count in self._kinds.items() if (now := count + len(into) - len(out))}  # one kind at most
         for binding in into:
             made._put(binding)
         for binding in out:
@@ -88,17 +89,12 @@ class Ranking:
         chunk = self._chunks[i].copy()
         chunk.insert(bisect_left(chunk, order, key=_order), binding)
         self._chunks[i : i + 1] = [chunk] if len(chunk) <= SIZE else [chunk[: SIZE // 2], chunk[SIZE // 2 :]]
-        self._kinds[_kind(order)] += 1
 
     def _take(self, binding: Binding) -> None:
         i, at = self._find(binding)
         chunk = self._chunks[i].copy()
         del chunk[at]
         self._chunks[i : i + 1] = [chunk] if chunk else []
-        kind = _kind(binding[1])
-        self._kinds[kind] -= 1
-        if not self._kinds[kind]:
-            del self._kinds[kind]
 
     def _find(self, binding: Binding) -> tuple[int, int]:
         """The chunk of a binding that is there, and its place in it."""
