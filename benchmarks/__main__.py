@@ -22,7 +22,7 @@ NAMES = [
     "local_jobs", "replicated_log", "least_log", "replicated_namenode",  # processes
     "files", "hdfs_file", "hdfs_names", "appended_lines", "formats",
     "linearizability", "exploration", "provenance", "lineage", "schedules",
-    "policies",  # in simulated time
+    "policies", "large_cluster",  # in simulated time
     "networks", "inference",  # of many nodes
 ]  # fmt: skip
 

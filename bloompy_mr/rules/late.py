@@ -12,7 +12,7 @@ from math import inf
 
 from bloompy import agg, param, row, rule, scratch
 from bloompy_mr.rules.fcfs import Fcfs
-from bloompy_mr.rules.matching import speculative_rank
+from bloompy_mr.rules.matching import may_ask, speculative_rank
 
 LEAST_CAP = 2
 """So many speculative attempts of a kind may run however small the cluster is: a slow tracker has more than one slot."""
@@ -43,8 +43,9 @@ class Late(Fcfs):
 
     @rule
     def requests(self) -> None:
-        self.asks <= (row(f) for h in self.heartbeat if not self.recovering for f in self.free(tracker=h.tracker)
-                      if f.kind != "commit" and not self.front(kind=f.kind) and len(self.live(kind=f.kind, speculative=True))
+        self.asks <= (row(f) for h in self.heartbeat if not self.recovering and may_ask(h.tracker, h.seq, len(self.tracker))
+                      for f in self.free(tracker=h.tracker) if f.kind != "commit" and not self.front(kind=f.kind)
+                      and len(self.live(kind=f.kind, speculative=True))
                       < max(LEAST_CAP, int(self.speculative_cap * sum(c.slots for c in self.capacity(kind=f.kind)))))
 
     @rule

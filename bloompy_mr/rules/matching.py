@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from heapq import heapify, heappop, heappush, heapreplace
 from typing import Any, TypeAlias
+from zlib import crc32
 
 from bloompy import aggregate
 
@@ -27,9 +28,9 @@ def speculative_rank(priority: int, submit: float, jobid: int) -> Rank:
     return priority, submit, jobid, SPECULATIVE, 0, 0
 
 
-def is_far(rank: Rank) -> bool:
-    """Whether a page is for all trackers, and its tasks have neither failed nor begun."""
-    return rank[3] in (ANY, REDUCE)
+def may_ask(tracker: str, seq: int, trackers: int) -> bool:
+    """Whether a heartbeat may ask for a slow task. The search reads all trackers, so from 317 trackers on only some heartbeats do."""
+    return crc32(f"{tracker} {seq}".encode()) % (1 + trackers**2 // 100_000) == 0
 
 
 def need(running: int, minimum: float, weight: float) -> tuple[int, float]:
@@ -38,24 +39,21 @@ def need(running: int, minimum: float, weight: float) -> tuple[int, float]:
 
 
 @aggregate
-def greedy_matching(candidates: list[Any]) -> tuple[Any, ...]:
-    """Which task goes to which tracker.
+def greedy_matching(offers: list[Any]) -> tuple[Any, ...]:
+    """Which task goes to which tracker. Each goes to the pool that is in greatest need at that moment.
 
-    The pool in greatest need gets a task, then the pool that is in greatest need after that. Once a pool has got all that it can from its
-    pages, the others wait for the next tick, in which it shows its next page.
+    Once a pool has got all that it can from its pages, the others wait for the next tick, in which it shows its next page.
 
-    Args:
-        candidates: (pool, its share, rank, job, tasks, whether the job is held, free slots of the tracker, its room for them, tracker).
-
-    Returns:
-        (job, task, tracker) of the tasks given. The tracker is "" if there was one, but the job is held.
+    An offer is (pool, its share, rank, job, tasks, whether the job is held, trackers). A tracker is (excess, name, limit): its excess is
+    how many more attempts it has than slots, and may grow up to the limit. The result has (job, task, tracker) for each task given, and
+    (job, task, "") where a held job leaves a slot to others.
     """
-    shares, load, given = dict[str, Any](), dict[str, int](), dict[tuple[int, int], str]()
-    pages = dict[str, dict[Any, list[Any]]]()
-    for pool, share, rank, jobid, tasks, held, free, room, tracker in candidates:
-        shares[pool], load[tracker] = share, -free
-        pages.setdefault(pool, {}).setdefault((rank, jobid, tasks, held), []).append((-free, tracker, room - free))
-    turns = sorted((need(*share[:3]), pool, share[0], _walk(pages[pool], load, given)) for pool, share in shares.items())
+    excess = {tracker: more for offer in offers for more, tracker, _ in offer[-1]}
+    shares, pages, given = dict[str, Any](), dict[str, dict[Any, list[Any]]](), dict[tuple[int, int], str]()
+    for pool, share, rank, jobid, tasks, held, trackers in offers:
+        shares[pool] = share
+        pages.setdefault(pool, {}).setdefault((rank, jobid, tasks, held), []).extend(trackers)
+    turns = sorted((need(*share[:3]), pool, share[0], _walk(pages[pool], excess, given)) for pool, share in shares.items())
     while turns:
         _, pool, running, walk = heappop(turns)
         before, minimum, weight, most = shares[pool]
@@ -66,29 +64,29 @@ def greedy_matching(candidates: list[Any]) -> tuple[Any, ...]:
     return tuple((*task, tracker) for task, tracker in given.items())
 
 
-def _walk(pages: dict[Any, list[Any]], load: dict[str, int], given: dict[tuple[int, int], str]) -> Iterator[bool]:
+def _walk(pages: dict[Any, list[Any]], excess: dict[str, int], given: dict[tuple[int, int], str]) -> Iterator[bool]:
     """Gives one task of a pool in each step: from the least rank on, those of one rank by number, each once."""
-    offers = dict[Any, list[list[Any]]]()
+    choices = dict[Any, list[list[Any]]]()
     for (rank, jobid, tasks, held), trackers in pages.items():
         heapify(trackers)
         for taskid in tasks[:1] if held else tasks:
-            offers.setdefault((rank, jobid, taskid, held), []).append(trackers)
-    for (_, jobid, taskid, held), heaps in sorted(offers.items()):
-        if (jobid, taskid) not in given and (found := [heap[0] for heap in heaps if _has_room(heap, load)]):
+            choices.setdefault((rank, jobid, taskid, held), []).append(trackers)
+    for (_, jobid, taskid, held), heaps in sorted(choices.items()):
+        if (jobid, taskid) not in given and (found := [heap[0] for heap in heaps if _has_room(heap, excess)]):
             tracker = given[jobid, taskid] = "" if held else min(found)[1]
             if tracker:
-                load[tracker] += 1
+                excess[tracker] += 1
                 yield True
 
 
-def _has_room(heap: list[Any], load: dict[str, int]) -> bool:
-    """Brings the tracker with most free slots, then of least name, to the top of a heap of (load beyond its slots, tracker, limit)."""
+def _has_room(heap: list[Any], excess: dict[str, int]) -> bool:
+    """Brings the tracker with most free slots, then of least name, to the top of a heap of (excess, tracker, limit)."""
     while heap:
         seen, tracker, limit = heap[0]
-        if load[tracker] >= limit:
+        if excess[tracker] >= limit:
             heappop(heap)
-        elif load[tracker] > seen:
-            heapreplace(heap, (load[tracker], tracker, limit))
+        elif excess[tracker] > seen:
+            heapreplace(heap, (excess[tracker], tracker, limit))
         else:
             return True
     return False

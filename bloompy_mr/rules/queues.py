@@ -14,13 +14,9 @@ from bloompy_mr.rules.relations import Relations
 
 
 class Queues(Relations):
-    """A policy fills `pool_of`, `share` (for the pools in `queued`) and `held`, and may read `passed_over`.
-
-    Fill them from tables alone. If a rule for them reads `self.now` or a message, each tick evaluates all that follows from them again.
-    """
+    """A policy fills `pool_of`, `share` and `held` from tables. If it reads the clock or a message, each tick orders the queues again."""
 
     slow_start = param(0.05)
-
     pool_of = scratch("jobid -> pool", default="")
     share = scratch("kind, pool -> running, minimum, weight, most", default=(0, 0, 1.0, inf))
     held = scratch("jobid, kind")          # takes a slot only near its input just now

@@ -12,7 +12,7 @@ import pytest
 from bloompy import agg, row, rule, scratch, table
 from bloompy_mr.jobtracker import JobTracker
 from bloompy_mr.rules.matching import greedy_matching
-from tests.mr.stage import KINDS, Stage
+from tests.mr.stage import KINDS, Stage, called
 
 
 def plain_matching(candidates: list[Any]) -> tuple[Any, ...]:
@@ -34,7 +34,31 @@ def test_with_one_pool_the_matching_is_the_plain_one_in_whatever_order_candidate
         pages = [((random.randrange(3),), random.randrange(2), tuple(sorted(random.sample(range(8), random.randint(1, 5))))) for _ in range(4)]
         candidates = [(*page, free[one], free[one] + random.randrange(4), one) for page in set(pages) for one in random.sample("abcde", 3)]
         random.shuffle(candidates)
-        assert greedy_matching([("", (0, 0, 1.0, inf), *one[:3], False, *one[3:]) for one in candidates]) == plain_matching(candidates)
+        offers = [("", (0, 0, 1.0, inf), *page, False, ((-slots, one, room - slots),)) for *page, slots, room, one in candidates]
+        assert greedy_matching(offers) == plain_matching(candidates)
+
+
+def test_offers_to_the_emptiest_trackers_give_what_offers_to_all_give() -> None:
+    random, few, all_ = Random(1), Stage(slow_start=1.0), Stage(slow_start=1.0, offer_to=1000)
+
+    def both(*parts: str) -> None:
+        assert few.do(" & ".join(parts)) == all_.do(" & ".join(parts))
+
+    both(*(f"slots_are {random.randint(0, 3)} 1 & beat t{i}" for i in range(120)))
+    both("job 70 1")
+    for _ in range(2):
+        both("job 200 1")
+        for most in (1, 5, 90):
+            both(*(f"{a.tracker} done {called(*a[:3])}" for a in random.sample(sorted(few.jt.live(kind="map")), most)))
+    assert few.jt.crowded
+    assert not all_.jt.crowded
+
+
+def test_a_task_that_has_failed_on_all_the_emptiest_trackers_runs_again() -> None:
+    stage = Stage(offer_to=2, max_attempts=9)
+    stage.do("slots_are 1 0 & beat t1 t2 t3 & job 1 0")
+    assert stage.do("t1 failed 0") == "t1 drops 0, t2 runs 0.1"
+    assert stage.do("t2 failed 0.1") == "t1 runs 0.2, t2 drops 0.1"
 
 
 class Pooled(JobTracker):

@@ -1,0 +1,60 @@
+"""What a JobTracker does for a task must not grow with the number of its trackers. The tests count bytecodes, and ask no clock."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import pytest
+
+from benchmarks.counting import Count
+from bloompy_mr.rules.matching import may_ask
+from tests.mr.stage import Stage, called
+
+
+def fill(stage: Stage) -> None:
+    stage.do("job 65 1")
+
+
+def replace_tasks(stage: Stage) -> None:
+    for attempt in sorted(stage.jt.live)[:2]:
+        assert "runs" in stage.do(f"{attempt.tracker} done {called(*attempt[:3])}")
+
+
+def retry(stage: Stage) -> None:
+    (attempt,) = stage.jt.live
+    assert "runs" in stage.do(f"{attempt.tracker} failed {called(*attempt[:3])}")
+
+
+def cost(trackers: int, before: str, work: Callable[[Stage], None]) -> int:
+    stage, count = Stage("default", slow_start=1.0), Count()
+    stage.slots = 1, 1
+    stage.beat(*(f"t{i}" for i in range(trackers)))
+    stage.job(before, "1")
+    stage.settle(30)
+    work(stage)  # builds the indexes that it needs
+    stage.tick = count.of(stage.tick)  # type: ignore[method-assign]
+    work(stage)
+    return count.bytecodes
+
+
+@pytest.mark.parametrize(("before", "work"), [("1", fill), ("700", replace_tasks), ("1", retry)])
+def test_three_times_as_many_trackers_cost_no_more(before: str, work: Callable[[Stage], None]) -> None:
+    few = min(cost(200, before, work) for _ in range(2))  # the first run also writes functions
+    assert cost(600, before, work) <= 1.05 * few
+
+
+def test_all_heartbeats_of_a_small_cluster_ask_for_slow_tasks_and_few_of_a_large_one() -> None:
+    def asking(trackers: int) -> list[str]:
+        return [f"t{i}" for seq in range(0, 30, 3) for i in range(trackers) if may_ask(f"t{i}", seq, trackers)]
+
+    assert len(asking(316)) == 3160
+    assert 150 < len(set(asking(4000))) <= len(asking(4000)) < 350
+
+
+def test_late_searches_only_for_heartbeats_that_may_ask() -> None:
+    stage, names = Stage("default"), [f"t{i}" for i in range(600)]
+    stage.beat(*names)
+    stage.settle()
+    stage.beat(*names)
+    stage.tick()
+    assert 100 < len(stage.jt.asks(kind="map")) < 200
