@@ -21,14 +21,16 @@ class Fcfs(Queues, Windows):
 
     capacity = scratch("tracker, kind -> slots")
     load = scratch("tracker, kind -> attempts", default=0)
-    usage = scratch("tracker, kind -> host, slots, excess")   # of attempts over slots
+    usage = scratch("tracker, kind -> slots, excess")   # of attempts over slots
     free = scratch("tracker, kind -> slots")
     overfull = scratch("tracker, kind")
     crowded = scratch("kind")
     emptiest = scratch("tracker, kind -> state, place")
-    has_input = scratch("kind, host")
-    reach = scratch("kind, host -> trackers")                 # of a page: (excess, tracker, slots)
+    serves = scratch("tracker, host")
+    sought = scratch("kind, host")
+    reach = scratch("kind, host -> trackers")   # of a page: (excess, tracker, slots)
     on_offer = scratch("kind, host, rank, tasks -> jobid, held, ahead, shunned")
+    elsewhere = scratch("jobid, taskid")
     shunned = scratch("jobid, taskid -> trackers", default=())
     candidate = scratch("tracker, kind, rank, tasks -> jobid, free, room")
     offer = scratch("kind, rank, jobid, tasks, held, trackers")
@@ -42,7 +44,7 @@ class Fcfs(Queues, Windows):
         self.capacity <= (row(tracker=t.name, kind=kind, slots=slots) for t in self.tracker
                           for kind, slots in [("map", t.map_slots), ("reduce", t.reduce_slots), ("commit", self.commit_slots)])
         self.load <= (row(a, attempts=agg.count()) for a in self.live)
-        self.usage <= (row(c, host=self.tracker[c.tracker].host, excess=self.load[c].attempts - c.slots) for c in self.capacity)
+        self.usage <= (row(c, excess=self.load[c].attempts - c.slots) for c in self.capacity)
         self.free <= (row(u, slots=-u.excess) for u in self.usage if u.excess < 0)
         self.overfull <= (row(u) for u in self.usage if u.excess > 0)
         # What waits for a slot is taken back once another tracker has nothing to do, or when it has waited for too long.
@@ -59,9 +61,10 @@ class Fcfs(Queues, Windows):
         self.emptiest <= (row(u, state=(u.excess, u.tracker, u.slots), place=agg.rank((u.excess, u.tracker), per=u.kind))
                           for u in self.usage if u.slots and u in self.crowded)
         self.reach <= (row(e, host="", trackers=agg.collect(e.state)) for e in self.emptiest if e.place < self.offer_to)
-        self.reach <= (row(u, host="", trackers=agg.collect((u.excess, u.tracker, u.slots))) for u in self.usage if u not in self.crowded)
-        self.has_input <= (row(f) for f in self.front if f.host)
-        self.reach <= (row(u, trackers=agg.collect((u.excess, u.tracker, u.slots))) for u in self.usage if u in self.has_input)
+        self.serves <= (row(tracker=t.name, host=host) for t in self.tracker for host in ("", t.host))
+        self.sought <= (row(f) for f in self.front if f.host or f not in self.crowded)
+        self.reach <= (row(x, trackers=agg.collect((u.excess, u.tracker, u.slots)))
+                       for x in self.sought for s in self.serves(host=x.host) for u in self.usage(tracker=s.tracker, kind=x.kind))
 
     @rule
     def policy(self) -> None:
@@ -69,8 +72,9 @@ class Fcfs(Queues, Windows):
         self.on_offer <= (row(f, ahead=0 if f.held or len(self.queued(kind=f.kind)) > 1 else self.window[f].tasks - 1, shunned=())
                           for f in self.front(failed=False))
         # A task goes to no tracker on which it has failed, unless it has failed on all that get offers.
-        self.shunned <= (row(x, trackers=agg.collect(x.tracker)) for x in self.failed_on if self.failures[x].attempts < self.offer_to
-                         and any((x.jobid, x.taskid, t.name) not in self.failed_on for t in self.tracker))
+        self.elsewhere <= (row(f) for f in self.failures if f.attempts < self.offer_to
+                           and any((f.jobid, f.taskid, t.name) not in self.failed_on for t in self.tracker))
+        self.shunned <= (row(x, trackers=agg.collect(x.tracker)) for x in self.failed_on if x in self.elsewhere)
         self.on_offer <= (row(f, tasks=(taskid,), ahead=0, shunned=self.shunned[f.jobid, taskid].trackers)
                           for f in self.front(failed=True) for taskid in f.tasks)
         self.offer <= (row(f, trackers=trackers) for f in self.on_offer for r in self.reach(f)
