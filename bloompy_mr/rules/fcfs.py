@@ -27,7 +27,7 @@ class Fcfs(Queues, Windows):
     crowded = scratch("kind")
     emptiest = scratch("tracker, kind -> state, place")
     serves = scratch("tracker, host")
-    sought = scratch("kind, host")
+    has_input = scratch("kind, host")
     reach = scratch("kind, host -> trackers")   # of a page: (excess, tracker, slots)
     on_offer = scratch("kind, host, rank, tasks -> jobid, held, ahead, shunned")
     elsewhere = scratch("jobid, taskid")
@@ -61,10 +61,11 @@ class Fcfs(Queues, Windows):
         self.emptiest <= (row(u, state=(u.excess, u.tracker, u.slots), place=agg.rank((u.excess, u.tracker), per=u.kind))
                           for u in self.usage if u.slots and u in self.crowded)
         self.reach <= (row(e, host="", trackers=agg.collect(e.state)) for e in self.emptiest if e.place < self.offer_to)
+        self.reach <= (row(u, host="", trackers=agg.collect((u.excess, u.tracker, u.slots))) for u in self.usage if u not in self.crowded)
         self.serves <= (row(tracker=t.name, host=host) for t in self.tracker for host in ("", t.host))
-        self.sought <= (row(f) for f in self.front if f.host or f not in self.crowded)
+        self.has_input <= (row(f) for f in self.front if f.host)
         self.reach <= (row(x, trackers=agg.collect((u.excess, u.tracker, u.slots)))
-                       for x in self.sought for s in self.serves(host=x.host) for u in self.usage(tracker=s.tracker, kind=x.kind))
+                       for x in self.has_input for s in self.serves(host=x.host) for u in self.usage(tracker=s.tracker, kind=x.kind))
 
     @rule
     def policy(self) -> None:

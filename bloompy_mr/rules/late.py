@@ -11,8 +11,8 @@ from __future__ import annotations
 from math import inf
 
 from bloompy import agg, param, row, rule, scratch
-from bloompy_mr.rules.fcfs import Fcfs
-from bloompy_mr.rules.matching import may_ask, speculative_rank
+from bloompy_mr.rules.idle import Idle
+from bloompy_mr.rules.matching import speculative_rank
 
 LEAST_CAP = 2
 """So many speculative attempts of a kind may run however small the cluster is: a slow tracker has more than one slot."""
@@ -23,7 +23,7 @@ def time_left_s(progress: float, rate: float) -> float:
     return (1.0 - progress) / rate if rate > 0 else inf
 
 
-class Late(Fcfs):
+class Late(Idle):
     """The LATE policy, added to FCFS, with the paper's parameters."""
 
     speculative_lag_s: float | None = param(60.0)
@@ -43,9 +43,7 @@ class Late(Fcfs):
 
     @rule
     def requests(self) -> None:
-        self.asks <= (row(f) for h in self.heartbeat if not self.recovering and may_ask(h.tracker, h.seq, len(self.tracker))
-                      for f in self.free(tracker=h.tracker) if f.kind != "commit" and not self.front(kind=f.kind)
-                      and len(self.live(kind=f.kind, speculative=True))
+        self.asks <= (f for f in self.idle if len(self.live(kind=f.kind, speculative=True))
                       < max(LEAST_CAP, int(self.speculative_cap * sum(c.slots for c in self.capacity(kind=f.kind)))))
 
     @rule

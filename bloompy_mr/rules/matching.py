@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from heapq import heapify, heappop, heappush, heapreplace
 from typing import Any, TypeAlias
-from zlib import crc32
 
 from bloompy import aggregate
 
@@ -26,11 +25,6 @@ def rank(priority: int, submit: float, jobid: int, taskid: int, kind: str, faile
 def speculative_rank(priority: int, submit: float, jobid: int) -> Rank:
     """That of a task that runs already."""
     return priority, submit, jobid, SPECULATIVE, 0, 0
-
-
-def may_ask(tracker: str, seq: int, trackers: int) -> bool:
-    """Whether a heartbeat may ask for a slow task. The search reads all trackers, so from 317 trackers on only some heartbeats do."""
-    return crc32(f"{tracker} {seq}".encode()) % (1 + trackers**2 // 100_000) == 0
 
 
 def need(running: int, minimum: float, weight: float) -> tuple[int, float]:

@@ -8,12 +8,12 @@ and there is no cap.
 from __future__ import annotations
 
 from bloompy import agg, param, row, rule, scratch
-from bloompy_mr.rules.fcfs import Fcfs
+from bloompy_mr.rules.idle import Idle
 from bloompy_mr.rules.late import time_left_s
-from bloompy_mr.rules.matching import may_ask, speculative_rank
+from bloompy_mr.rules.matching import speculative_rank
 
 
-class Native(Fcfs):
+class Native(Idle):
     """Hadoop's native speculation."""
 
     speculative_lag_s = param(60.0)
@@ -26,8 +26,7 @@ class Native(Fcfs):
 
     @rule
     def stragglers(self) -> None:
-        self.asks <= (row(f) for h in self.heartbeat if not self.recovering and may_ask(h.tracker, h.seq, len(self.tracker))
-                      for f in self.free(tracker=h.tracker) if f.kind != "commit" and not self.front(kind=f.kind))
+        self.asks <= self.idle
         running = (row(a, self.progress[a]) for kind in ("map", "reduce") if self.asks(kind=kind)
                    for a in self.live(kind=kind) if a in self.active and a not in self.done)
         self.score <= (row(a, progress=agg.max(a.progress)) for a in running)

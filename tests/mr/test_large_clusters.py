@@ -7,7 +7,8 @@ from collections.abc import Callable
 import pytest
 
 from benchmarks.counting import Count
-from bloompy_mr.rules.matching import may_ask
+from bloompy.engine.codegen import WARM
+from bloompy_mr.rules.idle import may_ask
 from tests.mr.stage import Stage, called
 
 
@@ -30,7 +31,8 @@ def cost(trackers: int, before: str, work: Callable[[Stage], None]) -> int:
     stage.slots = 1, 1
     stage.beat(*(f"t{i}" for i in range(trackers)))
     stage.job(before, "1")
-    stage.settle(30)
+    for _ in range(WARM):
+        stage.tick()
     work(stage)  # builds the indexes that it needs
     stage.tick = count.of(stage.tick)  # type: ignore[method-assign]
     work(stage)
