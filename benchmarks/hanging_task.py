@@ -58,7 +58,8 @@ def figures(small: bool = False) -> list[Figure]:
         return []
     times = (0.1, 1.0) if small else (1.0, 60.0)
     with ray_nodes(2, 2):
-        ours, rays = seconds(by_job, *times), seconds(by_ray, *times)
+        seconds(by_ray, 0.1, 0.1)  # Ray starts its workers
+        rays, ours = seconds(by_ray, *times), seconds(by_job, *times)
     what = f"{TASKS} tasks, one hangs for {times[1]:g} s"
     return [
         Figure(f"{what}, Ray alone", rays, "s"),
