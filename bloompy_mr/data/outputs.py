@@ -18,7 +18,7 @@ Index = list[tuple[int, int]]
 
 def map_output_path(directory: Path, jobid: int, taskid: int, n: int) -> Path:
     """Where the output of an attempt of a map task is."""
-    return directory / f"job-{jobid}" / f"map-{taskid}-{n}"
+    return directory / f"job-{jobid}/map-{taskid}-{n}"
 
 
 def write_index(path: Path, index: Index) -> None:

@@ -3,7 +3,7 @@
 A connection begins with a nonce from the server. Each request is the numbers of job, map task, its attempt and the reduce task
 (8 bytes each, big-endian) with an HMAC-SHA256 of nonce and numbers by the cluster's secret; the answer is the length of the run
 (8 bytes; 2^64 - 1: not here) and the run. Paths are made of these numbers alone. A reduce task of the number 2^64 - 1 stands for what the
-attempt printed and logged.
+attempt printed and logged. A client may send several requests before it reads the answers.
 """
 
 from __future__ import annotations
@@ -16,9 +16,10 @@ import socket
 import socketserver
 import struct
 import threading
-from collections.abc import Callable, Iterator
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, BinaryIO
 
 from bloompy_mr.data.outputs import map_output_path, open_run
 from bloompy_mr.errors import FetchFailed
@@ -41,6 +42,9 @@ IDLE_TIMEOUT_S = 5.0
 MAX_ANSWERS = 64
 """So many runs are sent at once; more wait."""
 PIECE_BYTES = 1 << 20
+ASKED_AT_ONCE = 64
+"""So many requests fit into the buffers of any connection."""
+_SEALED_BYTES = _REQUEST.size + 32
 
 
 def _seal(secret: bytes, nonce: bytes, request: bytes) -> bytes:
@@ -117,28 +121,32 @@ class ShuffleServer:
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # else each small run waits for a delayed ACK
         nonce = secrets.token_bytes(NONCE_BYTES)
         connection.sendall(nonce)
-        while True:
-            request = _receive(connection, _REQUEST.size)
-            if not hmac.compare_digest(_receive(connection, 32), _seal(self.secret, nonce, request)):
-                return
-            guest.proved()
-            with self.slots:
-                self._answer(connection, *_REQUEST.unpack(request))
+        with connection.makefile("wb") as out:
+            while asked := connection.recv(ASKED_AT_ONCE * _SEALED_BYTES):
+                asked += _receive(connection, -len(asked) % _SEALED_BYTES)
+                for begin in range(0, len(asked), _SEALED_BYTES):
+                    request, seal = asked[begin : begin + _REQUEST.size], asked[begin + _REQUEST.size : begin + _SEALED_BYTES]
+                    if not hmac.compare_digest(seal, _seal(self.secret, nonce, request)):
+                        return
+                    guest.proved()
+                    with self.slots:
+                        self._answer(out, *_REQUEST.unpack(request))
+                out.flush()
 
-    def _answer(self, connection: socket.socket, jobid: int, taskid: int, n: int, reduce: int) -> None:
+    def _answer(self, out: BinaryIO, jobid: int, taskid: int, n: int, reduce: int) -> None:
         if reduce == LOG:
             text = self.logs((jobid, taskid, n))
-            connection.sendall(_LENGTH.pack(len(text)) + text)
+            out.write(_LENGTH.pack(len(text)) + text)
             return
         try:
             source, length = open_run(map_output_path(self.directory, jobid, taskid, n), reduce)
         except FetchFailed:
-            connection.sendall(_LENGTH.pack(_ABSENT))
+            out.write(_LENGTH.pack(_ABSENT))
             return
         with source:
-            connection.sendall(_LENGTH.pack(length))
+            out.write(_LENGTH.pack(length))
             while piece := source.read(PIECE_BYTES):
-                connection.sendall(piece)
+                out.write(piece)
 
 
 class Fetcher:
@@ -152,6 +160,25 @@ class Fetcher:
     def __init__(self, secret: bytes, timeout_s: float = 20.0) -> None:
         self.secret, self.timeout_s = secret, timeout_s
         self._open: dict[str, tuple[socket.socket, bytes]] = {}
+        self._announced: dict[str, deque[bytes]] = {}
+
+    def announce(self, runs: Iterable[tuple[str, int, int, int, int]]) -> None:
+        """Ask for runs at once, where a connection is open. `fetch` must then get the same arguments, in this order.
+
+        Args:
+            runs: address, job, map task, attempt and reduce task of each; at most `ASKED_AT_ONCE`.
+        """
+        asked = dict[str, deque[bytes]]()
+        for address, *numbers in runs:
+            if address in self._open:
+                asked.setdefault(address, deque()).append(_REQUEST.pack(*numbers))
+        for address, requests in asked.items():
+            connection, nonce = self._open[address]
+            self._announced.setdefault(address, deque()).extend(requests)
+            try:
+                connection.sendall(b"".join(one + _seal(self.secret, nonce, one) for one in requests))
+            except OSError:  # `fetch` connects again
+                self._drop(address)
 
     def fetch(self, address: str, jobid: int, taskid: int, n: int, reduce: int, long: Path | None = None) -> bytes | Path:
         """The run of a reduce task in the output of a map attempt.
@@ -195,7 +222,10 @@ class Fetcher:
 
     def _ask(self, address: str, request: bytes, held: tuple[socket.socket, bytes], long: Path | None) -> bytes | Path:
         connection, nonce = held
-        connection.sendall(request + _seal(self.secret, nonce, request))
+        if not self._announced.get(address):
+            connection.sendall(request + _seal(self.secret, nonce, request))
+        elif self._announced[address].popleft() != request:
+            raise EOFError("the next answer is that of another request")
         (length,) = _LENGTH.unpack(_receive(connection, _LENGTH.size))
         if length == _ABSENT:
             return _NOTHING
@@ -208,6 +238,7 @@ class Fetcher:
         return long
 
     def _drop(self, address: str) -> None:
+        self._announced.pop(address, None)
         if held := self._open.pop(address, None):
             held[0].close()
 
@@ -223,6 +254,7 @@ class Fetcher:
         for connection, _ in self._open.values():
             connection.close()
         self._open.clear()
+        self._announced.clear()
 
 
 def _end(connection: socket.socket) -> None:

@@ -7,6 +7,9 @@ Each attempt has a process of its own while it runs; where there is no slot for 
 attempt after another until one fails; to kill an attempt is to kill its process, with everything that it started. One thread does
 all this, in an event loop, so that no process can keep another waiting, nor the tracker.
 
+A process that has just finished a map is given the next waiting maps of its job, too (see `tickets`). It runs them one after another, and
+does not wait for this thread between them. The pool takes them back when a slot is free, when one is killed, and with each check.
+
 What attempts say is passed on at once, unless many others wait for a slot: then nobody waits for it yet, and it is said some at a time.
 
 The jobs of one session, such as an executor's, count as one job here: its idle processes keep their imports for the next one.
@@ -39,11 +42,12 @@ from bloompy_mr.tracker.launched import Launched
 from bloompy_mr.tracker.process import Nursery, Process
 from bloompy_mr.tracker.tasklogs import Key, Logs, last_words
 from bloompy_mr.worker import talk
+from bloompy_mr.worker.tickets import MOST, Tickets
 
 _log = logging.getLogger(__name__)
 CHECK_S = 0.1
 WEIGH_S = 1.0
-HOLD_S = 0.25
+HOLD_S, SHORT_HOLD_S = 0.25, 0.005
 SESSION_IDLE_S = 10.0
 CLOSE_TIMEOUT_S = 5.0
 KINDS = ("map", "reduce", "commit")
@@ -116,11 +120,20 @@ class _Worker:
     """Those that have done their work, and wait for leave to commit."""
     told: list[talk.ToWorker] = field(factory=list)
     """What the attempt that it runs has been told."""
+    ahead: dict[Key, Attempt] = field(factory=dict)
+    """Those that it may run next without asking, in order."""
+    tickets: Tickets | None = None
+    streak: int = 1
+    """How many attempts it has run since it last had to ask."""
 
     @property
     def key(self) -> Key:
         """Which attempt it runs or ran."""
         return self.attempt.key
+
+    def has(self, key: Key) -> bool:
+        """Whether it runs an attempt, or may run it next."""
+        return key in self.ahead or (self.running and self.key == key)
 
 
 @define(eq=False)
@@ -247,16 +260,20 @@ class Pool:
 
     def _launch(self, attempt: Attempt, told: Iterable[talk.ToWorker] = ()) -> None:
         waiting = self._waiting[attempt.start.kind]
-        if not self._closed and attempt.key not in waiting and self._running(attempt.key) is None:
+        if not self._closed and attempt.key not in waiting and not any(one.has(attempt.key) for one in self._workers):
             waiting[attempt.key] = _Waiting(attempt, list(told))
             self._fill(attempt.start.kind)
 
     def _fill(self, kind: str) -> None:
         """Give free slots of a kind to those that have waited longest."""
         waiting, slots = self._waiting[kind], dict(zip(KINDS, self._slots, strict=False)).get(kind, inf)  # a commit waits for nobody
-        while waiting and sum(one.running and one.attempt.start.kind == kind for one in self._workers) < slots:
-            _, first = waiting.popitem(last=False)
-            self._begin(first)
+        while sum(one.running and one.attempt.start.kind == kind for one in self._workers) < slots:
+            if not waiting and kind == "map":
+                for worker in self._workers:
+                    self._take_back(worker)
+            if not waiting:
+                return
+            self._begin(waiting.popitem(last=False)[1])
 
     def _begin(self, waiting: _Waiting) -> None:
         attempt = waiting.attempt
@@ -280,8 +297,44 @@ class Pool:
             start, has_job = attempt.start, worker.key[0] == attempt.key[0]
             worker.attempt, worker.last_heard, worker.running = attempt, self._loop.time(), True
             self.logs.begin(attempt.key, worker.log)
+            start = self._with_next(worker, start)
             worker.process.send(replace(start, code=b"", settings=b"", signature=b"") if has_job else start)
         return worker
+
+    def _with_next(self, worker: _Worker, start: talk.Start) -> talk.Start:
+        """Add the maps that wait next to the start of a map: at most a slot's share, and few if the worker did not use its last tickets."""
+        waiting, streak, worker.streak = self._waiting["map"], worker.streak, 1
+        if start.kind != "map" or not waiting:
+            return start
+        firsts = itertools.islice(waiting.values(), min(-(-len(waiting) // self._slots[0]), 8 * streak, MOST))
+        alike = itertools.takewhile(lambda one: one.attempt.key[0] == start.jobid and not one.attempt.start.careful, firsts)
+        attempts = [one.attempt for one in alike]
+        try:
+            worker.tickets = worker.tickets or Tickets(str(worker.log.with_suffix(".tickets")), make=True)
+        except OSError:  # a file system without named pipes
+            return start
+        worker.tickets.give(len(attempts))
+        worker.ahead = {one.key: waiting.pop(one.key).attempt for one in attempts}
+        return replace(start, then=tuple((*one.key[1:], one.start.partition) for one in attempts), tickets=worker.tickets.path)
+
+    def _take_back(self, worker: _Worker) -> None:
+        """The attempts whose tickets a worker has not taken wait again, first in the queue."""
+        if worker.ahead and worker.tickets:
+            self._wait_again(worker, worker.tickets.take())
+
+    def _wait_again(self, worker: _Worker, count: int) -> None:
+        for _ in range(min(count, len(worker.ahead))):
+            key, attempt = worker.ahead.popitem()
+            self._waiting["map"][key] = _Waiting(attempt)
+            self._waiting["map"].move_to_end(key, last=False)
+
+    def _go_on(self, worker: _Worker) -> None:
+        """A worker has taken a ticket, and runs the next of its attempts."""
+        self.logs.end(worker.key, silent=True)
+        worker.attempt, worker.told = worker.ahead.pop(next(iter(worker.ahead))), []
+        worker.streak += 1
+        self.logs.begin(worker.key, worker.log)
+        self._say(worker.key, talk.Progress(0.0, "STARTING"))
 
     def _new(self, attempt: Attempt) -> _Worker:
         log = self.directory / f"worker-{next(self._numbers)}.log"
@@ -305,7 +358,7 @@ class Pool:
         worker = self._running(key) or next((one for one in self._workers if key in one.written), None)
         if worker is not None:
             worker.told.append(message)
-            worker.process.send(message)
+            worker.process.send_soon(message)
         else:
             for waiting in self._waiting.values():
                 if key in waiting:
@@ -333,6 +386,10 @@ class Pool:
             if kind == "commit":
                 return
             worker.written[worker.key] = worker.attempt
+        if isinstance(message, talk.Done) and message.goes_on and worker.ahead:
+            self._go_on(worker)
+            return
+        self._take_back(worker)
         worker.running = False
         self.logs.end(worker.key)
         self._fill(kind)
@@ -351,19 +408,30 @@ class Pool:
             self._launch(attempt, worker.told)
 
     def _kill(self, key: Key) -> None:
+        busy = [one for one in self._workers if one.ahead and one.has(key)]
+        for worker in busy:
+            self._take_back(worker)
         for waiting in self._waiting.values():
             waiting.pop(key, None)
+        for worker in busy:
+            worker.process.read()  # it may be some attempts further than was known
         for worker in self._workers:
             worker.written.pop(key, None)
-        for worker in [one for one in self._workers if one.key == key]:
+        for worker in [one for one in self._workers if one.key == key or key in one.ahead]:
+            other = worker.attempt if worker.ahead.pop(key, None) else None  # it has taken the ticket, but not yet said so
             self._drop(worker)
+            if other:
+                self._launch(other)
 
     def _forget(self, jobid: int) -> None:
+        ours = [one for one in self._workers if one.key[0] == jobid and (one.running or not one.attempt.session)]
         for waiting in self._waiting.values():
             for key in [key for key in waiting if key[0] == jobid]:
                 del waiting[key]
-        for worker in [one for one in self._workers if one.key[0] == jobid and (one.running or not one.attempt.session)]:
+        for worker in ours:
             worker.written.clear()
+            worker.ahead.clear()
+        for worker in ours:
             self._drop(worker)
         self.logs.forget(jobid)
 
@@ -376,6 +444,9 @@ class Pool:
             self.logs.end(worker.key)
             worker.log.unlink(missing_ok=True)
             trail_of(worker.log).unlink(missing_ok=True)
+            self._wait_again(worker, len(worker.ahead))
+            if worker.tickets:
+                worker.tickets.remove()
             for attempt in worker.written.values():  # nobody else can commit what it wrote
                 self._launch(attempt)
             self._fill(worker.attempt.start.kind)
@@ -384,10 +455,18 @@ class Pool:
 
     def _say(self, key: Key, message: talk.FromWorker) -> None:
         self._unsaid.append(Event(key, message))
-        if isinstance(message, talk.FetchProblem) or len(self._unsaid) > sum(map(len, self._waiting.values())):
+        waiting = sum(map(len, self._waiting.values())) + sum(len(one.ahead) for one in self._workers)
+        if isinstance(message, talk.FetchProblem) or not waiting:
             self._pass_on()
-        elif self._saying is None:
-            self._saying = self._loop.call_later(HOLD_S, self._pass_on)
+        else:
+            self._say_within(SHORT_HOLD_S if len(self._unsaid) > waiting else HOLD_S)
+
+    def _say_within(self, seconds: float) -> None:
+        due = self._loop.time() + seconds
+        if self._saying is None or self._saying.when() > due:
+            if self._saying is not None:
+                self._saying.cancel()
+            self._saying = self._loop.call_at(due, self._pass_on)
 
     def _pass_on(self) -> None:
         if self._saying is not None:
@@ -403,6 +482,7 @@ class Pool:
         self._loop.call_later(CHECK_S, self._check)
         for worker in list(self._workers):
             worker.process.check()
+            self._take_back(worker)  # its attempt may be a long one
             silent_s = self._loop.time() - worker.last_heard
             if (worker.running or worker.written) and silent_s > self.limits.task_timeout_s:
                 worker.process.kill(f"no progress for {self.limits.task_timeout_s:g} s")
@@ -423,5 +503,7 @@ class Pool:
         self._closed = True
         for waiting in self._waiting.values():
             waiting.clear()
+        for worker in self._workers:
+            worker.ahead.clear()
         for worker in list(self._workers):
             self._drop(worker)

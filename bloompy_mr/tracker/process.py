@@ -53,7 +53,7 @@ class Process:
     ) -> None:
         self._loop, self._log, self._heard, self._ended = loop, log, heard, ended
         self._incoming, self._outgoing = bytearray(), bytearray()
-        self.pid, self._trouble, self._open = 0, "", True
+        self.pid, self._trouble, self._open, self._full = 0, "", True, False
         self.status: int | None = None
         self._silent_since: float | None = None
         theirs, self._to = os.pipe()
@@ -70,7 +70,7 @@ class Process:
             os.close(out)
         for pipe in (self._to, self._from):
             os.set_blocking(pipe, False)
-        loop.add_reader(self._from, self._read)
+        loop.add_reader(self._from, self.read)
 
     def begun(self, pid: int) -> None:
         """It is there."""
@@ -95,6 +95,12 @@ class Process:
             self._outgoing += talk.framed(message)
             self._write()
 
+    def send_soon(self, message: talk.ToWorker) -> None:
+        """Like `send`, but in one write with the messages that follow at once."""
+        if not self._outgoing:
+            self._loop.call_soon(lambda: self._open and self._write())
+        self._outgoing += talk.framed(message)
+
     def kill(self, why: str = "") -> None:
         """End it and all that it started, at once.
 
@@ -113,7 +119,7 @@ class Process:
         if self._trouble:
             self.kill(f"cannot start a worker process: {self._trouble}")
         elif self.status is not None:
-            self._read()  # its last words
+            self.read()  # its last words
             more = f"\n{crashes.told(self._log)}".rstrip() if self.crashed else self._tail()
             self.kill(f"the worker process ended with {_exit(self.status)}{more}")
         elif self._silent_since is not None and self._loop.time() - self._silent_since > CLOSED_S:
@@ -144,12 +150,16 @@ class Process:
                 del self._outgoing[: os.write(self._to, self._outgoing[:READ_BYTES])]
         except BlockingIOError:
             self._loop.add_writer(self._to, self._write)
+            self._full = True
             return
         except OSError:
             self._outgoing.clear()  # it no longer listens; `check` will find out why
-        self._loop.remove_writer(self._to)
+        if self._full:
+            self._full = False
+            self._loop.remove_writer(self._to)
 
-    def _read(self) -> None:
+    def read(self) -> None:
+        """Pass on all that it has said so far."""
         while self._open and self._silent_since is None:
             try:
                 data = os.read(self._from, READ_BYTES)

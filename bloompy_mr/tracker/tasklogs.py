@@ -39,11 +39,12 @@ class Logs:
         """An attempt writes to this file from now on."""
         self._running[key] = path
 
-    def end(self, key: Key) -> None:
-        """An attempt has ended: keep what it wrote, and empty the file for the next one."""
+    def end(self, key: Key, *, silent: bool = False) -> None:
+        """An attempt has ended: keep what it wrote, and empty the file. If it was `silent`, the file is the next attempt's already."""
         with self._lock:
-            with suppress(OSError):  # a full disk fails no task that has done its work
-                self._keep(key)
+            if not silent:
+                with suppress(OSError):  # a full disk fails no task that has done its work
+                    self._keep(key)
             self._running.pop(key, None)
             self._left_out.pop(key, None)
 

@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, BinaryIO
 
 from bloompy_mr.data.outputs import map_output_path
-from bloompy_mr.data.shuffle import Fetcher
+from bloompy_mr.data.shuffle import ASKED_AT_ONCE, Fetcher
 from bloompy_mr.errors import DataError, FetchFailed
 from bloompy_mr.jobs import running
 from bloompy_mr.jobs.gauge import Gauge
@@ -34,6 +34,7 @@ from bloompy_mr.worker import talk
 from bloompy_mr.worker.functions import work_of
 from bloompy_mr.worker.reasons import reason
 from bloompy_mr.worker.reducing import Shuffled
+from bloompy_mr.worker.tickets import Tickets
 from bloompy_mr.worker.trail import Trail
 
 if TYPE_CHECKING:
@@ -42,6 +43,8 @@ if TYPE_CHECKING:
 PROGRESS_EVERY_S = 0.2
 FETCH_RETRY_S = 1.0
 SIGN_OF_LIFE_S = 5.0
+SHORT_RUN_BYTES = 2048
+"""While runs are this short on average, a reduce task asks for many at once. Long ones would keep their senders waiting."""
 
 
 class Worker:
@@ -52,8 +55,9 @@ class Worker:
         self.hello: talk.Hello = talk.receive(inbox, talk.to_worker)
         self.directory = Path(self.hello.directory)
         os.chdir(self.directory)
-        self.messages: queue.Queue[talk.ToWorker] = queue.Queue()
+        self.messages: queue.SimpleQueue[talk.ToWorker] = queue.SimpleQueue()
         self._inbox = inbox
+        self._log = os.dup(2)  # user code may redirect standard error
         self.gauge = Gauge()
         self._write = threading.Lock()
         self._told = (0.0, "", 0)
@@ -62,6 +66,8 @@ class Worker:
         self._loaded: tuple[Work, Settings] | None = None
         self._attempt = (0, 0, 0)
         self._pid = os.getpid()
+        self._tickets: Tickets | None = None
+        self._may_go_on = self._goes_on = False
         self._written: dict[tuple[int, int, int], tuple[Callable[[], None], dict[str, int], str]] = {}
 
     def listen(self) -> None:
@@ -106,13 +112,24 @@ class Worker:
         while True:
             message = self.messages.get()
             if isinstance(message, talk.Start):
-                self._run_attempt(message)
+                self._run_attempts(message)
+
+    def _run_attempts(self, start: talk.Start) -> None:
+        """Run an attempt, and those that may follow it as long as there are tickets."""
+        if start.tickets and self._tickets is None:
+            self._tickets = Tickets(start.tickets)
+        self._may_go_on = bool(start.then)
+        self._run_attempt(start)
+        for taskid, n, partition in start.then:
+            if not self._goes_on:
+                return
+            self._run_attempt(talk.Start(start.jobid, taskid, n, start.kind, partition, start.maps, b"", b"", b""))
 
     def _run_attempt(self, start: talk.Start) -> None:
         running.forget()
         self.gauge = Gauge()
         self._attempt = (start.jobid, start.taskid, start.n)
-        self._busy = True
+        self._busy, self._goes_on = True, False
         try:
             work, settings = self._load(start)
             if start.kind == "commit":
@@ -136,7 +153,13 @@ class Worker:
     def _end(self, message: talk.Done | talk.Committed | talk.Failed) -> None:
         """Say the last word on an attempt (or the last but Committed): no progress is told after it."""
         self._busy = False
+        if isinstance(message, talk.Done) and self._may_go_on:
+            self._goes_on = message.goes_on = self._takes_ticket()
         self._say(message)
+
+    def _takes_ticket(self) -> bool:
+        """If an attempt has printed something, the pool must move that away before the next one begins."""
+        return self._tickets is not None and os.getpid() == self._pid and not os.fstat(self._log).st_size and bool(self._tickets.take(1))
 
     def _load(self, start: talk.Start) -> tuple[Work, Settings]:
         if start.signature:
@@ -175,14 +198,15 @@ class Worker:
     @contextmanager
     def _task(self, start: talk.Start, settings: Settings, named: NamedOutputs) -> Iterator[Task]:
         """The task of an attempt, with a directory that is made when it is asked for, and goes with it."""
-        directory = self.directory / f"job-{start.jobid}" / f"{start.kind}-{start.taskid}-{start.n}.runs"
+        directory = self.directory / f"job-{start.jobid}/{start.kind}-{start.taskid}-{start.n}.runs"
         trail = Trail(self.hello.trail) if start.careful else None
         try:
             yield Task(start.partition, settings.reduces, directory, self.gauge, self.hello.fs_secret, named.open, trail, self._attempt)
         finally:
             if trail:
                 trail.close()
-            shutil.rmtree(directory, ignore_errors=True)
+            if os.access(directory, os.F_OK):  # few tasks make it, and this is quicker than to fail
+                shutil.rmtree(directory, ignore_errors=True)
 
     # -- tasks with output: write a file of one's own, and with leave make it a part; the last task lets all of them appear
 
@@ -233,25 +257,32 @@ class Worker:
         missing, known = set(range(start.maps)), dict[int, talk.MapOutputAt]()
         self.gauge.set(0.0, "SHUFFLE")
         while missing:
-            wait = not any(taskid in known for taskid in missing)
-            while wait or not self.messages.empty():
-                message = self._next(SIGN_OF_LIFE_S)
-                if isinstance(message, talk.MapOutputAt):
-                    known[message.taskid] = message
-                    wait = False
-            for taskid in sorted(missing & known.keys()):
+            self._learn(known, missing)
+            outputs = [known[taskid] for taskid in sorted(known)]
+            for number, output in enumerate(outputs):
+                if number % ASKED_AT_ONCE == 0 and shuffled.size <= SHORT_RUN_BYTES * (start.maps - len(missing)):
+                    some = outputs[number : number + ASKED_AT_ONCE]
+                    fetcher.announce((one.address, start.jobid, one.taskid, one.n, start.partition) for one in some)
                 try:
-                    self._fetch(start, known[taskid], fetcher, shuffled)
-                    missing.discard(taskid)
+                    self._fetch(start, output, fetcher, shuffled)
                 except FetchFailed:
-                    self._say(talk.FetchProblem(taskid, known[taskid].n))
+                    self._say(talk.FetchProblem(output.taskid, output.n))
+                    fetcher.close()
                     time.sleep(FETCH_RETRY_S)
                     break  # a newer address may have come meanwhile
+                missing.discard(known.pop(output.taskid).taskid)
                 self.gauge.set((1 - len(missing) / start.maps) / 3, early.phase if early else "SHUFFLE")
             if missing and early:
                 early.answer(shuffled, start.maps, missing)
         fetcher.close()
         return shuffled
+
+    def _learn(self, known: dict[int, talk.MapOutputAt], missing: set[int]) -> None:
+        """Take in where missing map output is; wait until some is known."""
+        while not known or not self.messages.empty():
+            message = self._next(SIGN_OF_LIFE_S)
+            if isinstance(message, talk.MapOutputAt) and message.taskid in missing:
+                known[message.taskid] = message
 
     def _fetch(self, start: talk.Start, output: talk.MapOutputAt, fetcher: Fetcher, shuffled: Shuffled) -> None:
         if output.address != self.hello.data_address:

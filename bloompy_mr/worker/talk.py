@@ -42,6 +42,7 @@ class Start(msgspec.Struct, tag=True):
     """Run an attempt. Code, settings and signature are empty where they are those of the attempt before.
 
     A careful one notes each record before it goes on, since the process that ran it before has crashed.
+    `then` has task, number and partition of further attempts of the same job and kind. Each needs one of the `tickets` at that path.
     """
 
     jobid: int
@@ -54,6 +55,8 @@ class Start(msgspec.Struct, tag=True):
     settings: bytes
     signature: bytes
     careful: bool = False
+    then: tuple[tuple[int, int, int], ...] = ()
+    tickets: str = ""
 
 
 class MapOutputAt(msgspec.Struct, tag=True):
@@ -78,10 +81,14 @@ class Progress(msgspec.Struct, tag=True):
 
 
 class Done(msgspec.Struct, tag=True):
-    """The work is done; a task that writes output now waits for Commit if `commit`."""
+    """The work is done; a task that writes output now waits for Commit if `commit`.
+
+    If its worker `goes_on`, the attempt has printed nothing, and the worker has taken a ticket for the next one.
+    """
 
     counters: dict[str, int]
     commit: bool = False
+    goes_on: bool = False
 
 
 class Committed(msgspec.Struct, tag=True):

@@ -541,6 +541,21 @@ def test_runs_are_fetched_only_with_the_secret(output: Path, port: Any, monkeypa
         Fetcher(b"secret", timeout_s=1).fetch(server.address, 1, 0, 0, 0)
 
 
+def test_announced_runs_are_those_that_are_fetched(output: Path, port: Any) -> None:
+    """Also if one is missing, if the order changes, and if the connection breaks."""
+    server, fetcher = port
+    there, missing = (server.address, 1, 0, 0, 0), (server.address, 1, 0, 0, 7)
+    run = fetcher.fetch(*there)
+    fetcher.announce([there, missing, there, missing, there])
+    assert fetcher.fetch(*there) == run
+    with pytest.raises(FetchFailed, match="has no output"):
+        fetcher.fetch(*missing)
+    assert [fetcher.fetch(*there) for _ in range(2)] == [run, run]
+    fetcher._open[server.address][0].shutdown(socket.SHUT_RDWR)
+    fetcher.announce([missing])
+    assert fetcher.fetch(*there) == run
+
+
 def test_strangers_that_only_connect_keep_nobody_waiting(port: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("bloompy_mr.data.shuffle.IDLE_TIMEOUT_S", 3600.0)  # it is not time that lets others in
     server, fetcher = port
