@@ -63,6 +63,8 @@ class Batches:
         if not status.over:
             self._warn(status)
             return []
+        if status.status == "SUCCEEDED" and any(call.connections for call in self._jobs[jobid].calls):
+            return []  # outcomes are on their way; a call runs again only if its connection breaks
         calls = self._jobs.pop(jobid).calls
         for call in self._blamed(status, calls):
             call.fail(status.failure())
@@ -71,7 +73,7 @@ class Batches:
     def _blamed(self, status: JobStatus, calls: list[Call]) -> list[Call]:
         """A call that keeps ending its worker fails alone. If its workers did not even ask for it, the others would fare no better."""
         if status.status != "FAILED":
-            return calls
+            return calls if status.status == "KILLED" else []
         failures = Counter(one.taskid for one in self._client.attempts(status.jobid) if one.state == "FAILED")
         most = max(failures.values(), default=0)
         worst = [calls[taskid] for taskid, times in failures.items() if times == most]

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import threading
+from collections.abc import Iterator
 from concurrent.futures import Future
+from contextlib import contextmanager
 from typing import Any
 
 from bloompy_mr.calls.pickles import Packed, unpacked
@@ -17,11 +19,13 @@ class Call:
         asked: whether a worker has asked for it.
         over: whether it was cancelled, or its outcome is decided.
         answered: whether a worker has sent an outcome.
+        connections: how many wait for an outcome.
     """
 
     def __init__(self, number: int, packed: Packed) -> None:
         self.number, self.future = number, Future[Any]()
         self.asked = self.over = self.answered = False
+        self.connections = 0
         self._packed, self._begun, self._lock = packed, False, threading.Lock()
 
     def begin(self) -> bytes:
@@ -30,20 +34,32 @@ class Call:
             self.asked = True
             return self._packed.data if self._wanted() else b""
 
-    def claim(self, *, answered: bool = False) -> bool:
-        """Take the right to set the future, perhaps for the outcome from a worker; return whether it was still free."""
+    @contextmanager
+    def awaited(self) -> Iterator[None]:
+        """A connection waits for its outcome meanwhile."""
         with self._lock:
-            self.answered |= answered
+            self.connections += 1
+        try:
+            yield
+        finally:
+            with self._lock:
+                self.connections -= 1
+
+    def claim(self) -> bool:
+        """Take the right to set the future; return whether it was still free."""
+        with self._lock:
             wanted, self.over = self._wanted(), True
             return wanted
 
     def finish(self, outcome: bytes) -> None:
-        """Set the future to an authenticated outcome, after `claim`."""
-        result, error = unpacked(outcome, self._packed.classes)
-        if error is None:
-            self.future.set_result(result)
-        else:
-            self.future.set_exception(error)
+        """Set the future to an authenticated outcome, unless the call is over."""
+        self.answered = True
+        if self.claim():
+            result, error = unpacked(outcome, self._packed.classes)
+            if error is None:
+                self.future.set_result(result)
+            else:
+                self.future.set_exception(error)
 
     def fail(self, error: BaseException) -> None:
         """End it with an error, unless it is over."""

@@ -1,4 +1,4 @@
-"""The port of an executor. A worker sends the number of a call, gets the call, sends the outcome, and gets a receipt."""
+"""The port of an executor. A worker sends the number of a call, gets the call, and sends the outcome."""
 
 from __future__ import annotations
 
@@ -80,14 +80,12 @@ class Desk:
     def _serve_call(self, line: Line) -> None:
         call = self._asked(int(line.receive()))
         data = call.begin() if call else b""
-        line.send(data)
-        if call and data:
-            outcome = line.receive()
-            first = call.claim(answered=True)
-            with suppress(OSError):  # the outcome counts, even if its worker has died since
-                line.send(b"")
-            if first:
-                call.finish(outcome)
+        if call is None or not data:
+            line.send(b"")
+            return
+        with call.awaited():
+            line.send(data)
+            call.finish(line.receive())
 
 
 def _listening(address: str) -> socket.socket:

@@ -11,6 +11,7 @@ import hmac
 import secrets
 import socket
 from contextlib import suppress
+from hashlib import blake2b
 
 NONCE_BYTES, LENGTH_BYTES, SEAL_BYTES = 16, 8, 32
 GREETING_S = 10.0
@@ -73,7 +74,10 @@ class Line:
         self._connection.close()
 
     def _seal(self, number: int, part: bytes, data: bytes) -> bytes:
-        return hmac.digest(self._key, b"%d %b %b" % (number, part, data), "sha256")
+        """Keyed BLAKE2, since each HMAC would hand the interpreter to another thread, and wait to get it back."""
+        seal = blake2b(b"%d %b " % (number, part), key=self._key, digest_size=SEAL_BYTES)
+        seal.update(data)
+        return seal.digest()
 
     def _check(self, seal: bytes, part: bytes, data: bytes) -> None:
         if not hmac.compare_digest(seal, self._seal(self._received, part, data)):

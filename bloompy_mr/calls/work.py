@@ -50,7 +50,6 @@ class Calls(Work):
             os._exit(1)  # the call forked, and its child came back here
         with self._reaching():
             line.send(outcome)
-            line.receive()  # the task must not succeed before the executor has the outcome
 
     def map(self, split: Split, path: Path, task: Task) -> None:
         """Never called: these jobs have no reduce tasks."""

@@ -20,6 +20,7 @@ import psutil
 import pytest
 
 from bloompy_mr import Client, LocalCluster
+from bloompy_mr.calls.call import Call
 from bloompy_mr.calls.line import SEAL_BYTES, Line
 from bloompy_mr.errors import CallFailed, ClusterError, JobFailed
 from bloompy_mr.tracker import pool
@@ -137,6 +138,16 @@ def test_a_call_that_ends_its_worker_runs_again_and_then_fails_alone(executor: E
         futures.pop(1).result()
     (tmp_path / "go").touch()
     assert [one.result() for one in futures] == [0, "went", 0]
+
+
+def test_a_call_runs_again_if_its_task_succeeds_but_its_outcome_is_lost(executor: Executor, monkeypatch: pytest.MonkeyPatch) -> None:
+    def lost(call: Call, outcome: bytes) -> None:
+        monkeypatch.undo()
+        raise ConnectionError
+
+    monkeypatch.setattr(Call, "finish", lost)
+    assert executor.submit(int, "7").result(PATIENCE_S) == 7
+    assert Call.finish is not lost
 
 
 def test_calls_that_have_not_begun_can_be_cancelled(cluster: LocalCluster, tmp_path: Path) -> None:
