@@ -64,7 +64,7 @@ def figures(small: bool = False) -> list[Figure]:
     return [
         Figure(f"{what}, Ray alone", rays, "s"),
         Figure(f"{what}, RayCluster", ours, "s"),
-        Figure(f"{what}, time ÷ Ray's", ours / rays, "", 0.15),
+        Figure(f"{what}, time ÷ Ray's", ours / rays, "times", 0.15),
     ]
 
 

@@ -50,7 +50,7 @@ def figures(small: bool = False) -> list[Figure]:
     return [
         Figure(f"{what}, without a store", plain_ms, "ms of CPU a task"),
         Figure(f"{what}, with a store", stored_ms, "ms of CPU a task"),
-        Figure(f"{what}, CPU with a store ÷ without", statistics.median(second / first for first, second in pairs), "", 1.15),
+        Figure(f"{what}, CPU with a store ÷ without", statistics.median(second / first for first, second in pairs), "times", 1.15),
     ]
 
 
