@@ -7,6 +7,7 @@ import logging
 import os
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager
 from functools import partial
 from pathlib import Path
 from types import TracebackType
@@ -157,7 +158,7 @@ class Client:
         fs_secret: the secret of the file systems. The default is the secret of the cluster.
         quiet_s: after this time without an answer, the client logs a warning that names the server.
         user: whose jobs these are, for fair sharing and queues. The default is your login name. The JobTracker does not check it.
-        restart_s: how long `wait` and `run` wait for a JobTracker that has stopped answering. With a store, it continues the job.
+        restart_s: how long `wait`, `run` and executors wait for a JobTracker that has stopped answering, and may restart.
     """
 
     def __init__(
@@ -337,8 +338,16 @@ class Client:
             TimeoutError: the job has not finished in time.
             CallTimeout: the JobTracker has not answered for `restart_s`. UnknownJob: it has restarted without a store.
         """
-        with self._questions.patiently(self.restart_s, timeout_s):
+        with self.patiently(timeout_s):
             return self._wait(jobid, progress, timeout_s)
+
+    def patiently(self, timeout_s: float | None = None) -> AbstractContextManager[None]:
+        """In this `with` block, each request of this thread waits up to `restart_s` for a JobTracker that has stopped answering.
+
+        Args:
+            timeout_s: after this time, requests wait only as long as usual.
+        """
+        return self._questions.patiently(self.restart_s, timeout_s)
 
     def _wait(self, jobid: int, progress: Callable[[JobStatus], object] | None, timeout_s: float | None) -> JobStatus:
         began = time.monotonic()

@@ -153,11 +153,12 @@ class ClusterExecutor(Executor):
     def _run(self) -> None:
         watch_at = time.monotonic() + WATCH_S
         while (calls := self._next_batch(watch_at)) is not None:
-            if calls:
-                self._submit(calls)
-            if time.monotonic() >= watch_at:
-                self._watch()
-                watch_at = time.monotonic() + WATCH_S
+            with self._client.patiently():
+                if calls:
+                    self._submit(calls)
+                if time.monotonic() >= watch_at:
+                    self._watch()
+                    watch_at = time.monotonic() + WATCH_S
         with suppress(BloomError):  # without the port, their tasks fail by themselves
             self._batches.tidy()
         self._desk.close()

@@ -214,6 +214,7 @@ def test_jobs_and_flows_run_while_workers_die_and_join(system: System, tmp_path:
         assert len(cluster.client.jobs()) > 1
 
         processes = before | descendants()
+        assert "start" in system.logged()
         assert not [text for text in (*processes.values(), system.logged()) if SECRET.decode() in text]
     ours = [one for one in workers_in(processes) if one not in others]
     assert task in ours

@@ -160,6 +160,22 @@ def test_a_job_survives_kill_9_of_its_jobtracker(tmp_path: Path, caplog: pytest.
     assert counts_of(tmp_path / "out") == dict.fromkeys("012345", 1)
 
 
+@pytest.mark.slow
+def test_the_calls_of_an_executor_outlast_a_restart(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    def node(listen: str) -> Node[JobTracker]:
+        return Node(JobTracker(secret=SECRET), listen=listen, secret=SECRET, store=tmp_path / "jobs.db")
+
+    with ExitStack() as stack:
+        with node("127.0.0.1:0") as first:
+            client = stack.enter_context(Client(first.address, secret=SECRET, timeout_s=60.0))
+            future = (executor := client.executor()).submit(abs, -1)
+            until(client.jobs)
+            client._questions._client.timeout_s = 0.1
+        until(lambda: future.done() or "trying for up to 600 s" in caplog.text)
+        with node(first.address), TaskTracker(first.address, secret=SECRET), executor:
+            assert future.result(120) == 1
+
+
 def test_without_a_store_nothing_warns_and_a_waiting_client_learns_what_happened(text: Path, caplog: pytest.LogCaptureFixture) -> None:
     with ExitStack() as stack:
         with caplog.at_level(logging.WARNING), Node(JobTracker(secret=SECRET), listen="127.0.0.1:0", secret=SECRET) as node:
