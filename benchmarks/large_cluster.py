@@ -16,7 +16,7 @@ from bloompy import Tick
 from bloompy_mr import JobTracker
 from bloompy_mr.simulation import SimulatedCluster, SimulatedJob, Simulator
 
-SUBMIT_S, MAP_S = 1.0, 8.0
+SUBMIT_S, MAP_S, BUSY_S = 1.0, 8.0, 6.0
 FILLED_S = SUBMIT_S + 0.015
 """Ticks take no simulated time, so all slots are busy by then."""
 
@@ -65,8 +65,8 @@ def filling(trackers: int, maps: int) -> tuple[float, float]:
 
 
 def rate(ticks: list[Ticked]) -> float:
-    """Tasks for each second of CPU, in ten seconds in which all slots are busy and tasks keep ending."""
-    busy = [one for one in ticks if SUBMIT_S + MAP_S <= one.now < SUBMIT_S + MAP_S + 10]
+    """Tasks for each second of CPU, in some seconds in which all slots are busy and tasks keep ending."""
+    busy = [one for one in ticks if SUBMIT_S + MAP_S <= one.now < SUBMIT_S + MAP_S + BUSY_S]
     return sum(one.given for one in busy) / cpu_s(busy)
 
 
@@ -85,8 +85,8 @@ def figures(small: bool = False) -> list[Figure]:
     slots = 2 * trackers
     simulated(70, 280, inf, 1.5)  # compiles the functions that the others run
     queue_s, fill_s = filling(trackers, many)
-    whole = simulated(trackers, 4 * slots, inf)
-    located = simulated(trackers, 4 * slots, SUBMIT_S + MAP_S + 10, 1.5)
+    whole = simulated(trackers, 3 * slots, inf)
+    located = simulated(trackers, 3 * slots, SUBMIT_S + MAP_S + BUSY_S, 1.5)
     located_s = cpu_s([one for one in located if one.now < FILLED_S])
     return [
         Figure(f"{trackers:,} trackers: tasks that one core serves", rate(whole), "a second", 1000, rate=True),
@@ -94,8 +94,8 @@ def figures(small: bool = False) -> list[Figure]:
         Figure(f"a job of {many:,} maps, from its submission to its first tasks", queue_s, "s"),
         Figure(f"from there until all {slots:,} slots are busy", fill_s, "s", 1),
         Figure(f"a job of {slots:,} maps, from its submission until all slots are busy", sum(filling(trackers, slots)), "s", 1),
-        Figure(f"a job of {4 * slots:,} maps with their input on three trackers each, likewise", located_s, "s"),
-        Figure("the busiest 3 s while LATE looks for the last slow tasks", busiest(whole, 4 * slots), "cores", 1),
+        Figure(f"a job of {3 * slots:,} maps with their input on three trackers each, likewise", located_s, "s"),
+        Figure("the busiest 3 s while LATE looks for the last slow tasks", busiest(whole, 3 * slots), "cores", 1),
     ]
 
 

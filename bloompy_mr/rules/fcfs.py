@@ -65,7 +65,7 @@ class Fcfs(Queues, Windows):
         self.serves <= (row(tracker=t.name, host=host) for t in self.tracker for host in ("", t.host))
         self.has_input <= (row(f) for f in self.front if f.host)
         self.reach <= (row(x, trackers=agg.collect((u.excess, u.tracker, u.slots)))
-                       for x in self.has_input for s in self.serves(host=x.host) for u in self.usage(tracker=s.tracker, kind=x.kind))
+                       for s in self.serves for x in self.has_input(host=s.host) for u in self.usage(tracker=s.tracker, kind=x.kind))
 
     @rule
     def policy(self) -> None:

@@ -26,11 +26,11 @@ def retry(stage: Stage) -> None:
     assert "runs" in stage.do(f"{attempt.tracker} failed {called(*attempt[:3])}")
 
 
-def cost(trackers: int, before: str, work: Callable[[Stage], None]) -> int:
+def cost(trackers: int, located: bool, work: Callable[[Stage], None]) -> int:
     stage, count = Stage("default", slow_start=1.0), Count()
     stage.slots = 1, 1
     stage.beat(*(f"t{i}" for i in range(trackers)))
-    stage.job(before, "1")
+    stage.job(str(2 * trackers if work is replace_tasks else 1), "1", *(["hosts=" + "/".join(f"h{i % trackers}" for i in range(2 * trackers))] if located else []))
     for _ in range(WARM):
         stage.tick()
     work(stage)  # builds the indexes that it needs
@@ -39,10 +39,10 @@ def cost(trackers: int, before: str, work: Callable[[Stage], None]) -> int:
     return count.bytecodes
 
 
-@pytest.mark.parametrize(("before", "work"), [("1", fill), ("700", replace_tasks), ("1", retry)])
-def test_three_times_as_many_trackers_cost_no_more(before: str, work: Callable[[Stage], None]) -> None:
-    few = min(cost(200, before, work) for _ in range(2))  # the first run also writes functions
-    assert cost(600, before, work) <= 1.05 * few
+@pytest.mark.parametrize(("located", "work"), [(False, fill), (False, replace_tasks), (True, replace_tasks), (False, retry)])
+def test_three_times_as_many_trackers_cost_no_more(located: bool, work: Callable[[Stage], None]) -> None:
+    few = min(cost(192, located, work) for _ in range(2))  # the first run also writes functions
+    assert cost(576, located, work) <= 1.05 * few
 
 
 def test_all_heartbeats_of_a_small_cluster_ask_for_slow_tasks_and_few_of_a_large_one() -> None:
