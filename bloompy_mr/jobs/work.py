@@ -37,8 +37,8 @@ class Task:
         secret: of the file systems.
         named: gives the file of another output, a directory of this name in that of the job, with a part for each task that asks for it.
         trail: told each record of a map, since the process that ran the task before has crashed.
-        cluster_secret: authenticates what the task exchanges with its submitter.
         attempt: the numbers of the job, the task and this attempt.
+        cluster_secret: authenticates what the task exchanges with its submitter.
     """
 
     partition: int
@@ -48,8 +48,8 @@ class Task:
     secret: bytes = b""
     named: Callable[[str], BinaryIO] | None = None
     trail: Trail | None = None
-    cluster_secret: bytes = field(default=b"", repr=False)
     attempt: tuple[int, int, int] = (0, 0, 0)
+    cluster_secret: bytes = field(default=b"", repr=False, kw_only=True)
 
     def files(self, path: str) -> Files:
         """The file system that a path belongs to."""

@@ -98,7 +98,7 @@ class Process:
     def send_soon(self, message: talk.ToWorker) -> None:
         """Like `send`, but in one write with the messages that follow at once."""
         if not self._outgoing:
-            self._loop.call_soon(lambda: self._open and self._write())
+            self._loop.call_soon(lambda: self._write() if self._open else None)
         self._outgoing += talk.framed(message)
 
     def kill(self, why: str = "") -> None:

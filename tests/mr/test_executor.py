@@ -195,6 +195,14 @@ def test_an_executor_that_workers_cannot_reach_says_so(cluster: LocalCluster) ->
                 future.result()
 
 
+def test_a_call_without_a_tasktracker_says_why_it_waits(caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("bloompy_mr.calls.batches.QUIET_S", 0.0)
+    with LocalCluster(0, map_slots=1, reduce_slots=1) as empty:
+        future = empty.client.executor().submit(int)
+        until(lambda: "is waiting: no TaskTracker is connected" in caplog.text)
+    assert future.cancelled()
+
+
 def test_a_peer_with_another_secret_is_turned_away(executor: Executor) -> None:
     work = executor._desk.work  # type: ignore[attr-defined]
     for secret, name in [(b"another", work.session), (SECRET, "another executor")]:

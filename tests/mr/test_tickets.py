@@ -8,16 +8,19 @@ import time
 from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
+from typing import BinaryIO
 
 import pytest
 
-from bloompy_mr import Job
+from bloompy_mr import Job, LocalCluster
 from bloompy_mr.jobs import jobfile
-from bloompy_mr.places.splits import Split
+from bloompy_mr.jobs.work import Task
+from bloompy_mr.places.splits import PlacedSplit, Split
 from bloompy_mr.tracker import pool
 from bloompy_mr.tracker.tasklogs import LEFT_OUT_BYTES, Key
 from bloompy_mr.worker import talk
-from tests.mr.common import SECRET, until
+from bloompy_mr.worker.functions import Functions
+from tests.mr.common import SECRET, lines_of, until
 from tests.mr.test_processes import Bench
 
 WIDTH = 8
@@ -74,6 +77,17 @@ def test_each_attempt_runs_once_and_has_its_own_end_and_log(bench: Bench, tmp_pa
         assert [type(one) for one in ends(bench, key)] == [talk.Failed if deed in ("raise", "exit") else talk.Done]
         assert bench.pool.logs.read(key)[LEFT_OUT_BYTES:] == (b"%d\n" % number if deed == "print" else b"")
     assert any(isinstance(one, talk.Done) and one.goes_on for key in keys for one in ends(bench, key))
+
+
+def test_each_attempt_knows_its_own_numbers(cluster: LocalCluster, tmp_path: Path) -> None:
+    class Telling(Functions):
+        def write(self, split: Split, out: BinaryIO, task: Task) -> None:
+            out.write(b"%d %d %d %d\n" % (*task.attempt[:2], task.partition, split.start))
+
+    placed = [PlacedSplit(Split("", x, 0)) for x in range(30)]
+    jobid = cluster.client.submit_work(Telling(Job(map=lambda key, value: ())), placed, str(tmp_path / "out"))
+    cluster.client.wait(jobid)
+    assert lines_of(tmp_path / "out") == [f"{jobid} {x} {x} {x}" for x in range(30)]
 
 
 def test_kills_at_any_moment_lose_no_other_attempt(bench: Bench, tmp_path: Path) -> None:
