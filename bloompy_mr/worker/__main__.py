@@ -201,7 +201,8 @@ class Worker:
         directory = self.directory / f"job-{start.jobid}/{start.kind}-{start.taskid}-{start.n}.runs"
         trail = Trail(self.hello.trail) if start.careful else None
         try:
-            yield Task(start.partition, settings.reduces, directory, self.gauge, self.hello.fs_secret, named.open, trail, self._attempt)
+            secret = self.hello.fs_secret
+            yield Task(start.partition, settings.reduces, directory, self.gauge, secret, named.open, trail, attempt=self._attempt)
         finally:
             if trail:
                 trail.close()

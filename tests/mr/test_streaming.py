@@ -101,6 +101,13 @@ def test_a_command_has_its_files_and_variables(streaming: Run, tmp_path: Path) -
     assert "the combiner `false` does not run" in said
 
 
+def test_a_command_knows_which_attempt_it_is(streaming: Run, cluster: LocalCluster, text: Path) -> None:
+    second = "sh -c 'cat > /dev/null; echo $mapreduce_task_attempt_id | grep -v _0$'"  # the first attempt fails
+    succeeded(streaming("-input", "text", "-mapper", second, "-numReduceTasks", "0"))
+    (line,) = lines_of(Path("out"))
+    assert line.startswith(f"attempt_bloompy_{max(job.jobid for job in cluster.client.jobs()):04}_m_000000_")
+
+
 def test_the_error_of_a_job_shows_the_command_its_input_and_what_it_said(streaming: Run, text: Path) -> None:
     result = streaming("-input", "text", "-mapper", "sh -c 'echo no $((6 * 7)) here >&2; exit 3'")
     assert result.exit_code == 1
