@@ -2,27 +2,18 @@
 
 from __future__ import annotations
 
-import inspect
-import os
 import sys
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from io import BytesIO
-from typing import IO, TYPE_CHECKING, Any, Self
+from typing import IO, TYPE_CHECKING
 
-from bloompy_mr.errors import JobError
-from bloompy_mr.jobs.job import Pair
-from bloompy_mr.mrjob import calling
-from bloompy_mr.mrjob.options import parser_of, use_sent_files
-from bloompy_mr.mrjob.protocol import JSONProtocol, RawValueProtocol
-from bloompy_mr.mrjob.step import PARTS, ROLES, MRStep
-from bloompy_mr.mrjob.util import log_to_stream, to_lines
-from bloompy_mr.streaming import command
+from bloompy_mr.mrjob.definition import Definition
+from bloompy_mr.mrjob.step import ROLES
+from bloompy_mr.mrjob.util import log_to_stream
 
-if TYPE_CHECKING:
+if TYPE_CHECKING:  # it takes time to load, and tasks have no use for it
     from bloompy_mr.mrjob.runner import MRJobRunner
 
 
-class MRJob:
+class MRJob(Definition):
     """A job as mrjob's documentation describes it. Inherit from this class, and call `run()` at the end of the script.
 
     For a job with one step, define `mapper(key, value)`, `combiner(key, values)` and `reducer(key, values)`, or other parts of an
@@ -42,85 +33,6 @@ class MRJob:
         options: the parsed command line.
     """
 
-    INPUT_PROTOCOL: Any = RawValueProtocol
-    INTERNAL_PROTOCOL: Any = JSONProtocol
-    OUTPUT_PROTOCOL: Any = JSONProtocol
-    SORT_VALUES: bool | None = None
-    FILES: Sequence[str] = []
-    DIRS: Sequence[str] = []
-    ARCHIVES: Sequence[str] = []
-    LIBJARS: Sequence[str] = []
-    JOBCONF: Mapping[str, Any] = {}
-    PARTITIONER: str | None = None
-    HADOOP_INPUT_FORMAT: str | None = None
-    HADOOP_OUTPUT_FORMAT: str | None = None
-
-    _in_worker = False
-
-    def __init__(self, args: Sequence[str] | None = None) -> None:
-        self._arguments = list(map(os.fspath, sys.argv[1:] if args is None else args))
-        self._file_options: list[str] = []
-        self._streams: dict[str, Any] = {}
-        self.arg_parser = parser_of(type(self).__doc__)
-        self.configure_args()
-        self.load_args(self._arguments)
-
-    # -- steps
-
-    def steps(self) -> list[MRStep]:
-        """Return the steps of the job. By default it has one, made of the methods that the class defines."""
-        if hasattr(self, "spark"):
-            raise JobError(f"{type(self).__name__} is a Spark job, which bloompy cannot run", hint="write it with a mapper and a reducer")
-        methods = {name: getattr(self, name) for name in PARTS if hasattr(self, name)}
-        parts = {name: part() if name.endswith(("_cmd", "_pre_filter")) and callable(part) else part for name, part in methods.items()}
-        return [MRStep(**parts)] if parts else []
-
-    def increment_counter(self, group: str, counter: str, amount: int = 1) -> None:
-        """Add a whole number to a counter. Commas in the names become semicolons."""
-        if not isinstance(amount, int):
-            raise TypeError(f"the counter {counter!r} takes only whole numbers, not {amount!r:.100}")
-        group, counter = (str(name).replace(",", ";") for name in (group, counter))
-        if self._in_worker:
-            command.count(group, counter, amount)
-        else:
-            self.stderr.write(f"reporter:counter:{group},{counter},{amount:d}\n".encode())
-
-    def set_status(self, msg: str) -> None:
-        """Log what the task is doing. This counts as progress, so the task is not stopped."""
-        if self._in_worker:
-            command.set_status(msg)
-        else:
-            self.stderr.write(f"reporter:status:{msg}\n".encode())
-
-    # -- the command line
-
-    def configure_args(self) -> None:
-        """Override this to add options with `add_passthru_arg` and `add_file_arg`."""
-
-    def load_args(self, args: Sequence[str]) -> None:
-        """Parse the command line into `options`. Override this to check them; it runs in each task, too."""
-        self.options = self.arg_parser.parse_args(args)
-        use_sent_files(self.options, self._file_options)
-
-    def add_passthru_arg(self, *args: Any, **kwargs: Any) -> None:
-        """Add an option that tasks find in `self.options`. It takes the arguments of argparse's `add_argument`."""
-        self.arg_parser.add_argument(*args, **kwargs)
-
-    def add_file_arg(self, *args: Any, **kwargs: Any) -> None:
-        """Add an option that names a file. Tasks get a copy, and find its name in `self.options`."""
-        if kwargs.get("type", str) is not str or kwargs.get("action", "store") not in ("store", "append"):
-            raise ValueError(f"the file option {args[0]} must store or append a str: leave out its type and action")
-        self._file_options.append(self.arg_parser.add_argument(*args, **kwargs).dest)
-
-    def pass_arg_through(self, opt_str: str) -> None:
-        """Let tasks see an option of all jobs. There is nothing to do for that, since they see the whole command line."""
-
-    def is_task(self) -> bool:
-        """Return whether this instance runs as a mapper, combiner or reducer."""
-        return any(getattr(self.options, f"run_{role}") for role in ROLES)
-
-    # -- running
-
     @classmethod
     def run(cls) -> None:
         """Run the job as the command line says."""
@@ -139,7 +51,7 @@ class MRJob:
         from bloompy_mr.mrjob.script import run_as_script
 
         self.set_up_logging(quiet=self.options.quiet, verbose=self.options.verbose, stream=sys.stderr)
-        run_as_script(self)
+        run_as_script(self, self.make_runner)
 
     @classmethod
     def set_up_logging(cls, quiet: bool = False, verbose: bool = False, stream: IO[str] | None = None) -> None:
@@ -152,175 +64,3 @@ class MRJob:
         from bloompy_mr.mrjob.runner import MRJobRunner
 
         return MRJobRunner(self)
-
-    def parse_output(self, chunks: Iterable[bytes]) -> Iterator[Pair]:
-        """Yield the keys and values in what `runner.cat_output()` yields."""
-        return calling.decoded(self.output_protocol().read, _without_ends(chunks))
-
-    # -- single parts, for tests
-
-    def sandbox(self, stdin: Iterable[bytes] | None = None, stdout: IO[bytes] | None = None, stderr: IO[bytes] | None = None) -> Self:
-        """Give the job other streams than those of the process, by default empty ones in memory. Returns the job."""
-        given = {"stdin": stdin, "stdout": stdout, "stderr": stderr}
-        self._streams = {name: BytesIO() if stream is None else stream for name, stream in given.items()}
-        return self
-
-    @property
-    def stdin(self) -> Any:
-        """The job's standard input, as bytes."""
-        return self._streams["stdin"] if self._streams else sys.stdin.buffer
-
-    @property
-    def stdout(self) -> Any:
-        """The job's standard output, as bytes. In a task, it goes to the log."""
-        return self._streams["stdout"] if self._streams else sys.stdout.buffer
-
-    @property
-    def stderr(self) -> Any:
-        """The job's standard error, as bytes."""
-        return self._streams["stderr"] if self._streams else sys.stderr.buffer
-
-    def map_pairs(self, pairs: Iterable[Pair], step_num: int = 0) -> Iterator[Pair]:
-        """Yield what the mapper of a step makes of some pairs, with its `mapper_init` and `mapper_final`."""
-        return calling.called(self._step(step_num), "mapper", pairs)
-
-    def combine_pairs(self, pairs: Iterable[Pair], step_num: int = 0) -> Iterator[Pair]:
-        """As `map_pairs`, for the combiner. Pairs with equal keys must follow each other."""
-        return calling.called(self._step(step_num), "combiner", pairs)
-
-    def reduce_pairs(self, pairs: Iterable[Pair], step_num: int = 0) -> Iterator[Pair]:
-        """As `map_pairs`, for the reducer. Pairs with equal keys must follow each other."""
-        return calling.called(self._step(step_num), "reducer", pairs)
-
-    def run_mapper(self, step_num: int = 0) -> None:
-        """Run the mapper of a step in this process, from the input files or `stdin` to `stdout`."""
-        self._run_part(step_num, "mapper")
-
-    def run_combiner(self, step_num: int = 0) -> None:
-        """As `run_mapper`, for the combiner."""
-        self._run_part(step_num, "combiner")
-
-    def run_reducer(self, step_num: int = 0) -> None:
-        """As `run_mapper`, for the reducer."""
-        self._run_part(step_num, "reducer")
-
-    def _run_part(self, step_num: int, role: str) -> None:
-        raw = role == "mapper" and self._step(step_num)["mapper_raw"]
-        lines = map(os.fsencode, self.options.args[:1]) if raw else self._input_lines()
-        for line in self._lines_from(lines, step_num, role):
-            self.stdout.write(line + b"\n")
-
-    def _input_lines(self) -> Iterator[bytes]:
-        for path in self.options.args or ["-"]:
-            if path == "-":
-                yield from _without_ends(self.stdin)
-            else:
-                with open(path, "rb") as file:
-                    yield from _without_ends(file)
-
-    def _lines_from(self, lines: Iterable[bytes], step_num: int, role: str) -> Iterator[bytes]:
-        """What a part of a step writes for the lines that it reads."""
-        read, write = self.pick_protocols(step_num, role)
-        if role == "mapper" and self._step(step_num)["mapper_raw"]:
-            read = calling.path_in
-        part = {"mapper": self.map_pairs, "combiner": self.combine_pairs, "reducer": self.reduce_pairs}[role]
-        return calling.encoded(write, part(calling.decoded(read, lines), step_num))
-
-    def _step(self, number: int) -> MRStep:
-        steps = self.steps()
-        if not 0 <= number < len(steps):
-            raise ValueError(f"the job has no step {number}: it has {len(steps)}, and they count from 0")
-        return steps[number]
-
-    # -- protocols
-
-    def input_protocol(self) -> Any:
-        """Return the protocol that reads the input."""
-        return self.INPUT_PROTOCOL()
-
-    def internal_protocol(self) -> Any:
-        """Return the protocol for pairs between mappers and reducers, and between steps."""
-        return self.INTERNAL_PROTOCOL()
-
-    def output_protocol(self) -> Any:
-        """Return the protocol that writes the output."""
-        return self.OUTPUT_PROTOCOL()
-
-    def pick_protocols(self, step_num: int, step_type: str) -> tuple[calling.Read, calling.Write]:
-        """Return the functions with which the "mapper", "combiner" or "reducer" of a step reads and writes lines.
-
-        Commands have no protocols. So the first mapper or reducer in Python reads with the input protocol, and the last one writes with
-        the output protocol. A combiner reads and writes what its mapper writes.
-        """
-        places = [(number, role) for number, step in enumerate(self.steps()) for role in python_roles(step, number) if role != "combiner"]
-        place = step_num, "mapper" if step_type == "combiner" else step_type
-        if place not in places:
-            return RawValueProtocol().read, RawValueProtocol().write
-        writer = self.output_protocol() if place == places[-1] else self.internal_protocol()
-        if step_type == "combiner":
-            return writer.read, writer.write
-        return (self.input_protocol() if place == places[0] else self.internal_protocol()).read, writer.write
-
-    # -- settings
-
-    def sort_values(self) -> bool | None:
-        """Return `SORT_VALUES`."""
-        return self.SORT_VALUES
-
-    def jobconf(self) -> Mapping[str, Any]:
-        """Return `JOBCONF`."""
-        return dict(self.JOBCONF)
-
-    def partitioner(self) -> str | None:
-        """Return `PARTITIONER`."""
-        return self.PARTITIONER
-
-    def files(self) -> Sequence[str]:
-        """Return `FILES`. If you override this, your paths are relative to the working directory."""
-        return self._beside_script("FILES")
-
-    def dirs(self) -> Sequence[str]:
-        """Return `DIRS`. If you override this, your paths are relative to the working directory."""
-        return self._beside_script("DIRS")
-
-    def archives(self) -> Sequence[str]:
-        """Return `ARCHIVES`. bloompy rejects a job that has any."""
-        return self.ARCHIVES
-
-    def libjars(self) -> Sequence[str]:
-        """Return `LIBJARS`. They have no effect, and bloompy says so."""
-        return self.LIBJARS
-
-    def hadoop_input_format(self) -> str | None:
-        """Return `HADOOP_INPUT_FORMAT`. bloompy rejects any but TextInputFormat."""
-        return self.HADOOP_INPUT_FORMAT
-
-    def hadoop_output_format(self) -> str | None:
-        """Return `HADOOP_OUTPUT_FORMAT`. It has no effect, as with mrjob's local runners, and bloompy says so."""
-        return self.HADOOP_OUTPUT_FORMAT
-
-    @classmethod
-    def mr_job_script(cls) -> str | None:
-        """Return the file that defines the class, or None in a notebook."""
-        try:
-            return inspect.getsourcefile(cls)
-        except (TypeError, OSError):
-            return None
-
-    def _beside_script(self, attribute: str) -> list[str]:
-        paths = getattr(self, attribute)
-        if isinstance(paths, str):
-            raise JobError(f"{attribute} must be a list of paths", hint=f"write {attribute} = [{paths!r}]")
-        directory = os.path.dirname(self.mr_job_script() or "")
-        expanded = (os.path.expanduser(os.path.expandvars(path)) for path in paths)
-        return [path if "://" in path else os.path.join(directory, path) for path in expanded]
-
-
-def python_roles(step: MRStep, number: int) -> list[str]:
-    """The parts of a step that run in Python. The first step has a mapper in any case, to read the input; so has one with a combiner."""
-    needs_mapper = number == 0 or step.has("combiner")
-    return [role for role in ROLES if not step[f"{role}_cmd"] and (step.has(role) or (role == "mapper" and needs_mapper))]
-
-
-def _without_ends(chunks: Iterable[bytes]) -> Iterator[bytes]:
-    return (line.removesuffix(b"\n") for line in to_lines(chunks))

@@ -11,7 +11,7 @@ from attrs import frozen
 
 from bloompy_mr.errors import JobError
 from bloompy_mr.jobs.work import Renamed
-from bloompy_mr.mrjob.job import MRJob, python_roles
+from bloompy_mr.mrjob.definition import Definition, python_roles
 from bloompy_mr.mrjob.options import LOCAL_RUNNERS, sent_file
 from bloompy_mr.mrjob.step import ROLES, MRStep
 from bloompy_mr.mrjob.tasks import Method
@@ -24,7 +24,7 @@ from bloompy_mr.streaming.work import Stage
 _CONFIGURATIONS = ("~/.mrjob.conf", "/etc/mrjob.conf")
 
 
-def planned(job: MRJob) -> list[Submission]:
+def planned(job: Definition) -> list[Submission]:
     """The steps of a job, ready to run.
 
     Raises:
@@ -38,7 +38,7 @@ def planned(job: MRJob) -> list[Submission]:
     return [_Plan(job, steps, arguments, files).submission(number) for number in range(len(steps))]
 
 
-def remarks(job: MRJob) -> Iterator[str]:
+def remarks(job: Definition) -> Iterator[str]:
     """Say which settings of a job have no effect."""
     options = job.options
     if options.runner not in (None, *LOCAL_RUNNERS):
@@ -58,7 +58,7 @@ def remarks(job: MRJob) -> Iterator[str]:
 class _Plan:
     """What all steps have in common. `arguments` is the command line of tasks."""
 
-    job: MRJob
+    job: Definition
     steps: Sequence[MRStep]
     arguments: Sequence[str]
     files: Sequence[Renamed]
@@ -97,7 +97,7 @@ class _Plan:
             yield Method(type(self.job), self.arguments, number, role)
 
 
-def _checked_steps(job: MRJob) -> list[MRStep]:
+def _checked_steps(job: Definition) -> list[MRStep]:
     name = type(job).__name__
     if job.archives():
         raise JobError(f"{name} has ARCHIVES, which bloompy does not support", hint="unpack them, and name their directories in DIRS")
@@ -115,14 +115,14 @@ def _checked_steps(job: MRJob) -> list[MRStep]:
     return steps
 
 
-def _named_files(job: MRJob) -> Iterator[str]:
+def _named_files(job: Definition) -> Iterator[str]:
     for paths in (job.files(), job.dirs()):
         yield from (os.path.expanduser(os.path.expandvars(path)) for path in ([paths] if isinstance(paths, str) else paths))
     for text in (*job.options.upload_files, *job.options.upload_dirs):
         yield from filter(None, text.split(","))
 
 
-def _sent_files(job: MRJob, others: Sequence[Renamed]) -> dict[str, tuple[str, str]]:
+def _sent_files(job: Definition, others: Sequence[Renamed]) -> dict[str, tuple[str, str]]:
     """For each value of a file option: its file, and a name that no other file has. A default may name one of the others."""
     taken = {one.name.partition("/")[0]: one.path for one in others}
     sent = {}

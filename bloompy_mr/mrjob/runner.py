@@ -8,7 +8,7 @@ import secrets
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Self
+from typing import Any, Self
 
 import click
 
@@ -17,15 +17,13 @@ from bloompy_mr.client import Client, JobStatus, free_output
 from bloompy_mr.commands.group import connection_options, user_option
 from bloompy_mr.commands.site import Site, local_options
 from bloompy_mr.errors import JobError, JobFailed
+from bloompy_mr.mrjob.definition import Definition
 from bloompy_mr.mrjob.options import LOCAL_RUNNERS
 from bloompy_mr.mrjob.planning import planned, remarks
 from bloompy_mr.mrjob.step import StepFailedException
 from bloompy_mr.places.output import is_part
 from bloompy_mr.places.storage import FS_SCHEME, Files, files_of, join
 from bloompy_mr.streaming.submitting import path_of
-
-if TYPE_CHECKING:
-    from bloompy_mr.mrjob.job import MRJob
 
 LOG = logging.getLogger("bloompy.client")
 CHUNK_BYTES = 1 << 16
@@ -41,7 +39,7 @@ class MRJobRunner:
         JobError: the job needs something that bloompy does not have.
     """
 
-    def __init__(self, job: MRJob) -> None:
+    def __init__(self, job: Definition) -> None:
         self._job, self._steps = job, planned(job)
         self._site = _site(job)
         self._temporary = join(_temporary_root(job, self._site), f".{type(job).__name__}.steps-{secrets.token_hex(8)}")
@@ -138,7 +136,7 @@ def _configured(**options: Any) -> Site:
     return Site(**options)
 
 
-def _site(job: MRJob) -> Site:
+def _site(job: Definition) -> Site:
     try:
         with _configured.make_context("mr", []) as context:
             site: Site = _configured.invoke(context)
@@ -153,7 +151,7 @@ def _site(job: MRJob) -> Site:
     return site
 
 
-def _temporary_root(job: MRJob, site: Site) -> str:
+def _temporary_root(job: Definition, site: Site) -> str:
     """On a cluster, all machines must reach it. They reach the output and the input, so it is near one of them."""
     options = job.options
     if not site.jobtracker:

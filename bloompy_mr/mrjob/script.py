@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import sys
-from typing import TYPE_CHECKING, NoReturn
+from collections.abc import Callable
+from typing import NoReturn
 
 import click
 
@@ -11,19 +12,18 @@ from bloompy.base.display import printable
 from bloompy.errors import BloomError
 from bloompy.tools.output import hear_no_more, told
 from bloompy.tools.signals import Terminated
+from bloompy_mr.client import Client, JobStatus
 from bloompy_mr.commands.site import summary
 from bloompy_mr.commands.watching import watched
+from bloompy_mr.mrjob.definition import Definition
+from bloompy_mr.mrjob.runner import MRJobRunner
 from bloompy_mr.mrjob.step import StepFailedException
 
-if TYPE_CHECKING:
-    from bloompy_mr.client import Client, JobStatus
-    from bloompy_mr.mrjob.job import MRJob
 
-
-def run_as_script(job: MRJob) -> None:
+def run_as_script(job: Definition, make_runner: Callable[[], MRJobRunner]) -> None:
     """Run a job. If that fails, exit with the status that bloompy's commands would have."""
     try:
-        _run(job)
+        _run(job, make_runner)
     except BrokenPipeError:
         hear_no_more()
     except (BloomError, OSError, StepFailedException) as error:
@@ -32,9 +32,9 @@ def run_as_script(job: MRJob) -> None:
         _exit(job, *(("terminated", 143) if isinstance(error, Terminated) else ("interrupted", 130)))
 
 
-def _run(job: MRJob) -> None:
+def _run(job: Definition, make_runner: Callable[[], MRJobRunner]) -> None:
     options = job.options
-    with watched(options.quiet) as bar, job.make_runner() as runner:
+    with watched(options.quiet) as bar, make_runner() as runner:
 
         def finished(client: Client, status: JobStatus) -> None:
             bar.end()
@@ -50,7 +50,7 @@ def _run(job: MRJob) -> None:
             job.stdout.flush()
 
 
-def _exit(job: MRJob, message: str, status: int) -> NoReturn:
+def _exit(job: Definition, message: str, status: int) -> NoReturn:
     job.stderr.write(f"{message}\n".encode(errors="backslashreplace"))
     job.stderr.flush()
     sys.exit(status)

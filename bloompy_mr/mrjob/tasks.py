@@ -9,7 +9,7 @@ from collections.abc import Generator, Iterator, Sequence
 
 from attrs import frozen
 
-from bloompy_mr.mrjob.job import MRJob
+from bloompy_mr.mrjob.definition import Definition
 
 
 @frozen
@@ -20,7 +20,7 @@ class Method:
         arguments: the command line of the job.
     """
 
-    kind: type[MRJob]
+    kind: type[Definition]
     arguments: Sequence[str]
     step: int
     role: str
