@@ -77,7 +77,7 @@ def jobtracker_class(policy: Policy = "fcfs", locality_wait_s: float = 0.0, spec
         raise ParameterError(f"{getattr(chosen, '__name__', chosen)!r:.200} is not a policy", hint="subclass bloompy_mr.policies.Fcfs")
     if not _is_number(locality_wait_s, 0):
         raise ParameterError(f"the locality wait must be 0 or more seconds, not {locality_wait_s!r:.200}", hint="try 3")
-    return _joined(chosen, float(locality_wait_s), _speculating(chosen, speculation))
+    return _joined(chosen, float(locality_wait_s), _speculating(chosen, speculation))  # type: ignore[arg-type]  # classes have hashes
 
 
 def _named(what: str, name: str, known: Mapping[str, Any]) -> Any:
@@ -102,7 +102,7 @@ def _joined(policy: type[Fcfs], wait_s: float, base: type[FcfsJobTracker]) -> ty
     parts = [policy, *([Delay] if wait_s else []), base]
     needed = tuple(one for one in dict.fromkeys(parts) if not any(other is not one and issubclass(other, one) for other in parts))
     if len(needed) == 1 and not wait_s:
-        return needed[0]  # type: ignore[return-value]
+        return needed[0]
     name = f"JobTracker<{', '.join(one.__name__ for one in needed)}>"  # with <, its rules are not cached on disk under this name
     return type("JobTracker", needed, {"__qualname__": name, **({"locality_wait_s": param(wait_s)} if wait_s else {})})
 
@@ -164,4 +164,4 @@ def _users(name: str, given: Any) -> tuple[str, ...]:
     if not users and name != DEFAULT:
         hint = f'name them: --queue-users {name}=ann,bob (in Python users=["ann", "bob"])'
         raise ParameterError(f"queue {name} has no users, so no job would get into it", hint=hint)
-    return users  # type: ignore[return-value]
+    return users

@@ -104,9 +104,10 @@ def scheduling_options(command: Callable[..., Any]) -> Callable[..., Any]:
         chosen = {"policy": _policy(policy), "locality_wait_s": locality_wait_s, "speculation": speculation, **given}
         return command(*arguments, scheduling=_checked(chosen, settings), **options)
 
+    decorated: Callable[..., Any] = run
     for option in reversed(_OPTIONS):
-        run = option(run)
-    return run
+        decorated = option(decorated)
+    return decorated
 
 
 def _policy(name: str) -> Any:
