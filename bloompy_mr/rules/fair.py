@@ -40,5 +40,5 @@ class Fair(Fcfs):
     @rule
     def sharing(self) -> None:
         self.running <= (row(a, self.pool_of[a], tasks=agg.count()) for a in self.live)
-        self.share <= (row(q, running=self.running[q].tasks, minimum=minimum, weight=weight, most=inf)
-                       for q in self.queued for minimum, weight in [self.shares.get(q.pool, Share())])
+        self.share <= (row(d, p, running=self.running[d.kind, p.pool].tasks, minimum=minimum, weight=weight, most=inf)
+                       for d in self.due for p in self.pool_of(d) for minimum, weight in [self.shares.get(p.pool, Share())])

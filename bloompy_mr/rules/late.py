@@ -78,5 +78,5 @@ class Reasons(Late):
 
     @rule
     def remembering(self) -> None:
-        self.slowness <+ (row(r, start=self.now, progress=self.progress[r].progress) for g in self.given(speculative=True)
-                          for r in self.rate(jobid=g.jobid, taskid=g.taskid, speculative=False))
+        self.slowness <+- (row(r, start=self.now, progress=self.progress[r].progress) for g in self.given(speculative=True)
+                           for r in self.rate(jobid=g.jobid, taskid=g.taskid, speculative=False))

@@ -41,5 +41,5 @@ class Native(Idle):
         self.candidate <= (row(q, j, rank=speculative_rank(j.priority, j.submit, j.jobid), tasks=(s.taskid,), free=f.slots, room=1)
                            for q in self.asks for f in self.free(q) for s in self.straggler(kind=q.kind) for j in self.active(s)
                            if not self.attempt(jobid=s.jobid, taskid=s.taskid, tracker=q.tracker))
-        self.slowness <+ (row(s, start=self.now, time_left=time_left_s(s.progress, s.progress / max(s.seconds, 1e-6)))
-                          for g in self.given(speculative=True) for s in self.straggler(g))
+        self.slowness <+- (row(s, start=self.now, time_left=time_left_s(s.progress, s.progress / max(s.seconds, 1e-6)))
+                           for g in self.given(speculative=True) for s in self.straggler(g))
