@@ -15,8 +15,7 @@ from bloompy_mr.hosted.cluster import Host, HostedCluster
 class DaskCluster(HostedCluster):
     """Runs jobs on the workers of Dask. Use it in a `with` statement. It needs `pip install 'bloompy[dask]'`.
 
-        with distributed.Client("scheduler:8786") as dask, DaskCluster(dask) as cluster:
-            cluster.client.run(job, "/shared/logs", "/shared/counts")
+    For example: `with DaskCluster(dask_client) as cluster: cluster.client.run(job, "/shared/logs", "/shared/counts")`.
 
     The JobTracker is a thread of this process. Each worker gets one TaskTracker, also a worker that joins later or restarts. Dask does not
     know that these workers are busy, so its own tasks compete with those of the jobs.

@@ -25,8 +25,7 @@ class TaskTrackerActor:
 class RayCluster(HostedCluster):
     """Runs jobs on the nodes of Ray. Use it in a `with` statement, after `ray.init()`. It needs `pip install 'bloompy[ray]'`.
 
-        with RayCluster(cpus=4) as cluster:
-            cluster.client.run(job, "/shared/logs", "/shared/counts")
+    For example: `with RayCluster(cpus=4) as cluster: cluster.client.run(job, "/shared/logs", "/shared/counts")`.
 
     The JobTracker is a thread of this process. Each node with CPUs gets one TaskTracker, also a node that joins later. If a TaskTracker
     dies, the cluster starts another one.
