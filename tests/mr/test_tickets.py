@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import random
+import threading
 import time
 from collections import Counter
 from collections.abc import Iterator
@@ -104,9 +105,10 @@ def test_kills_at_any_moment_lose_no_other_attempt(bench: Bench, tmp_path: Path)
 
 
 def test_attempts_behind_a_long_one_are_killed_alone_or_move_to_a_free_slot(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pool, "CHECK_S", 3600.0)  # a check would take them back, too
-    bench = Bench(tmp_path)
+    bench, unchecked = Bench(tmp_path), threading.Event()
+    monkeypatch.setattr(bench.pool, "_check", unchecked.set)  # a check would take them back, too
     try:
+        until(unchecked.is_set)
         keys = launched(bench, tmp_path, ["wait a", "none", "wait b", "none", "none", "none"])
         until(lambda: 2 in ran(tmp_path))
         assert keys[3] in bench.pool._workers[1].ahead
