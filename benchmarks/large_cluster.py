@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import gc
 import time
+from collections.abc import Callable
 from math import inf
+from statistics import median
 from typing import NamedTuple
 
 from benchmarks.measure import Figure, WrongResult, command
@@ -29,23 +31,35 @@ class Ticked(NamedTuple):
     given: int
 
 
+class Timed(JobTracker):
+    """Notes the CPU time of its ticks. All runs use this one class, so that only the first compiles its rules."""
+
+    _note: Callable[[Tick, float], None]
+
+    def tick(self, now: float | None = None) -> Tick:
+        start = time.process_time()
+        tick = super().tick(now)
+        self._note(tick, time.process_time() - start)
+        return tick
+
+
 def simulated(trackers: int, maps: int, until_s: float, far_cost: float = 1.0) -> list[Ticked]:
     """The ticks from the submission of a job on. With a `far_cost` above 1, three trackers have the input of each map."""
     ticks: list[Ticked] = []
 
-    class Timed(JobTracker):
-        def tick(self, now: float | None = None) -> Tick:
-            start = time.process_time()
-            tick = super().tick(now)
-            if ticks or tick.sent.get("submitted"):
-                ticks.append(Ticked(simulator.now, time.process_time() - start, len(tick.sent.get("launch", ()))))
-            return tick
+    def note(tick: Tick, cpu_s: float) -> None:
+        if ticks or tick.sent.get("submitted"):
+            ticks.append(Ticked(simulator.now, cpu_s, len(tick.sent.get("launch", ()))))
 
-    gc.collect()
     cluster = SimulatedCluster(trackers=trackers, slow=trackers // 20, spread=1.5, far_cost=far_cost, tick_s=0.01)
-    job = SimulatedJob(maps=maps, map_s=MAP_S, reduces=1, submit_s=SUBMIT_S)
-    simulator = Simulator(Timed, [job], cluster, slow_start=1.0)
-    results = simulator.run(until_s)
+    simulator = Simulator(Timed, [SimulatedJob(maps=maps, map_s=MAP_S, reduces=1, submit_s=SUBMIT_S)], cluster, slow_start=1.0)
+    simulator.jobtracker._note = note
+    gc.collect()
+    gc.freeze()  # as a node does when it starts
+    try:
+        results = simulator.run(until_s)
+    finally:
+        gc.unfreeze()
     if until_s == inf and results[0].status != "SUCCEEDED":
         raise WrongResult(f"the job has ended as {results[0].status}")
     return ticks
@@ -84,7 +98,8 @@ def figures(small: bool = False) -> list[Figure]:
     trackers, many = (70, 1000) if small else (4000, 100_000)
     slots = 2 * trackers
     simulated(70, 280, inf, 1.5)  # compiles the functions that the others run
-    queue_s, fill_s = filling(trackers, many)
+    large, fitting = ([filling(trackers, maps) for _ in range(1 if small else 3)] for maps in (many, slots))
+    queue_s, fill_s = map(median, zip(*large, strict=True))
     whole = simulated(trackers, 3 * slots, inf)
     located = simulated(trackers, 3 * slots, SUBMIT_S + MAP_S + BUSY_S, 1.5)
     located_s = cpu_s([one for one in located if one.now < FILLED_S])
@@ -93,7 +108,7 @@ def figures(small: bool = False) -> list[Figure]:
         Figure("the same if three trackers have the input of each map", rate(located), "a second"),
         Figure(f"a job of {many:,} maps, from its submission to its first tasks", queue_s, "s"),
         Figure(f"from there until all {slots:,} slots are busy", fill_s, "s", 1),
-        Figure(f"a job of {slots:,} maps, from its submission until all slots are busy", sum(filling(trackers, slots)), "s", 1),
+        Figure(f"a job of {slots:,} maps, from its submission until all slots are busy", median(map(sum, fitting)), "s", 1),
         Figure(f"a job of {3 * slots:,} maps with their input on three trackers each, likewise", located_s, "s"),
         Figure("the busiest 3 s while LATE looks for the last slow tasks", busiest(whole, 3 * slots), "cores", 1),
     ]
