@@ -46,7 +46,7 @@ COMPARED = [*product(POLICIES, (0.0, 2.0), ("none", "native"))]
 
 @pytest.mark.parametrize(("choice", "seeds", "evaluator"), cases(
     [(choice, 2, "codegen") for choice in QUICK],
-    [*((choice, 30, "codegen") for choice in COMPARED), *((choice, 3, "naive") for choice in COMPARED)],
+    [*((choice, 30, "codegen") for choice in COMPARED), *((choice, 5, "naive") for choice in COMPARED)],
 ), ids=str)  # fmt: skip
 def test_rules_and_statement_choose_the_same_in_every_tick(choice: Choice, seeds: int, evaluator: str) -> None:
     seen = sum((Stream(seed, *choice, evaluator=evaluator).play(60) for seed in range(seeds)), Counter[str]())
