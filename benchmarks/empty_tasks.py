@@ -14,6 +14,7 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager
+from importlib import import_module
 from importlib.util import find_spec
 from itertools import count
 from multiprocessing.connection import Connection
@@ -165,4 +166,4 @@ def figures(small: bool = False) -> list[Figure]:
 
 
 if __name__ == "__main__":
-    command(__doc__, figures)
+    command(__doc__, import_module("benchmarks.empty_tasks").figures)  # by its name, since Ray's workers import the function

@@ -19,9 +19,8 @@ are rules (MapReduce, OSDI 2004; BOOM-MR, EuroSys 2010, section 3.3). On a `Node
 Begin with `jobs`, which packs the user's functions; from there a job passes through the other folders. `places` finds the input, and
 `text` recognizes its format. The JobTracker (`rules`) assigns tasks to TaskTrackers (`tracker`), whose processes run them (`worker`).
 `data` moves keys and values from map to reduce. `flows` turns rules over files into jobs; `columns` evaluates simple ones a column at a
-time. `online` provides partial results.
-`calls` runs function calls as tasks. `simulation` tries policies on simulated clusters. `streaming` runs other programs as
-tasks, and `mrjob` runs classes written for mrjob on it. `hosted` starts TaskTrackers on Ray and Dask.
+time. `online` provides partial results. `simulation` tries policies on simulated clusters. `streaming` runs other programs as
+tasks, and `mrjob` runs classes written for mrjob on it. `hosted` starts TaskTrackers on Ray and Dask. `calls` is the executor.
 """
 
 from __future__ import annotations
