@@ -21,6 +21,7 @@ class ClassScope:
         modules: names of inner modules.
         methods: helper functions and static methods.
         constants: names of all else that the class has, which rules do not see.
+        encapsulated: rules must keep to the interfaces. Those that stages add need not.
     """
 
     name: str
@@ -29,3 +30,4 @@ class ClassScope:
     modules: frozenset[str]
     methods: Mapping[str, Any]
     constants: frozenset[str] = frozenset()
+    encapsulated: bool = True

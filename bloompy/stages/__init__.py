@@ -11,6 +11,7 @@ from bloompy.stages.applying import Stage
 from bloompy.stages.calling import calling
 from bloompy.stages.declaring import declared
 from bloompy.stages.making import staged, until_same
+from bloompy.stages.stating import stated
 from bloompy.stages.tracing import traced
 
-__all__ = ["Stage", "calling", "declared", "staged", "traced", "until_same"]
+__all__ = ["Stage", "calling", "declared", "staged", "stated", "traced", "until_same"]
