@@ -79,3 +79,12 @@ def resident_bytes(processes: Iterable[int]) -> dict[int, int]:
         return {}
     said = subprocess.run(["ps", "-o", "pid=,rss=", "-p", asked], capture_output=True, text=True, check=False).stdout
     return {int(pid): int(kib) << 10 for pid, kib in map(str.split, said.splitlines())}
+
+
+def own_resident_bytes() -> int:
+    """How much memory this process has now. On Linux, this starts no other process."""
+    try:
+        with open("/proc/self/statm", "rb") as file:
+            return int(file.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
+    except FileNotFoundError:
+        return resident_bytes([os.getpid()])[os.getpid()]

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
 
+from bloompy.base.system import own_resident_bytes
 from bloompy.monitoring.metrics import Metric, counter, gauge
 
 _SELF = Path("/proc/self")
@@ -19,8 +20,7 @@ def process_metrics() -> Iterator[Metric]:
     if not _SELF.exists():
         return
     yield gauge("process_start_time_seconds", "When this process started, in seconds since 1970.", _started())
-    pages = int((_SELF / "statm").read_text().split()[1])
-    yield gauge("process_resident_memory_bytes", "Memory of this process.", pages * os.sysconf("SC_PAGE_SIZE"))
+    yield gauge("process_resident_memory_bytes", "Memory of this process.", own_resident_bytes())
     yield gauge("process_open_fds", "Open files and connections.", len(os.listdir(_SELF / "fd")))
     yield gauge("process_max_fds", "The most files and connections that can be open.", os.sysconf("SC_OPEN_MAX"))
 

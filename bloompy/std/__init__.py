@@ -16,12 +16,14 @@ if TYPE_CHECKING:
     from bloompy.std.failure_detector import AccrualFailureDetector, FailureDetector
     from bloompy.std.fence import Fence
     from bloompy.std.fifo import FifoDelivery
+    from bloompy.std.gather import Gather
     from bloompy.std.hashing import stable_hash
     from bloompy.std.inference import Inference
     from bloompy.std.kvs import KeyValueClient, KeyValueProtocol, KeyValueServer, KeyValueStore, Served
     from bloompy.std.leases import LeaseHolder, LeaseServer
     from bloompy.std.links import Links
     from bloompy.std.membership import Membership
+    from bloompy.std.meter import measure_load
     from bloompy.std.mirror import Mirror
     from bloompy.std.multicast import BestEffortMulticast, Multicast, ReliableMulticast
     from bloompy.std.reliable import ReliableDelivery
@@ -53,6 +55,7 @@ __all__ = [
     "FailureDetector",
     "Fence",
     "FifoDelivery",
+    "Gather",
     "HashRing",
     "Inference",
     "KeyValueClient",
@@ -91,6 +94,7 @@ __all__ = [
     "Voting",
     "concurrent",
     "happened_before",
+    "measure_load",
     "stable_hash",
 ]
 
