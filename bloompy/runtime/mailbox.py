@@ -35,7 +35,8 @@ class Mailbox:
         while self._chunks and room:
             channel, rows = self._chunks.popleft()
             if len(rows) > room:
-                self._chunks.appendleft((channel, rows[room:]))
+                # Cut the rest once: otherwise each of many small ticks would copy all of it.
+                self._chunks.extendleft((channel, rows[at : at + limit]) for at in reversed(range(room, len(rows), limit)))
                 rows = rows[:room]
             found.setdefault(channel, []).extend(rows)
             room -= len(rows)

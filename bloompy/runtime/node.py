@@ -19,6 +19,7 @@ from bloompy.base.limits import Limits
 from bloompy.errors import InvariantViolation, NodeStopped, UsageError
 from bloompy.interfaces import Store, Transport
 from bloompy.program import Bloom, machine_of
+from bloompy.runtime.batching import Batching, batched
 from bloompy.runtime.blocking import LoopEnded, LoopThread, begun_in, done_in
 from bloompy.runtime.clock import LoopClock
 from bloompy.runtime.console import reads_lines, start_reading
@@ -63,6 +64,7 @@ class Node(Generic[P]):
         transport: a transport other than TCP (`UdpTransport`, `MemoryNetwork().join(…)`).
         on_invariant: "raise" undoes a tick that violates an invariant, "log" only logs the violation.
         limits: how much the node accepts, holds and sends.
+        batch: "all" lets a tick take all waiting messages, "message" only the oldest one.
 
     Raises:
         UsageError: for a channel or durable column whose type cannot be sent or stored, and for arguments that contradict each other.
@@ -82,6 +84,7 @@ class Node(Generic[P]):
         transport: Transport | None = None,
         on_invariant: Literal["raise", "log"] = "raise",
         limits: Limits | None = None,
+        batch: Batching = "all",
     ) -> None:
         if transport is not None and not (listen is None and secret is None and tls is None):
             raise UsageError("a transport has its own listen, secret and tls", hint="give them to the transport")
@@ -89,7 +92,7 @@ class Node(Generic[P]):
             raise UsageError(f"on_invariant={on_invariant!r}", hint='"raise" or "log"')
         self.program, self._machine = program, machine_of(program)
         self.counters = Counters(pace=Pace(self._machine.clock))
-        self._limits = limits or Limits()
+        self._limits = batched(limits or Limits(), batch)
         self._transport: Transport = transport or TcpTransport(
             listen, secret=secret, tls=tls, limits=self._limits, address=None if program.me == _UNNAMED else program.me
         )

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from inspect import signature
 from numbers import Real
 from typing import Any
 
 from bloompy.errors import UsageError
+from bloompy.runtime.batching import Batching, check_batching, is_batching
 
 
 def check_share(name: str, value: Any, otherwise: str = "") -> None:
@@ -37,6 +40,24 @@ def check_choice(name: str, value: Any, *choices: str) -> None:
     """Raises UsageError for what is none of some words."""
     if value not in choices:
         raise UsageError(f"{name}={value!r:.80} must be {' or '.join(map(repr, choices))}")
+
+
+def take_batching(program: Callable[..., object], parameters: dict[str, Any]) -> Batching:
+    """Remove `batch` from the arguments of `sim.add` and return it, unless it is meant for the program. Raises UsageError if wrong."""
+    if "batch" not in parameters or _takes_batch(program, parameters["batch"]):
+        return "all"
+    batch: Batching = parameters.pop("batch")
+    check_batching(batch)
+    return batch
+
+
+def _takes_batch(program: Callable[..., object], value: object) -> bool:
+    arguments = signature(program).parameters
+    declared = getattr(program, "program_ir", None)
+    if declared is not None:
+        return "batch" in declared.parameters or "batch" in arguments
+    # A function with `**options` may pass them to a class with such a param.
+    return "batch" in arguments or (not is_batching(value) and any(one.kind is one.VAR_KEYWORD for one in arguments.values()))
 
 
 def _is_number(value: Any) -> bool:

@@ -173,6 +173,8 @@ class Branching(Faulty):
         super().ticked(node, batch, tick)
         if batch.events and not self._filled(node).isdisjoint(batch.events):
             self.unclear = "rows inserted into a collection that rules fill"
+        if node.batch == "message":  # the order of messages that arrive at one time matters then, and states do not record it
+            self.unclear = 'a node with batch="message"'
 
     def _lose(self) -> None:
         """Losses are chosen when frames arrive: then it is known what else has come."""

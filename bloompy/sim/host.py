@@ -11,6 +11,7 @@ from bloompy.engine.tick import Batch, PlainRow, Tick
 from bloompy.errors import DeadLetter, InvariantViolation, NodeStopped, StoreError, UsageError, WireError
 from bloompy.interfaces import Receiver
 from bloompy.program import Bloom, machine_of
+from bloompy.runtime.batching import Batching, batched
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.pace import Pace
@@ -52,6 +53,7 @@ class Host:
         program: the present incarnation, or the last.
         incarnation: number of starts.
         up: whether it runs.
+        batch: which of the waiting messages a tick takes, in all incarnations.
         disk: of its durable tables; None without a store.
         own_clock: which may be wrong.
         ended_by: what ended it, where that was no crash.
@@ -65,6 +67,7 @@ class Host:
     def __init__(self, sim: Simulation, address: str, make: Make, store: bool, started: Callable[[], object]) -> None:
         self.sim, self.address, self._make, self._started = sim, address, make, started
         self.version: tuple[Make, ...] = ()  # in place of the program that it was added with
+        self.batch: Batching = "all"
         self.disk = Disk() if store else None
         self.own_clock = NodeClock(sim.agenda, self)
         self.incarnation = self.tick_count = self.sync_count = self.send_count = 0
@@ -98,7 +101,7 @@ class Host:
         store = self._open()
         if self.ended_by is not None:
             return
-        limits = self.sim.limits
+        limits = batched(self.sim.limits, self.batch)
         counters = Counters(clock=self.own_clock.now, pace=Pace(self.own_clock.now))
         transport = _SimTransport(self, limits)
         codec = _codec(self.program, limits)

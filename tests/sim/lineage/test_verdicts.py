@@ -199,3 +199,17 @@ def test_links_that_lose_by_themselves_do_not_keep_faults_away():
 
     found = lineage_driven(test, end_of_faults_s=0.5)
     assert (found.found, found.confirmed) == (True, True), str(found)
+
+
+def test_no_state_is_skipped_where_each_message_has_a_tick():
+    """States do not record the order of messages that arrive at one time, which then matters."""
+
+    def test(batch: str, sim: Simulation) -> None:
+        for name in "abc":
+            sim.add(Simple, name, batch=batch).member.insert(("a",), ("b",), ("c",))
+        sim["a"].said.insert(("hello",))
+        sim.run(until=1.0)
+        expect(sim, "a", "log", "hello")
+
+    assert 'batch="message"' in lineage_driven(lambda sim: test("message", sim), end_of_faults_s=0.5, max_runs=3).left
+    assert "because of" not in lineage_driven(lambda sim: test("all", sim), end_of_faults_s=0.5, max_runs=3).left
