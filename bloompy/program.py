@@ -45,11 +45,24 @@ from bloompy.schema import parse_schema
 if TYPE_CHECKING:
     from bloompy.engine.explain.explanation import Explanation
     from bloompy.engine.provenance.answers import Why, WhyNot
+    from bloompy.ir.catalog import Relations
     from bloompy.pictures.dataflow import Dataflow
-    from bloompy.stages.applying import Added, Stage
+    from bloompy.stages.applying import Added, AnyStage
 
 SHARED = frozenset({"dead_letter"})
 """Collections of the runtime, one for a program and all its inner modules."""
+
+ITSELF = nodes.Program("itself", (), ())
+"""As the default of a param: the whole program that runs, also for a param of an inner module."""
+
+
+def _catalog_of(program: nodes.Program) -> Relations:
+    from bloompy.lang.catalog import catalog_of  # asked for by few, at import by none
+
+    return catalog_of(program)
+
+
+nodes.Program.catalog_of = _catalog_of
 
 
 class Bloom:
@@ -92,7 +105,7 @@ class Bloom:
     )
     """Messages set aside because their tick failed, with the error; the last 1,000. Read only."""
 
-    def __init_subclass__(cls, *, stages: Iterable[Stage | classmethod[Any, [nodes.Program], nodes.Program]] = (), **options: Any) -> None:
+    def __init_subclass__(cls, *, stages: Iterable[AnyStage | classmethod[Any, ..., nodes.Program]] = (), **options: Any) -> None:
         super().__init_subclass__(**options)
         try:
             cls._stages = _stages_of(cls, stages)
@@ -542,7 +555,7 @@ def _as_one_place(cls: type[Bloom]) -> nodes.Program:
     return as_one_place(_program(cls, _collections(cls, "global_ir"), "global_ir"), _bound_stages(cls), _is_taken(cls))
 
 
-def _bound_stages(cls: type[Bloom]) -> list[Stage]:
+def _bound_stages(cls: type[Bloom]) -> list[AnyStage]:
     """The stages of a class. A `classmethod` among them, which a base class in a library may have, is given the class as well."""
     return [one.__get__(None, cls) if isinstance(one, classmethod) else one for one in cls._stages]
 
@@ -653,7 +666,7 @@ def _parameters(cls: type[Bloom], given: Mapping[str, Any]) -> dict[str, Any]:
     for name, value in values.items():
         while isinstance(value, nodes.Parameter):
             value = values[value.name]
-        values[name] = value
+        values[name] = cls.program_ir if value is ITSELF else value
     return values
 
 
@@ -665,6 +678,7 @@ _WANTED: dict[type, tuple[str, tuple[type, ...]]] = {
     bytes: ("bytes", (bytes,)),
     tuple: ("a tuple", (tuple,)),
     frozenset: ("a frozenset", (frozenset,)),
+    nodes.Program: ("the `program_ir` of a class", (nodes.Program,)),
 }
 """What a parameter may be given, by the type of its default; one with another default takes anything."""
 

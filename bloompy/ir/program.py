@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Literal, TypeAlias
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, ClassVar, Literal, TypeAlias
 
 from attrs import field, frozen
 
@@ -12,6 +13,7 @@ from bloompy.collections.durability import Past
 from bloompy.schema import Schema
 
 if TYPE_CHECKING:
+    from bloompy.ir.catalog import Relations
     from bloompy.ir.rules import Parameter, Rule
 
 PLACED = ("table", "scratch", "output")
@@ -90,10 +92,16 @@ class Program:
     whole: Callable[[], Program] | None = field(default=None, eq=False, repr=False)
     by_name: dict[str, Collection] = field(init=False, eq=False, repr=False)
     schemas: dict[str, Schema] = field(init=False, eq=False, repr=False)
+    catalog_of: ClassVar[Callable[[Program], Relations]]  # `bloompy.program` sets it: it needs analyses, which import this module
 
     def __attrs_post_init__(self) -> None:
         object.__setattr__(self, "by_name", {collection.name: collection for collection in self.collections})
         object.__setattr__(self, "schemas", {collection.name: collection.schema for collection in self.collections})
+
+    @cached_property
+    def catalog(self) -> Relations:
+        """The program as relations: its collections, its rules, and what they read. It is made when you first ask for it."""
+        return Program.catalog_of(self)
 
     @property
     def forgets(self) -> bool:

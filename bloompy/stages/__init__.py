@@ -4,14 +4,26 @@
 
 A stage is given all that a class says, as data (`bloompy.ir.nodes.Program`), and returns the program that runs in its place. It may add
 rules and collections, and drop and rewrite rules. Begin with `applying`, the way of a program through its stages; `places` makes messages
-of rules over several nodes. Nothing here runs a program.
+of rules over several nodes. `catalog` has stages in rules; nothing else here runs a program.
 """
 
-from bloompy.stages.applying import Stage
+from typing import TYPE_CHECKING
+
+from bloompy.stages.applying import Staging
 from bloompy.stages.calling import calling
 from bloompy.stages.declaring import declared
 from bloompy.stages.making import staged, until_same
 from bloompy.stages.stating import stated
 from bloompy.stages.tracing import traced
 
-__all__ = ["Stage", "calling", "declared", "staged", "stated", "traced", "until_same"]
+if TYPE_CHECKING:
+    from bloompy.stages.catalog import Catalog, Stage
+
+__all__ = ["Catalog", "Stage", "Staging", "calling", "declared", "staged", "stated", "traced", "until_same"]
+
+
+def __getattr__(name: str) -> object:
+    """`Catalog` and `Stage` are loaded when they are first asked for: they are programs, and programs load this package."""
+    from bloompy.base.lazy import found_in
+
+    return found_in(__name__, name)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, TypeAlias, TypeVar
+from typing import Any, TypeAlias, TypeVar, cast
 
 import attrs
 
@@ -15,8 +15,11 @@ from bloompy.stages.calling import called
 from bloompy.stages.checking import check
 from bloompy.stages.declaring import declaration_of
 
-Stage: TypeAlias = Callable[[Program], Program]
-"""A function that takes a program and returns another."""
+Staging: TypeAlias = Callable[[Program], Program]
+"""The type of a stage that is a function: it takes a program and returns another."""
+
+AnyStage: TypeAlias = Staging | Callable[[], Staging]
+"""That, or a subclass of `Stage`."""
 
 S = TypeVar("S")
 
@@ -48,7 +51,7 @@ def added(before: Program, after: Program) -> Added:
     return Added({one.name: declaration_of(one) for one in new}, called(after.rules))
 
 
-def applied(program: Program, stages: Iterable[Stage], taken: Callable[[str], bool]) -> Program:
+def applied(program: Program, stages: Iterable[AnyStage], taken: Callable[[str], bool]) -> Program:
     """What stages make of a program: those given and, where its rows have places, `localized`, which is last unless it is among them.
 
     Those `of_nodes` come after that.
@@ -70,12 +73,12 @@ def applied(program: Program, stages: Iterable[Stage], taken: Callable[[str], bo
     return _through(program, late, taken)
 
 
-def as_one_place(program: Program, stages: Iterable[Stage], taken: Callable[[str], bool]) -> Program:
+def as_one_place(program: Program, stages: Iterable[AnyStage], taken: Callable[[str], bool]) -> Program:
     """The same before `localized`: the rules as if all rows lay in one place."""
     return _through(program, _halves(tuple(stages))[0], taken)
 
 
-def _halves(stages: Sequence[Stage]) -> tuple[Sequence[Stage], Sequence[Stage]]:
+def _halves(stages: Sequence[AnyStage]) -> tuple[Sequence[AnyStage], Sequence[AnyStage]]:
     """The stages before `localized`, and the others: with it, if it is among them."""
     at = next((i for i, stage in enumerate(stages) if _localizes(stage)), None)
     if at is not None:
@@ -84,22 +87,22 @@ def _halves(stages: Sequence[Stage]) -> tuple[Sequence[Stage], Sequence[Stage]]:
     return [stage for stage in stages if stage not in late], late
 
 
-def _localizes(stage: Stage) -> bool:
+def _localizes(stage: AnyStage) -> bool:
     """Whether it is `localized`, which is not loaded for this."""
     return getattr(stage, "__module__", "") == _PLACES
 
 
-def _through(program: Program, stages: Iterable[Stage], taken: Callable[[str], bool]) -> Program:
+def _through(program: Program, stages: Iterable[AnyStage], taken: Callable[[str], bool]) -> Program:
     for stage in stages:
         program = after(program, stage, taken)
     return program
 
 
-def after(program: Program, stage: Stage, taken: Callable[[str], bool] = lambda name: False) -> Program:
+def after(program: Program, stage: AnyStage, taken: Callable[[str], bool] = lambda name: False) -> Program:
     """What one stage makes of a program, checked, its rules marked as made by it."""
     name = name_of(stage)
     try:
-        found = stage(program)
+        found = as_function(stage)(program)
     except RuleError:  # says what is wrong with the program, and where
         raise
     except Exception as error:
@@ -115,6 +118,15 @@ def after(program: Program, stage: Stage, taken: Callable[[str], bool] = lambda 
     found = attrs.evolve(found, rules=rules)
     check(found, program, name, taken)
     return found
+
+
+def as_function(stage: AnyStage) -> Staging:
+    """A stage as something to call with a program: of a subclass of `Stage`, that is an instance."""
+    if isinstance(stage, type) and hasattr(stage, "program_ir"):
+        if not hasattr(stage, "__bloompy_in_rules__"):
+            raise StageError(f"{stage.__name__} is a program, not a stage", hint="make it a subclass of bloompy.stages.Stage")
+        stage = stage()
+    return cast(Staging, stage)
 
 
 def _marked(rule: Rule, name: str) -> Rule:

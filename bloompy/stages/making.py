@@ -8,12 +8,12 @@ from typing import TypeVar
 
 from bloompy.errors import StageError, UsageError
 from bloompy.ir.nodes import Program
-from bloompy.stages.applying import Stage, name_of
+from bloompy.stages.applying import AnyStage, Staging, as_function, name_of
 
 T = TypeVar("T")
 
 
-def staged(program: type[T], *stages: Stage) -> type[T]:
+def staged(program: type[T], *stages: AnyStage) -> type[T]:
     """Apply stages to a program. This is the same as `class …(program, stages=[…])`, as an expression.
 
         Traced = staged(Routes, traced)
@@ -41,7 +41,7 @@ def staged(program: type[T], *stages: Stage) -> type[T]:
     return types.new_class(name, (program,), {"stages": stages}, fill)
 
 
-def until_same(stage: Stage, most: int = 20) -> Stage:
+def until_same(stage: AnyStage, most: int = 20) -> Staging:
     """Repeat a stage until it changes nothing more.
 
     Args:
@@ -57,7 +57,7 @@ def until_same(stage: Stage, most: int = 20) -> Stage:
     @wraps(stage, updated=())
     def repeated(program: Program) -> Program:
         for _ in range(most):
-            before, program = program, stage(program)
+            before, program = program, as_function(stage)(program)
             if program == before:
                 return before
         message = f"the stage {name_of(stage)} still changes {program.name} after {most} times"

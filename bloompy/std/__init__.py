@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from bloompy.std.retry import Retry
     from bloompy.std.ring import HashRing
     from bloompy.std.routing import Routing
+    from bloompy.std.system_r import JoinOrder, SystemR, join_orders
     from bloompy.std.tally import MajorityTally, RatioTally, Tally, UnanimousTally
     from bloompy.std.timers import Timers
     from bloompy.std.total_order import TotalOrderMulticast
@@ -58,6 +59,7 @@ __all__ = [
     "Gather",
     "HashRing",
     "Inference",
+    "JoinOrder",
     "KeyValueClient",
     "KeyValueProtocol",
     "KeyValueServer",
@@ -80,6 +82,7 @@ __all__ = [
     "Routing",
     "Served",
     "Snowflakes",
+    "SystemR",
     "Tally",
     "Timers",
     "TotalOrderMulticast",
@@ -94,6 +97,7 @@ __all__ = [
     "Voting",
     "concurrent",
     "happened_before",
+    "join_orders",
     "measure_load",
     "stable_hash",
 ]

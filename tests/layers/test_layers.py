@@ -40,6 +40,7 @@ LAYERS = [
     ["bloompy.stages"],
     ["bloompy.inheritance"],
     ["bloompy.program"],
+    ["bloompy.stages.catalog", "bloompy.stages.__init__"],  # stages in rules are programs themselves
     ["bloompy.interfaces"],
     ["bloompy.transports", "bloompy.stores", "bloompy.runtime"],
     ["bloompy.web"],
@@ -72,7 +73,8 @@ def within(module: str, prefix: str) -> bool:
 @cache
 def layer(module: str) -> int:
     """The number of a module's layer; the longest prefix decides."""
-    found = [(len(prefix), number) for number, names in enumerate(LAYERS) for prefix in names if within(module, prefix)]
+    name = f"{module}.__init__" if any(f"{module}.__init__" in names for names in LAYERS) else module
+    found = [(len(prefix), number) for number, names in enumerate(LAYERS) for prefix in names if within(name, prefix)]
     assert found, f"{module} belongs to no layer: add it to LAYERS"
     return max(found)[1]
 
