@@ -14,7 +14,7 @@ from bloompy.ir.walk import free_names, target_names, walk
 from bloompy.lang.written import written
 from bloompy.schema import parse_schema
 
-_ROWS = {name: parse_schema(text, {}.__getitem__).row for name, text in SCHEMAS.items()}
+_ROWS = {name: parse_schema(text, dict[str, Any]().__getitem__).row for name, text in SCHEMAS.items()}
 
 
 def catalog_of(program: Program) -> Relations:

@@ -60,7 +60,8 @@ class Stage(Catalog):
     def __call__(self, program: Program) -> Program:
         """Return the changed program. Raises StageError for a wrong row in `add` or `drop`."""
         own = self.program_ir
-        run = type(self)(**{name: getattr(self, name) for name in own.parameters if "." not in name} | {"described": program})
+        given = {name: getattr(self, name) for name in own.parameters if "." not in name and name != "described"}
+        run = type(self)(described=program, **given)
         run.tick()
         lines = {one.head: one.span for one in reversed(own.rules)}
         gone = {number for (number,) in run.drop}

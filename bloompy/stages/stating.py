@@ -58,7 +58,7 @@ def stated_at(program: Program, kind: str, text: str, near: str, caller: Span) -
         rules, temporaries = _compiled(program, _KINDS[kind], text, label.rpartition(".")[2])
     except SyntaxError as error:
         message, hint = (error.message, error.hint) if isinstance(error, RuleError) else (error.msg, "write it as in a rule method")
-        raise StageError(f"{message}, in this text that a stage adds to {program.name}: {text.strip()}", span, hint=hint) from None
+        raise StageError(f"{message}, in this text that a stage adds: {text.strip()}", span, hint=hint) from None
     made = _moved(tuple(evolve(one, label=label, scope="") for one in rules), span)
     return evolve(program, collections=(*program.collections, *_moved(tuple(temporaries), span)), rules=(*program.rules, *made))
 

@@ -7,7 +7,6 @@ because rounding would make that untrue.
 
 from collections.abc import Iterator
 from fractions import Fraction
-from itertools import accumulate
 from math import prod
 from typing import Any
 
@@ -45,12 +44,14 @@ class SystemR(Stage):
     products = param(False)
 
     cardinality = scratch("collection -> rows")
+    known = scratch("collection, column -> values")
     variety = scratch("collection, column -> values")
     source = scratch("rule, atom -> collection")
     link = scratch("rule, atom, other")
     factor = scratch("rule, atoms, reason -> factor")
     subset = scratch("rule, atoms")
     size = scratch("rule, atoms -> rows")
+    join = scratch("rule, before, atom -> after")
     move = scratch("rule, before, atom -> after")
     plan = scratch("rule, atoms -> best: lmin")
     best = scratch("rule -> order, cost")
@@ -58,10 +59,9 @@ class SystemR(Stage):
     @rule
     def statistics(self) -> None:
         self.cardinality <= ((c.name, max(1, dict(self.rows).get(c.name, 1))) for c in self.collection)
-        known = ((collection, column, values) for collection, column, values in self.values)
-        self.variety <= ((k.collection, k.column, max(1, k.values)) for k in known)
-        self.variety <= ((c.collection, c.name, 10) for c in self.column
-                         if not any(k.collection == c.collection and k.column == c.name for k in known))
+        self.known <= ((collection, column, max(1, values)) for collection, column, values in self.values)
+        self.variety <= self.known
+        self.variety <= ((c.collection, c.name, 10) for c in self.column if (c.collection, c.name) not in self.known)
 
     @rule
     def selectivity(self) -> None:
@@ -86,11 +86,11 @@ class SystemR(Stage):
     def search(self) -> None:
         self.link <= ((e.rule, e.atom, e.other_atom) for e in self.equal
                       if (e.rule, e.atom) in self.source and (e.rule, e.other_atom) in self.source)
-        joins = ((u.rule, u.atoms, k.other) for u in self.subset for k in self.link(rule=u.rule)
-                 if k.atom in u.atoms and k.other not in u.atoms)
-        self.move <= ((j.rule, j.atoms, j.other, j.atoms | {j.other}) for j in joins)
+        self.join <= ((u.rule, u.atoms, k.other, u.atoms | {k.other}) for u in self.subset for k in self.link(rule=u.rule)
+                      if k.atom in u.atoms and k.other not in u.atoms)
+        self.move <= self.join
         self.move <= ((u.rule, u.atoms, s.atom, u.atoms | {s.atom}) for u in self.subset for s in self.source(rule=u.rule)
-                      if s.atom not in u.atoms and (self.products or not any(j.rule == u.rule and j.atoms == u.atoms for j in joins)))
+                      if s.atom not in u.atoms and (self.products or not any(j.rule == u.rule and j.before == u.atoms for j in self.join)))
         self.plan <= ((s.rule, frozenset(), (0, ())) for s in self.source)
         self.plan <= ((m.rule, m.after, extended(p.best, m.atom, self.size[m.rule, m.after].rows))
                       for p in self.plan for m in self.move(rule=p.rule, before=p.atoms))
@@ -151,6 +151,6 @@ def _compared(search: SystemR, orders: dict[int, tuple[int, ...]]) -> Iterator[J
             atoms = [search.atom[number, position] for position in sorted(order)]
             shown = {one.position: f"{one.variable or '_'} in {one.collection}" for one in atoms}
             planned = [atoms[i].position for i in orders[number]]
-            spent = sum(search.size[number, some].rows for some in accumulate((frozenset({one}) for one in planned), frozenset.union))
+            spent = sum(search.size[number, frozenset(planned[: i + 1])].rows for i in range(len(planned)))
             _, label, *_, text = search.rule[number]
             yield JoinOrder(label, text, tuple(shown[i] for i in order), float(cost), tuple(shown[i] for i in planned), float(spent))
