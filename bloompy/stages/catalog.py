@@ -45,7 +45,12 @@ class Catalog(Bloom):
 class Stage(Catalog):
     """A stage in rules. They read the catalog of a program for one tick, and fill `add` and `drop`.
 
-    List your subclass among the stages. To set its params, list an instance: `stages=[Cheap(limit=5)]`.
+        class Unchecked(Stage):
+            @rule
+            def remove(self):
+                self.drop <= ((r.rule,) for r in self.rule if r.kind == "invariant")
+
+    List your subclass among the stages, or an instance of it if you set params.
 
     Scratches:
         add: statements to add, with the arguments of `stated`.

@@ -83,6 +83,9 @@ AROUND = {
     "bloompy.testing.networks.check_global": _NETWORKS,
     "bloompy.testing.one_place.together": _NETWORKS,
     "bloompy.stages": _STAGES,
+    "bloompy.stages.catalog.Stage": "from bloompy import rule\nfrom bloompy.stages import Stage\nSAMPLE\n",
+    "bloompy.stages.stating.stated": _GRAPH + "from bloompy.stages import stated\nprogram = Routes.program_ir\nSAMPLE\n",
+    "bloompy.std.system_r.join_orders": _GRAPH + "from bloompy.std import join_orders\nroutes = Routes()\nSAMPLE\n",
     "bloompy.stages.making.staged": _STAGES,
     "bloompy.stages.tracing.traced": _STAGES,
     "bloompy.stages.places.writing": """
