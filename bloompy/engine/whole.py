@@ -125,7 +125,7 @@ def share(agenda: Agenda, relations: Mapping[str, Relation], name: str, rows: Ro
     """Have others see the rows of a variable."""
     relation = relations[name]
     agenda.touch(relation)
-    relation.rows, relation.inserted = rows, list(rows.values())
+    relation.rows, relation.inserted = rows or {}, list(rows.values())  # never NO_ROWS: the general path writes into a relation's rows
     if relation.indexes:
         relation.indexes = {}
 

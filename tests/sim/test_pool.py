@@ -1,10 +1,14 @@
 """Evaluators used again give the same runs."""
+# ruff: noqa: B015
+# mypy: disable-error-code="operator"
+# fmt: off
 
 from __future__ import annotations
 
 import pytest
 
-from bloompy import Bloom, param
+from bloompy import Bloom, channel, interface, param, rule, table
+from bloompy.engine.codegen import WARM
 from bloompy.errors import NodeStopped
 from bloompy.program import machine_of
 from bloompy.sim import EvaluatorPool, Faults, Simulation
@@ -57,3 +61,32 @@ def test_nodes_with_equal_parameters_share_an_evaluator() -> None:
         found.append(machine_of(sim.add(Member, "a", others=tuple(others)).program).evaluator)
         sim.close()
     assert [one is found[0] for one in found] == [True, True, False, False]
+
+
+class Greeter(Bloom):
+    """Sends on one channel by a rule that reads a table, and by one that needs an input."""
+
+    friend = table("name")
+    wave = interface.input("name")
+    hello = channel("@to")
+
+    @rule
+    def greeting(self):
+        self.hello <~ self.friend
+        self.hello <~ self.wave
+
+
+@pytest.mark.parametrize("last", ["friend", "wave"])
+def test_no_message_of_an_earlier_run_is_sent_again(last: str) -> None:
+    """Whatever the last tick of a run did, the evaluator keeps nothing that it shares with others."""
+    pool = EvaluatorPool()
+    for number in range(3):
+        sim = Simulation(pool=pool)
+        node = sim.add(Greeter, "a")
+        inputs = [(name, f"{number} {step}") for step, name in enumerate(["wave", *["friend"] * (WARM + 2), last])]
+        for name, to in inputs:
+            getattr(node, name).insert(to)
+            sim.settle()
+        sent = [to for event in sim.trace if event.kind == "tick" for (to,) in event.tick.sent.get("hello", ())]
+        assert sent == [to for _, to in inputs]
+        sim.close()
