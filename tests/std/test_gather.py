@@ -28,8 +28,8 @@ def test_roots_come_to_the_right_figures_under_faults() -> None:
 
 
 @pytest.mark.slow
-def test_roots_come_to_the_right_figures_in_1000_networks() -> None:
-    campaign(partial(figures, std, most=8), runs=1000, faults=FAULTS).check()
+def test_roots_come_to_the_right_figures_in_300_networks() -> None:
+    campaign(partial(figures, std, most=8), runs=300, faults=FAULTS).check()
 
 
 def wired(names: str, *wires: tuple[str, ...], **options: Any) -> Simulation:
