@@ -1,33 +1,22 @@
 """The relations that describe a program (Condie, Chu, Hellerstein and Maniatis, "Evita Raced", VLDB 2008)."""
 
-from typing import Any
+from typing import Annotated, Any
 
 from attrs import frozen
 
-SCHEMAS = {
-    "collection": "name -> kind, durable, owner, line",
-    "column": "collection, position -> name, type, key, address",
-    "rule": "rule -> label, statement, kind, operator, head, module, file, line, text",
-    "atom": "rule, position -> collection, variable, how",
-    "equal": "rule, atom, column, other_atom, other_column",
-    "fixed": "rule, atom, column",
-    "reads": "head, collection -> monotone, later",
-    "stratum": "collection -> number",
-}
 
-
-@frozen(repr=False)
+@frozen
 class Relations:
-    """A program as frozensets of rows with named columns. `Program.catalog` returns it; the manual's page on stages lists the columns."""
+    """A program as frozensets of rows with named columns. `Program.catalog` returns it; the page on stages explains the columns."""
 
-    collection: frozenset[Any]
-    column: frozenset[Any]
-    rule: frozenset[Any]
-    atom: frozenset[Any]
-    equal: frozenset[Any]
-    fixed: frozenset[Any]
-    reads: frozenset[Any]
-    stratum: frozenset[Any]
+    collection: Annotated[frozenset[Any], "name -> kind, durable, owner, line"]
+    column: Annotated[frozenset[Any], "collection, position -> name, type, key, address"]
+    rule: Annotated[frozenset[Any], "rule -> label, statement, kind, operator, head, module, file, line, text"]
+    atom: Annotated[frozenset[Any], "rule, position -> collection, variable, how"]
+    equal: Annotated[frozenset[Any], "rule, atom, column, other_atom, other_column"]
+    fixed: Annotated[frozenset[Any], "rule, atom, column"]
+    reads: Annotated[frozenset[Any], "head, collection -> monotone, later"]
+    stratum: Annotated[frozenset[Any], "collection -> number"]
 
-    def __repr__(self) -> str:
-        return f"<catalog, with rows of {', '.join(f'{name}: {len(getattr(self, name))}' for name in SCHEMAS)}>"
+
+SCHEMAS: dict[str, str] = {name: declared.__metadata__[0] for name, declared in Relations.__annotations__.items()}

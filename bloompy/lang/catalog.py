@@ -1,7 +1,5 @@
 """From a program to the rows of its catalog."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 
@@ -14,6 +12,7 @@ from bloompy.ir.walk import free_names, target_names, walk
 from bloompy.lang.written import written
 from bloompy.schema import parse_schema
 
+_NOW = ("<=", "=")
 _ROWS = {name: parse_schema(text, dict[str, Any]().__getitem__).row for name, text in SCHEMAS.items()}
 
 
@@ -34,21 +33,17 @@ def catalog_of(program: Program) -> Relations:
     return Relations(**{name: frozenset(map(_ROWS[name].make, rows)) for name, rows in found.items()})
 
 
-def _is_later(rule: Rule) -> bool:
-    return rule.operator not in ("<=", "=")
-
-
 def _reads(edges: Iterable[Edge]) -> list[tuple[Any, ...]]:
     pairs: dict[tuple[str, str], list[Edge]] = {}
     for edge in edges:
         pairs.setdefault((edge.head, edge.reference.collection), []).append(edge)
-    return [(*pair, all(e.reference.monotone for e in some), all(_is_later(e.rule) for e in some)) for pair, some in pairs.items()]
+    return [(*pair, all(e.reference.monotone for e in es), all(e.rule.operator not in _NOW for e in es)) for pair, es in pairs.items()]
 
 
 def _strata(program: Program, edges: Iterable[Edge]) -> list[tuple[Any, ...]]:
     """Not by `strata`, which refuses a cycle through negation: a stage may be about to remove it."""
-    derived = {rule.head for rule in program.rules if not _is_later(rule)}
-    order = components(list(program.by_name), (edge for edge in edges if edge.head and not _is_later(edge.rule)))
+    derived = {rule.head for rule in program.rules if rule.operator in _NOW}
+    order = components(list(program.by_name), (edge for edge in edges if edge.head and edge.rule.operator in _NOW))
     numbers = {name: i for i, names in enumerate((one for one in order if one[0] in derived), 1) for name in names}
     return [(name, numbers.get(name, 0)) for name in program.by_name]
 

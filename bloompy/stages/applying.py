@@ -123,7 +123,7 @@ def after(program: Program, stage: AnyStage, taken: Callable[[str], bool] = lamb
 def as_function(stage: AnyStage) -> Staging:
     """A stage as something to call with a program: of a subclass of `Stage`, that is an instance."""
     if isinstance(stage, type) and hasattr(stage, "program_ir"):
-        if not hasattr(stage, "__bloompy_in_rules__"):
+        if "__call__" not in dir(stage):
             raise StageError(f"{stage.__name__} is a program, not a stage", hint="make it a subclass of bloompy.stages.Stage")
         stage = stage()
     return cast(Staging, stage)

@@ -57,14 +57,12 @@ class Stage(Catalog):
         drop: the numbers of rules to remove, from the column `rule` of the catalog.
     """
 
-    __bloompy_in_rules__ = True
-
     add = scratch("near: str, kind: str, text: str")
     drop = scratch("rule")
 
     def __call__(self, program: Program) -> Program:
         """Return the changed program. Raises StageError for a wrong row in `add` or `drop`."""
-        own = self.program_ir
+        own, more = self.program_ir, program
         given = {name: getattr(self, name) for name in own.parameters if "." not in name and name != "described"}
         run = type(self)(described=program, **given)
         run.tick()
@@ -73,7 +71,6 @@ class Stage(Catalog):
         if wrong := gone - {one.rule for one in program.catalog.rule}:
             message = f"{own.name} drops {min(map(repr, wrong))}, which is not the number of a rule of {program.name}"
             raise StageError(message, lines.get("drop"), hint="write self.drop <= ((r.rule,) for r in self.rule if …)")
-        more = program
         for near, kind, text in sorted(run.add, key=repr):  # before dropping: `near` can name a rule that goes
             more = stated_at(more, kind, text, near, lines.get("add", Stage.add.span))
         return evolve(more, rules=tuple(one for i, one in enumerate(more.rules) if i not in gone)) if gone else more
