@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import multiprocessing
 import os
-import site
 import statistics
 import tempfile
 import time
@@ -24,6 +23,7 @@ from typing import Any, NamedTuple
 import psutil
 
 from benchmarks.measure import Figure, WrongResult, command
+from benchmarks.ray_nodes import _environment
 from bloompy_mr import Job, LocalCluster
 
 WORKERS = 2
@@ -79,10 +79,8 @@ def by_executor(directory: Path) -> Iterator[Run]:
 
 @contextmanager
 def by_ray(directory: Path) -> Iterator[Run]:
-    """Ray on loopback only. Even without usage statistics it asks the metadata servers of clouds, unless it finds this file."""
-    (directory / "ray_bootstrap_config.yaml").write_text("{}")
-    os.environ.update(HOME=str(directory), PYTHONUSERBASE=site.getuserbase())
-    os.environ.update(RAY_USAGE_STATS_ENABLED="0", RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER="0")
+    """Ray on loopback only."""
+    os.environ.update(_environment(str(directory)))
     import ray
 
     ray.init(address="local", num_cpus=WORKERS, include_dashboard=False, object_store_memory=100 << 20, logging_level="ERROR")
