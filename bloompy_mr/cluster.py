@@ -125,8 +125,8 @@ class LocalCluster(Cluster):
     ) -> None:
         super().__init__(secret, fs_secret, parameters)
         self.count, self.heartbeat_s = trackers, heartbeat_s
-        self.map_slots = map_slots if map_slots is not None else max(1, cores() // trackers)
-        self.reduce_slots = reduce_slots if reduce_slots is not None else max(1, cores() // trackers)
+        self.map_slots = map_slots if map_slots is not None else max(1, cores() // max(trackers, 1))
+        self.reduce_slots = reduce_slots if reduce_slots is not None else max(1, cores() // max(trackers, 1))
         self.limits = Limits(memory_mb << 20, task_timeout_s, self.map_slots + self.reduce_slots)
         self.launched = list[Launched]()
 

@@ -121,7 +121,7 @@ def job_of(written: Any, name: str = "", **changes: Any) -> Job:
 
     Args:
         written: one of these.
-        name: the name if it brings none.
+        name: another name than its own.
         changes: attributes to set otherwise than written.
 
     Raises:
@@ -142,7 +142,7 @@ def job_of(written: Any, name: str = "", **changes: Any) -> Job:
         found = {one.name: getattr(made, one.name) for one in fields(Job) if getattr(made, one.name, None) is not None}
         found.setdefault("name", type(made).__name__)
     found.update(changes)
-    found["name"] = found.get("name") or name or getattr(found["map"], "__module__", "") or "job"
+    found["name"] = name or found.get("name") or getattr(found["map"], "__module__", "") or "job"
     return Job(**found)
 
 

@@ -215,6 +215,7 @@ def test_a_class_or_a_function_that_makes_one_is_a_job() -> None:
     job = job_of(Longest)
     assert (job.name, job.reduce_tasks, job.combine, list(job.map(0, "abc"))) == ("Longest", 3, None, [("longest", 3)])
     assert (job_of(Longest(), reduces=1).reduces, job_of(wordcount.make).name) == (1, "wordcount")
+    assert [job_of(written, name="other").name for written in (Longest, wordcount.make, wordcount.make())] == ["other"] * 3
 
 
 @pytest.mark.parametrize(("make", "message"), [
