@@ -136,6 +136,7 @@ class World:
         self.at_the_end: list[Callable[[], object]] = []  # what must hold then
         self._states: dict[tuple[int, int], tuple[str, Any]] = {}
         self._looked: dict[str, int] = {}
+        self._stored: dict[str, tuple[str, dict[str, Any]]] = {}
         if members > 1:
             sim.always(self.replicas_differ)
 
@@ -198,7 +199,7 @@ class World:
     def wanted(self) -> dict[int, int]:
         """How many replicas each chunk of a file should have, from what the NameNodes have on their disks."""
         groups = ((*self.groups[0], NEW),) if self.may_change else self.groups
-        disks = [max((self.sim[name].on_disk() or {} for name in group), key=reached) for group in groups]
+        disks = [max(map(self._on_disk, group), key=reached) for group in groups]
         committed = {row[0] for row in disks[0].get("decision", ()) if row[1]}
         found: dict[int, int] = {}
         for rows in disks:
@@ -206,6 +207,13 @@ class World:
             replication = {row[2]: row[4] for row in rows.get("inode", ())}
             found |= {row[2]: replication[row[0]] for row in rows.get("fchunk", ()) if row[3] != WRITING and row[0] not in gone}
         return found
+
+    def _on_disk(self, name: str) -> dict[str, Any]:
+        """What a NameNode has stored. To decode it is slow, so that happens only if the disk has grown or shrunk."""
+        size = repr(self.sim[name].disk)
+        if self._stored.get(name, ("",))[0] != size:
+            self._stored[name] = size, self.sim[name].on_disk() or {}
+        return self._stored[name][1]
 
     def check_delete(self, name: str, chunk: int) -> None:
         """No order may cost a chunk: another DataNode has it, or no file. (Of several replicas nobody can tell here who has applied what.)"""
