@@ -33,8 +33,7 @@ _HEADER = "begin the file with a line such as submit_s,user,maps,map_s,reduces,r
 def read_jobs(path: str | os.PathLike[str], encoding: str | None = None) -> list[SimulatedJob]:
     """Read jobs from a CSV file with a header, one job in each line.
 
-        submit_s,user,maps,map_s,reduces,reduce_s
-        0,ann,600,60,50,60
+    For example, the header is `submit_s,user,maps,map_s`, and a job is `0,ann,600,60`.
 
     The columns are the attributes of `SimulatedJob`; the file must have `submit_s`, `maps` and `map_s`. Other columns are ignored.
 

@@ -32,7 +32,7 @@ def simulate(
 ) -> list[JobResult]:
     """Run jobs on a simulated cluster, and return their results in the order of the jobs. The same arguments give the same results.
 
-        results = simulate(JobTracker, [SimulatedJob(maps=600, map_s=60)], SimulatedCluster(trackers=100, slow=6))
+        results = simulate(JobTracker, [SimulatedJob(maps=60, map_s=10)], SimulatedCluster(trackers=10, slow=1))
 
     Args:
         jobtracker: the class of the JobTracker, or a function that makes one of keyword arguments.

@@ -76,6 +76,13 @@ from bloompy.testing import check_global, together
 from bloompy.testing.networks import Network, links
 SAMPLE
 """
+_SIMULATED = """
+from bloompy_mr import JobTracker
+from bloompy_mr.policies import jobtracker_class
+from bloompy_mr.simulation import *
+jobs = [SimulatedJob(maps=4, map_s=10)]
+SAMPLE
+"""
 
 AROUND = {
     "bloompy.testing.networks": _NETWORKS,
@@ -281,6 +288,17 @@ class Program(Bloom):
         SAMPLE
 """,
     "bloompy_mr": "from pathlib import Path\nPath('books').mkdir()\nPath('books/one.txt').write_text('a b a')\nSAMPLE\n",
+    "bloompy_mr.client.Client.executor": """
+from bloompy_mr import LocalCluster
+with LocalCluster() as cluster:
+    client = cluster.client
+    SAMPLE
+assert squares[9] == 81
+""",
+    "bloompy_mr.simulation.comparison.compare": _SIMULATED,
+    "bloompy_mr.simulation.picture.cdfs": _SIMULATED,
+    "bloompy_mr.simulation.running.simulate": _SIMULATED,
+    "bloompy_mr.simulation.running.Simulator": _SIMULATED,
     "bloompy_paxos.client.Client": """
 from bloompy_paxos import LocalCluster
 with LocalCluster(1) as cluster:
