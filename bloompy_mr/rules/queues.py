@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from math import inf
 
-from bloompy import agg, param, row, rule, scratch
+from bloompy import agg, param, row, rule, scratch, table
 from bloompy_mr.rules.matching import rank
 from bloompy_mr.rules.relations import Relations
 
@@ -21,7 +21,7 @@ class Queues(Relations):
     share = scratch("kind, pool -> running, minimum, weight, most", default=(0, 0, 1.0, inf))
     held = scratch("jobid, kind")          # takes a slot only near its input just now
     passed_over = scratch("jobid, kind")   # there was a free slot, far from its input
-
+    no_job = table("jobid: int")           # stays empty
     served = scratch("tracker, incarnation, jobid")
     due = scratch("jobid, kind -> priority, submit")
     waiting = scratch("jobid, taskid -> kind, priority, submit, failed")
@@ -34,9 +34,9 @@ class Queues(Relations):
     @rule
     def no_policy(self) -> None:
         # These yield nothing. A scratch without any rule would count as an input, and each tick would build the queues again.
-        self.pool_of <= (row(j, pool="") for j in self.job if False)
-        self.share <= (("", "", 0, 0, 1.0, inf) for _ in self.job if False)
-        self.held <= (row(j, kind="") for j in self.job if False)
+        self.pool_of <= (row(j, pool="") for j in self.no_job)
+        self.share <= (("", "", 0, 0, 1.0, inf) for _ in self.no_job)
+        self.held <= (row(j, kind="") for j in self.no_job)
 
     @rule
     def queue(self) -> None:

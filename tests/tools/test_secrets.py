@@ -50,6 +50,7 @@ ARGUMENTS = {
     "mr columns": [f"fs://{AT}/x.csv"],
     "mr flow": ["tests.flows.tasks:WordCount", "books=source"],
     "mr run": ["wordcount", "--input", "source", "--output", "out"],
+    "mr streaming": ["-input", "source", "-output", "out", "-mapper", "cat"],
     "ui": ["--connect", AT, "--no-browser"],
 }
 """Of commands that need more than a word for each argument."""
