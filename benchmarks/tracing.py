@@ -1,4 +1,4 @@
-"""What it costs to count what rules find: ticks of programs with the stage `traced`, beside the same ticks without it."""
+"""What it costs to count what rules find: ticks that are counted, and ticks with the stage `traced`, beside the same ticks without."""
 # fmt: off
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from benchmarks.inputs import Generator
 from benchmarks.measure import Figure, WrongResult, command, timed
 from benchmarks.operations import Files
 from bloompy import Bloom, agg, channel, row, rule, scratch, table
+from bloompy.monitoring import counts
 from bloompy.stages import staged, traced
 from bloompy.std import KeyValueStore
 
@@ -92,9 +93,20 @@ def namenode(make: Any) -> Step:
     return lambda i: files.ask("mkdir", f"/new{i}")
 
 
-def ratio(begin: Callable[[Any], Step], program: type[Bloom], slices: int) -> tuple[float, float]:
+def counted(program: type[Bloom]) -> Callable[..., Bloom]:
+    """What makes instances whose rules are counted."""
+
+    def make(*arguments: Any, **options: Any) -> Bloom:
+        instance = program(*arguments, **options)
+        counts(instance)
+        return instance
+
+    return make
+
+
+def ratio(begin: Callable[[Any], Step], program: type[Bloom], other: Any, slices: int) -> tuple[float, float]:
     """The median µs of a step, and how many times as long it takes with counts: the median over slices that follow each other."""
-    plain, counting = begin(program), begin(staged(program, traced))
+    plain, counting = begin(program), begin(other)
 
     def slice_of(step: Step, start: int) -> float:
         return timed(lambda: [step(i) for i in range(start, start + SLICE)])
@@ -113,8 +125,10 @@ def figures(small: bool = False) -> list[Figure]:
         "a changed link, with all paths": (routes, Routes), "mkdir at a NameNode": (namenode, NameNode),
     }
     for what, (begin, program) in cases.items():
-        took, times = ratio(begin, program, 8 if small else 300)
-        found += [Figure(what, took, "µs"), Figure(f"{what}: with counts", times, "times", 1.3)]
+        (took, times), (_, with_stage) = (ratio(begin, program, one, 8 if small else 300) for one in (counted(program), staged(program, traced)))
+        goals = (1.05, 1.15) if program is NameNode else (1.3, 1.3)
+        found += [Figure(what, took, "µs"), Figure(f"{what}: with counts", times, "times", goals[0])]
+        found.append(Figure(f"{what}: with traced", with_stage, "times", goals[1]))
     return found
 
 

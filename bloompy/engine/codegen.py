@@ -23,6 +23,7 @@ from bloompy.engine.rows.agenda import Agenda
 from bloompy.engine.rows.pending import Pending
 from bloompy.engine.rows.relation import Difference, Kind, Relation, Transient
 from bloompy.engine.rows.tables import Moved, change, durable_changes
+from bloompy.engine.rows.tally import Tally
 from bloompy.engine.telling import Emptied, Held, Rows, tell
 from bloompy.engine.tick import Batch, Change, Commit, Durable, Environment, PlainRow, Scope, Tick, Waiting
 from bloompy.engine.views.filling import Backend
@@ -71,6 +72,7 @@ class Codegen:
         self._staged: frozenset[str] = frozenset()
         self._rebuilt = False
         self._profile = _profile() if environment.profile else None
+        self._tally: Tally | None = None
         self._functions: dict[int, Derive] = {}
         self._watch: Watch | None = None
         self.renamed: list[int] = []
@@ -84,7 +86,7 @@ class Codegen:
         Simulations start instances of one program by the thousand. What reads of it gave before stays as it is.
         """
         self._catch_up()
-        if self._staged or self._profile is not None or any(isinstance(one, Loaded) for one in self._relations.values()):
+        if self._staged or self._profile or self._tally or any(isinstance(one, Loaded) for one in self._relations.values()):
             return False
         for relation in self._relations.values():
             if relation.rows or relation.indexes:
@@ -139,6 +141,7 @@ class Codegen:
             number = self._agenda.add(fixpoint.update)
             self._fixpoints.append(fixpoint)
             _wake(number, [self._relations[name] for name in fixpoint.woken_by(order)])
+        self._let_runners_count()
         self._targets: dict[str, int] = {}  # numbers of the updates that gather what is asked of them
         self._asking: dict[str, list[Rule]] = {}  # by target, the rule of each right side
         self._again, self._next = [], []
@@ -200,6 +203,22 @@ class Codegen:
         self._catch_up()
         tables = {name: self._relations[name] for name in self._pending if self._relations[name].kind is Kind.TABLE}
         return {name: each.waiting(tables[name].rows if name in tables else {}) for name, each in self._pending.items()}
+
+    def tally(self) -> Tally:
+        """The counts of the rules; counting begins with the first call."""
+        if self._tally is None:
+            tally = Tally(self.program)
+            if self._whole is not None:
+                self._whole.count(tally.found)
+            self._tally = tally
+            self._let_runners_count()
+        return self._tally
+
+    def _let_runners_count(self) -> None:
+        if self._tally is not None:
+            for fixpoint in self._fixpoints:
+                for runner in fixpoint.runners:
+                    runner.found = self._tally.found
 
     def tick(self, batch: Batch, commit: Commit | None = None) -> Tick:
         """Run one tick; if anything raises, nothing has happened."""
@@ -272,7 +291,8 @@ class Codegen:
         passing = self._prepared.variables.passing
         for relation in self._relations.values():
             relation.wakes = tuple(number for number in relation.wakes if number not in passing)
-        self._whole = Whole(self._prepared, self._workspace, self._fixpoints, self._gather, self._replace)
+        found = None if self._tally is None else self._tally.found
+        self._whole = Whole(self._prepared, self._workspace, self._fixpoints, self._gather, self._replace, found)
         return self._whole
 
     def _beginning(self) -> float:
@@ -485,6 +505,8 @@ class Codegen:
         relations, lowered = self._relations, self._lowered  # as they are now: later ticks may lower the program anew
         passing: list[Relation] = []
         try:
+            if self._tally is not None:
+                self._tally.commit()
             if agenda.touched or emptied or agenda.undo or self._found:  # else there were but rows of this tick
                 for above in self._above:  # first: it asks what came below it
                     if above.name in agenda.touched:
@@ -526,6 +548,8 @@ class Codegen:
                 emptied.refill(rows)
         self._agenda.roll_back()
         self._forget()
+        if self._tally is not None:
+            self._tally.roll_back()
 
     def _forget(self) -> None:
         self._emptied, self._found, self._sent = [], {}, {}
@@ -583,6 +607,8 @@ class Codegen:
                 new.finish()
                 self._passing.append(new)
         self._forget()
+        if self._tally is not None:  # the rows of the views are not new
+            self._tally.roll_back()
 
     def _stand_as_before(self, old: Mapping[str, Relation]) -> None:
         """Names have changed as well, so that what stood cannot be found anew: it is taken over, and then computed anew in this tick."""

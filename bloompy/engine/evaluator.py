@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Protocol
 
+from bloompy.engine.rows.tally import Tally
 from bloompy.engine.tick import Batch, Commit, Environment, PlainRow, Tick, Waiting
-from bloompy.errors import InvariantViolation
+from bloompy.errors import InvariantViolation, UsageError
 from bloompy.ir.nodes import Program
 from bloompy.schema import Key
 
@@ -44,3 +45,11 @@ class Telling(Evaluator, Protocol):
 
     def waiting(self) -> Mapping[str, Mapping[Key, Waiting]]:
         """What the last tick's `<+ <- <+-` ask for, by collection and key: with the tables, all that the next tick depends on."""
+
+
+def tally_of(evaluator: Evaluator) -> Tally:
+    """The counts of an evaluator's rules; counting begins with the first call. Raises UsageError for those of flows, which cannot count."""
+    if not hasattr(evaluator, "tally"):
+        raise UsageError("the rules of this flow cannot be counted", hint="count those of a program that runs by tick(), without records")
+    tally: Tally = evaluator.tally()
+    return tally

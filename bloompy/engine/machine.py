@@ -15,9 +15,10 @@ from typing import Any, cast
 from attrs import define
 
 from bloompy.engine.columnar.loaded import Reading
-from bloompy.engine.evaluator import Evaluator, Telling
+from bloompy.engine.evaluator import Evaluator, Telling, tally_of
 from bloompy.engine.living import check_here, check_stored, moved, moved_rows
 from bloompy.engine.rows.staged import Staged
+from bloompy.engine.rows.tally import Tally
 from bloompy.engine.soft import Lifetimes, ignore, refreshing
 from bloompy.engine.tick import Batch, Change, Commit, Environment, PlainRow, Tick
 from bloompy.errors import RowError, StoreError, UsageError
@@ -83,6 +84,12 @@ class Machine:
         self._soft = any(collection.ttl_s is not None for collection in program.collections)
         self._listeners: dict[str, list[Callable[[Any], object]]] = {}
         self._letters = 0
+        self._counting = False
+        self._fired = None
+        if any(collection.counts for collection in program.collections):
+            from bloompy.engine.fired import Fired  # for few programs
+
+            self._fired = Fired(lambda: self.evaluator)
 
     def make_with(self, make: Callable[[Callable[[Program, Environment], Evaluator], Program, Environment], Evaluator]) -> None:
         """Have the evaluator, when it is needed, made by another function, which gets the class that would be it, too."""
@@ -104,12 +111,21 @@ class Machine:
         if self._evaluator is None:
             program = refreshing(self.program) if self._soft else self.program
             self._evaluator = self._make(program, self._environment(self.me))
+            if self._counting and hasattr(self._evaluator, "tally"):  # somebody asked before the node had its address
+                tally_of(self._evaluator)
         return self._evaluator
 
     @property
     def environment(self) -> Environment:
         """What the instance adds to its program, for whoever evaluates it once more."""
         return self._environment(self.me)
+
+    def tally(self) -> Tally:
+        """The counts of the rules. Counting begins with the first call, between two ticks."""
+        with self.lock:
+            tally = tally_of(self.evaluator)
+            self._counting = True
+            return tally
 
     def move(self, me: str) -> None:
         """Set the node's address, which is known only when it listens. Before the first tick only."""
@@ -274,7 +290,7 @@ class Machine:
         """
         with self.lock:
             try:
-                tick = self.evaluator.tick(batch, commit)
+                tick = (self._fired or self.evaluator).tick(batch, commit)
             except BaseException as error:
                 error.batch = batch  # type: ignore[attr-defined]
                 raise
@@ -352,7 +368,7 @@ class Machine:
         """The rows that held at the end of the last tick, with named columns."""
         row = self.program.by_name[collection].schema.row
         with self.lock:
-            held = self.evaluator.read(collection)
+            held = (self._fired or self.evaluator).read(collection)
             if isinstance(held, Reading):
                 return held.rows_of(row)
             rows = list(held.values())
@@ -361,12 +377,12 @@ class Machine:
     def row(self, collection: str, key: Key) -> PlainRow | None:
         """The one of that key."""
         with self.lock:
-            return self.evaluator.read(collection).get(key)
+            return (self._fired or self.evaluator).read(collection).get(key)
 
     def count(self, collection: str) -> int:
         """How many there are."""
         with self.lock:
-            return len(self.evaluator.read(collection))
+            return len((self._fired or self.evaluator).read(collection))
 
 
 def _operand(schema: Schema, collection: str, operation: str, given: Any) -> tuple[Key, PlainRow | None]:

@@ -14,6 +14,7 @@ from bloompy.engine.functions.template import Workspace
 from bloompy.engine.rows.agenda import Agenda
 from bloompy.engine.rows.pending import Pending, RightSide
 from bloompy.engine.rows.relation import UNCOUNTED, Kind, Relation
+from bloompy.engine.rows.tally import Found, count_new
 from bloompy.engine.telling import Rows
 from bloompy.engine.tick import PlainRow
 from bloompy.engine.views import counting
@@ -45,6 +46,7 @@ class Whole:
         components: all of the program.
         gather: has the general path work out what is asked of a target: as of `Codegen`.
         replace: has it forget what was asked of a target before.
+        found: gets the numbers of new rows, if the instance counts.
 
     Attributes:
         variables: of its function.
@@ -55,7 +57,9 @@ class Whole:
             (`functions.statements`), and by variable the rows that come from outside.
     """
 
-    def __init__(self, prepared: Prepared, workspace: Workspace, components: Sequence[Fixpoint], gather: Gather, replace: Replace) -> None:
+    def __init__(
+        self, prepared: Prepared, workspace: Workspace, components: Sequence[Fixpoint], gather: Gather, replace: Replace, found: Found | None
+    ) -> None:
         self._prepared, self._workspace = prepared, workspace
         self.variables = prepared.variables
         runners = {id(one.derivation): one for component in components for one in component.runners}
@@ -81,10 +85,17 @@ class Whole:
             "_Unusual": Unusual,
             "_Lasting": Lasting,
             "_passed": self._passed,
+            "_count_new": count_new,
         }
         self._columns: list[Passed] = []
         self.reset()
-        exec(prepared.whole, self._names)
+        self.count(found)
+
+    def count(self, found: Found | None) -> None:
+        """Make the function: one that counts the new rows of each rule into a dictionary, or one that does not count."""
+        code = self._prepared.whole if found is None else self._prepared.whole_counting
+        self._names["_tally"], self._columns = found, []
+        exec(code, self._names)
         self.run: Callable[..., None] = self._names["_tick"]
 
     def _passed(self, name: str, place: int) -> Passed:

@@ -48,6 +48,7 @@ class Collection:
         of: of an "expired" collection, the table whose rows it holds when they go so.
         optional: of a "periodic", a param of 0 switches it off.
         records: its rows count as often as rules yield them, as in a `Flow` with `records=True`.
+        counts: the instance fills it with the counts of the rules, for the stage `traced`.
         form: of a temporary that a rule has for a value of it, such as `len(…)`, how that is written: _0, _1, … are the columns of its key.
         default: the value columns of a key that has no row, for `self.c[key]`; None where that then drops the binding.
     """
@@ -70,6 +71,7 @@ class Collection:
     optional: bool = False
     form: str = ""
     records: bool = False
+    counts: bool = field(default=False, repr=False)
 
     @property
     def place(self) -> int | None:

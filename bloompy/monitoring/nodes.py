@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
 from bloompy.base.version import version
+from bloompy.engine.explain.counts import rule_counts
 from bloompy.monitoring.metrics import Metric, counter, gauge, summary
 from bloompy.program import machine_of
 from bloompy.runtime.node import Node
@@ -27,6 +29,10 @@ def node_metrics(node: Node[Any]) -> Iterator[Metric]:
         yield gauge("bloompy_store_bytes", "Size of the store's files.", node.store.size_bytes)
     tables = [one.name for one in machine.program.collections if one.kind == "table"]
     yield gauge("bloompy_table_rows", "Rows in each table of the program.", {name: machine.count(name) for name in tables}, "table")
+    found: Counter[tuple[str, str]] = Counter()
+    for one in rule_counts(machine.tally()):
+        found[one.label, one.place] += one.rows
+    yield counter("bloompy_rule_rows_total", "New rows that each rule has found, since the node was first asked.", found, "rule", "place")
     frames = {"in": counters.frames_received, "out": counters.frames_sent}
     yield counter("bloompy_frames_total", "Frames from and to other nodes.", frames, "direction")
     rows = {"in": counters.rows_received, "out": counters.rows_sent}

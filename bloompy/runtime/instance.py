@@ -9,6 +9,7 @@ from itertools import islice
 from typing import Any
 
 from bloompy.engine.evaluator import Evaluator
+from bloompy.engine.machine import Machine
 from bloompy.engine.tick import PlainRow
 from bloompy.errors import UsageError
 from bloompy.ir.program import Program
@@ -19,7 +20,7 @@ from bloompy.schema import Key, Schema
 ROWS = 40
 """In a window of a table."""
 
-_RULES, _KNOWN = 20, 1_000
+_RULES, _SHOWN, _KNOWN = 20, 7, 1_000
 
 Read = Callable[[str], Mapping[Key, PlainRow]]
 """Gives the rows of a collection by key, as they were at the end of some tick. They are not to be changed."""
@@ -149,6 +150,13 @@ def rules(evaluator: Evaluator) -> list[Any] | None:
 
     found = hottest(evaluator.workings(), _RULES) or []
     return [(rule.label, place, rule.head, text, counts.runs, round(counts.seconds, 6)) for rule, place, text, counts in found]
+
+
+def busy_rules(machine: Machine) -> list[Any]:
+    """The rules that have found the most new rows, each [label, place, head, text, rows]. Counting begins with the first call."""
+    from bloompy.engine.explain.counts import busiest  # asked for by few, at import by none
+
+    return busiest(machine.tally(), _SHOWN)
 
 
 def view(program: type[Bloom], read: Read, given: Mapping[str, str]) -> Any:

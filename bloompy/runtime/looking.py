@@ -15,7 +15,7 @@ from bloompy.engine.tick import Batch, Tick
 from bloompy.errors import UsageError
 from bloompy.program import Bloom, machine_of
 from bloompy.runtime.counters import Counters
-from bloompy.runtime.instance import check_names, find, key_of_json, known, leader_in, rules, schema_in, tables, view, who
+from bloompy.runtime.instance import busy_rules, check_names, find, key_of_json, known, leader_in, rules, schema_in, tables, view, who
 from bloompy.runtime.questions import as_json, paced
 from bloompy.runtime.recent import Recent
 
@@ -80,7 +80,7 @@ class Looking:
         """The answer as JSON, or what makes it in another thread.
 
         Args:
-            question: "who", "tables", "find", "why", or "view".
+            question: "who", "tables", "find", "why", "counts", or "view".
             given: what it is about; see `_who` and those below it.
 
         Raises:
@@ -93,6 +93,8 @@ class Looking:
                 return self._thrift.answer(question, given, self._tables)
             case "view":
                 return self._thrift.answer(f"view {given.get('view')}", given, self._view)
+            case "counts":  # never an old answer: `bloompy top` subtracts two
+                return as_json(self._counts())
             case "find":
                 return self._find(given)
             case "why":
@@ -109,11 +111,18 @@ class Looking:
         return {**said, **paced(self._counters, int(given.get("after", "0")))}
 
     def _tables(self, given: Mapping[str, str]) -> Any:
-        """All tables with their sizes, a window of `table`, by default of that which changed last, and the rules that take longest."""
+        """All tables with their sizes, a window of `table`, by default of that which changed last, and the busiest rules."""
         now = self._watch()
         assert self._recent is not None
         program, evaluator = self._machine.program, self._machine.evaluator
-        return {**tables(program, evaluator.read, self._recent, now, given.get("table", "")), "rules": rules(evaluator)}
+        shown = tables(program, evaluator.read, self._recent, now, given.get("table", ""))
+        return {**shown, "rules": rules(evaluator), "counts": busy_rules(self._machine)}
+
+    def _counts(self) -> Any:
+        """Place, operator, label and new rows of each rule, and `since` when the node runs."""
+        from bloompy.engine.explain.counts import rule_counts  # asked for by few, at import by none
+
+        return {"since": self._since, "rules": [tuple(one) for one in rule_counts(self._machine.tally())]}
 
     def _find(self, given: Mapping[str, str]) -> Callable[[], bytes]:
         """The rows of a `table` that have a `text` in one of their values."""

@@ -24,6 +24,7 @@ _COMMANDS = {
     "paxos": ("bloompy_paxos.commands:paxos", "A replicated key-value store: run replicas, read and write keys."),
     "plot": ("bloompy.tools.plotting:plot", "Draw how data flows through a program."),
     "store": ("bloompy.tools.storing:store", "Check or back up the durable tables of a node."),
+    "top": ("bloompy.tools.top:top", "Show which rules keep a running node busy."),
     "tour": ("bloompy.tools.tour.command:tour", "Start here: see a protocol break, see why, and fix it."),
     "ui": ("bloompy.tools.ui:ui", "Show a test run or a running cluster in the browser."),
     "why": ("bloompy.tools.asking:why", "Explain why a row is there, or why it is missing."),

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import pytest
+from attrs import evolve
 
 from bloompy import Bloom, channel, interface, periodic, rule, scratch, table
 from bloompy.analysis.became import became
 from bloompy.analysis.checking import check
 from bloompy.errors import UsageError
-from bloompy.stages import traced
+from bloompy.stages import declared
 from bloompy.testing.confluence import check_confluence, runs_of
 
 
@@ -76,14 +77,18 @@ def test_a_part_that_there_is_not_is_named():
 
 
 def test_a_rule_that_still_stands_did_not_become_another():
-    class Counted(Reaching, stages=[traced]):
+    def copied(program):
+        program = declared(program, "copy", "scratch", "to")
+        return evolve(program, rules=(*program.rules, *(evolve(one, head="copy") for one in program.rules if one.label == "Counted.reaching")))
+
+    class Counted(Reaching, stages=[copied]):
         @rule
         def reaching(self):
             self.found <= ((x.to,) for x in self.link if x.node == self.me)
 
     [one] = became(Counted, "reaching").statements
     assert (one.stands, len(one.made)) == (True, 1)
-    assert "  and, made of it\n    self.fired <= " in str(became(Counted, "reaching"))
+    assert "  and, made of it\n    self.copy <= " in str(became(Counted, "reaching"))
 
 
 def test_runs_are_compared_by_what_the_program_says():

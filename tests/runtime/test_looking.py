@@ -77,7 +77,7 @@ async def test_a_node_tells_what_it_does_and_holds_and_ticks_no_more_for_it() ->
         then = await ask(node.address, "tables", table="held", again="1")
         assert then["table"]["rows"][0] | {"ago": 0} == {"how": "+", "ago": 0, "cells": ["n7", "70"], "key": '["n7"]'}
         assert then["tables"][0][0] == "held"
-        assert {one[0] for one in then["rules"]} == {"Shelf.keep"}
+        assert {one[0] for one in then["rules"]} == {one[0] for one in then["counts"]} == {"Shelf.keep"}
         found = await ask(node.address, "find", table="held", text="70")
         assert found["total"] == 4
         assert sorted(one["cells"] for one in found["rows"][:2]) == [["n7", "70"], ["n70", "70"]]  # whole values come first

@@ -44,17 +44,18 @@ class Chat(Bloom):
 
 
 @pytest.mark.parametrize("evaluator", EVALUATORS)
-def test_it_counts_bindings_and_messages(evaluator: str) -> None:
+def test_it_counts_new_rows_and_messages(evaluator: str) -> None:
     chat = staged(Chat, traced)(evaluator=evaluator)
     chat.tick()
     assert chat.fired.rows() == {("Chat.begin", 0, 2)}  # type: ignore[attr-defined]
     chat.say.insert(("local", "ann", "hi"), ("local", "eve", "hi"), ("local", "bob", "hello"))
-    sent = chat.tick().sent["tell"]
-    assert len(sent) == 4
+    tick = chat.tick()
+    assert len(tick.sent["tell"]) == 4
+    assert (set(tick.inserted["fired"]), tick.deleted["fired"]) == (chat.fired.rows(), [("Chat.begin", 0, 2)])  # type: ignore[attr-defined]
     assert chat.fired.rows() == {  # type: ignore[attr-defined]
         ("Chat.talk", 0, 4),  # ann and eve say the same
-        ("Chat.talk", 1, 2),  # nobody knows eve
-        ("Chat.talk", 2, 2),
+        ("Chat.talk", 1, 1),
+        ("Chat.talk", 2, 2),  # nobody knows eve
         ("Chat.talk", 3, 3),
     }
     chat.tick()
@@ -78,6 +79,8 @@ def test_rules_can_keep_what_it_counts(evaluator: str) -> None:
     for _ in range(3):
         kept.say.insert(("local", "ann", "hi"))
         kept.tick()
+    assert kept.total["Chat.talk", 1].rows == 1  # rules read the counts one tick later, and `<+-` takes another
+    kept.tick()
     kept.tick()
     assert kept.total["Chat.talk", 1].rows == 3
     assert {row.rule for row in kept.total} == {"Chat.begin", "Chat.talk"}  # none that follows from `fired`
@@ -98,7 +101,7 @@ def test_modules_are_told_apart(evaluator: str) -> None:
 
 def twice(program: Program) -> Program:
     """Adds two rules of one name and number, which a stage may do."""
-    more = [evolve(one, statement=7) for one in program.rules if one.head in ("longest", "named")]
+    more = [evolve(one, statement=7) for one in program.rules if one.head in ("tell", "last")]
     return evolve(program, rules=(*program.rules, *more))
 
 
@@ -143,8 +146,9 @@ def test_of_rules_over_several_nodes_it_counts_what_each_node_does(evaluator: st
     sim = Simulation()
     for name, to in ("ab", "bc", "ca"):
         sim.add(staged(Near, traced, twice), name, evaluator=evaluator).link.insert((name, to))
+    found: set[Any] = set()
+    sim["a"].fired.on_insert(found.add)  # type: ignore[attr-defined]
     sim.run(for_s=0.1)
-    found = {tuple(row) for row in sim["a"].fired}  # type: ignore[attr-defined]
     assert {row for row in found if not row[0].startswith("mirror.Mirror.")} == {("Near.reach", 0, 1)}
     assert any(row[0].startswith("mirror.Mirror.") for row in found)
     assert "fired" not in sim["a"].global_ir.by_name
@@ -165,6 +169,11 @@ def seen(side: _Side, given: Any) -> dict[str, Any]:
     return {what: {name: rows for name, rows in one.items() if name != "fired"} if isinstance(one, dict) else one for what, one in found.items()}
 
 
+def _right_sides(program: Program) -> list[tuple[str, int]]:
+    """The statements that share their rows with no other. The fast evaluator counts all their new rows, and those that it computes again."""
+    return [(one.label, one.statement) for one in program.rules if one.operator in ("<~", "<+", "<+-", "<-") and not one.module]
+
+
 @pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 200), marks=pytest.mark.slow)], ids=["few", "many"])
 def test_random_programs_do_the_same_with_it(seeds: range) -> None:
     tried = counted = 0
@@ -182,9 +191,11 @@ def test_random_programs_do_the_same_with_it(seeds: range) -> None:
                 if {one["raised"], other["raised"]} & ANY_OF_SEVERAL and {one["raised"], other["raised"]} <= OF_RULES:
                     other["raised"] = one["raised"]  # of several errors any may be raised
                 assert one == other, f"seed {seed}\n{source.text}"
-            fired = [set(side.machine.rows("fired")) for side in sides[1:]]
-            assert fired[0] == fired[1], f"seed {seed}\n{source.text}"
-            counted += bool(fired[0])
+            fired = [{row[:2]: row[2] for row in side.machine.rows("fired")} for side in sides[1:]]
+            if not one["raised"] and not given.names and not given.restart:
+                for key in _right_sides(plain.program_ir):
+                    assert fired[0].get(key, 0) <= fired[1].get(key, 0), f"seed {seed}, {key}\n{source.text}"
+            counted += bool(fired[0]) and bool(fired[1])
         tried += 1
     assert tried > len(seeds) // 2
     assert counted > 2 * tried

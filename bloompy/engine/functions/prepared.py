@@ -98,6 +98,11 @@ class Prepared:
             self._whole = Writer(self.lowered).written()
         return self._whole
 
+    @cached_property
+    def whole_counting(self) -> CodeType:
+        """The function of whole ticks that also counts the rows of each rule."""
+        return Writer(self.lowered, counting=True).written()
+
     def layouts(self, parameters: Mapping[str, Any], sizes: Sizes) -> Layouts:
         """The layouts of an instance."""
         return Layouts(self.lowered.relations, Scope(self._columns, parameters=parameters), sizes)

@@ -17,6 +17,7 @@ from bloompy.engine.planning.lower import Derivation, taken
 from bloompy.engine.planning.plan import Find, ScanAll, Step, Test, plan
 from bloompy.engine.planning.sites import Site, sites, with_head
 from bloompy.engine.rows.relation import Relation
+from bloompy.engine.rows.tally import Found
 from bloompy.engine.tick import PlainRow
 from bloompy.errors import BloomError
 from bloompy.ir.nodes import Rule, Scan
@@ -38,6 +39,7 @@ class Runner:
         required: relations without rows in which the query is empty.
         scans: positions and relations of the query's own scans.
         undriven: relations that the query reads in another way, also if it scans them too.
+        found: gets the numbers of new rows; None while the instance does not count.
     """
 
     derivation: Derivation
@@ -49,6 +51,7 @@ class Runner:
     compile: Callable[[Derivation, Variant], Derive]
     functions: dict[Any, Derive] = field(factory=dict)
     _kept: dict[Any, Derive] = field(factory=dict)
+    found: Found | None = None
 
     @classmethod
     def of(
@@ -103,6 +106,12 @@ class Runner:
         """The scans that take lattice values element by element (True), or not at all, by position."""
         return taken_apart(self.derivation.query, self.workspace.schemas)
 
+    def count(self, rows: int) -> None:
+        """Note that the rule has found so many new rows, if the instance counts."""
+        if rows and (found := self.found) is not None:
+            number = self.derivation.number
+            found[number] = found.get(number, 0) + rows
+
     # -- the forms
 
     @property
@@ -132,13 +141,15 @@ class Runner:
     def put(
         self, driver: int | None, driven: Iterable[PlainRow], rows: dict[Any, PlainRow], new: list[PlainRow], again: list[PlainRow]
     ) -> None:
-        """Derive from some rows of a scan (None: from all) into `rows` and `new`; what is there into `again`."""
+        """Derive from some rows of a scan (None: from all) into `rows` and `new`, which is empty; what is there into `again`."""
         function = self.functions.get(driver) or self.compiled(driver, Variant(Form.PUT, driver))
         try:
             function(driven, rows, new, again)
         except Exception as error:
             self.annotate(error)
             raise
+        if self.found is not None and new:
+            self.count(len(new))
 
     def listed(
         self, driver: int | None, driven: Iterable[PlainRow], out: Any, before: bool, skip: Mapping[int, Any] | None = None

@@ -48,6 +48,7 @@ class Writer:
 
     Args:
         lowered: the program. The agenda's updates are its components, invariants, targets and channels, in this order.
+        counting: the function also puts the number of each rule's new rows into `_tally` (`rows.tally.Found`).
 
     Attributes:
         names: by relation of this tick's rows, the variable that has them; other relations keep their rows themselves.
@@ -57,14 +58,15 @@ class Writer:
         targets: of `<+ <- <+-`, each with the rules that ask for something, once for each relation of their right sides.
     """
 
-    def __init__(self, lowered: Lowered) -> None:
-        self.lowered, self.relations = lowered, lowered.relations
+    def __init__(self, lowered: Lowered, counting: bool = False) -> None:
+        self.lowered, self.relations, self.counting = lowered, lowered.relations, counting
         self.targets = {name: [rule for rule, parts in rules for _ in parts] for name, rules in lowered.pending.items()}
         self.statements: list[Statement] = []
         self.last: list[Statement] = []  # what the end has to look at
         self.beside: list[str] = []  # further variables: rows of this tick that go beside others
         self.derivations = [one for component in lowered.components for one in component.derivations]
         self.numbers = {id(one): i for i, one in enumerate(self.derivations)}
+        self.twice = {one.number for one in self.derivations if one.standing}  # a view may have counted for these before
         self.tables: dict[str, str] = {}  # by relation, the variable that has it: the same in all functions
         self.places = {name: i for i, name in enumerate(self.relations)}
         components = [*enumerate(lowered.components)]
@@ -175,7 +177,7 @@ class Writer:
         causes = [] if fresh else [self.causes[variable]]
         for one in derivations:
             rows = f"{variable} := {{}}" if fresh else f"{variable} := {variable} or {{}}"
-            fresh = False
+            empty, fresh = fresh, False
             given = [f"({rows})", *map(self._read, taken(one, lambda name: self.relations[name].kind))]
             if one.driven_by is not None:
                 place, name = one.driven_by
@@ -183,8 +185,27 @@ class Writer:
             needed = [*self._needed(one), *self._selecting(one)]
             causes.append(self._cause(needed))
             call = f"_rule{self.numbers[id(one)]}({', '.join(given)})"
-            self._add([each.collection for each in one.references], [head], needed, call)
+            self._add([each.collection for each in one.references], [head], needed, *self._counted(one, call, variable, empty))
         self.causes[variable] = _either(causes)
+
+    def _counted(self, derivation: Derivation, call: str, variable: str, empty: bool) -> list[str]:
+        """A call, and what counts the rows that it adds to a variable. `Runner.put` counts for the rules that overlays drive."""
+        if not self.counting or derivation.overlays:
+            return [call]
+        number = derivation.number
+        before = f"_tally.get({number}, 0) + " if number in self.twice else ""
+        if empty:
+            return [call, f"if {variable}: _tally[{number}] = {before}len({variable})"]
+        return [f"_had = len({variable})", call, f"if len({variable}) > _had: _tally[{number}] = {before}len({variable}) - _had"]
+
+    def _end(self, derivation: Derivation, rows: str) -> list[str]:
+        """What notes how many rows there are after a rule, for `_count_new`."""
+        return [f"_end{self.numbers[id(derivation)]} = len({rows})"] * self.counting
+
+    def _count_new(self, derivations: Sequence[Derivation], held: str, rows: str) -> list[str]:
+        """What counts the rows that some rules have found in turn, and that are not held yet."""
+        ends = "".join(f"({one.number}, _end{self.numbers[id(one)]}), " for one in derivations)
+        return [f"_count_new(_tally, {held}, {rows}, ({ends}))"] * self.counting
 
     def _recur(self, name: str, derivations: Sequence[Derivation]) -> None:
         """Call the rules that read what they fill, round by round, with what the last one found."""
@@ -198,6 +219,7 @@ class Writer:
             condition = " and ".join(each for each in conditions if each not in shared)
             call = f"_rule{self.numbers[id(one)]}({', '.join(['_found', *(lasting.get(each, '_fresh') for each in given)])})"
             calls.append(f"    {f'if {condition}: ' if condition else ''}{call}")
+            calls += [f"    {line}" for line in self._end(one, "_found")]
         self._add(
             reads, [name], shared,
             *(f"{copy} = _Lasting({each})" for each, copy in lasting.items()),
@@ -208,6 +230,7 @@ class Writer:
             f"    _fresh = _found and {{_key: _row for _key, _row in _found.items() if {variable}.get(_key) != _row}}",
             "    if not _fresh: break",
             f"    if not _fresh.keys().isdisjoint({variable}): raise _Unusual",
+            *(f"    {line}" for line in self._count_new(derivations, variable, "_found")),
             f"    {variable}.update(_fresh)",
             "else: raise _Unusual",
         )  # fmt: skip
@@ -234,7 +257,9 @@ class Writer:
         for one in component.derivations:
             guard = " and ".join(self._needed(one))
             lines.append(f"{f'if {guard}: ' if guard else ''}_rule{self.numbers[id(one)]}(_new)")
-        lines.append(f"if _new != {view}.rows: _renew({view}, _new)")
+            lines += self._end(one, "_new")
+        renew = [*self._count_new(component.derivations, f"{view}.rows", "_new"), f"_renew({view}, _new)"]
+        lines.append(f"if _new != {view}.rows: {'; '.join(renew)}")
         if few := component.derivations[0].few:
             large = " or ".join(f"len({self._read(name)}) > _few" for name in few)
             lines = [f"    {line}" for line in [*lines, f"{view}.again = _uncounted"]]

@@ -49,6 +49,7 @@ class Derivation:
             the rule has few bindings. None where it is never made anew.
         leading: of a head that is the first by rank of another relation, what readers compare the rank with, and how much is added to it:
             no rank from the greatest sum on is asked for.
+        number: the position of the rule in the program; -1 for a rule that lowering adds.
     """
 
     rule: Rule
@@ -61,6 +62,7 @@ class Derivation:
     counted: bool = False
     few: tuple[str, ...] | None = None
     leading: tuple[tuple[Const | Parameter, int], ...] = ()
+    number: int = -1
 
     @property
     def driver(self) -> int | None:
@@ -161,7 +163,7 @@ class _Lowering:
 
     def lowered(self) -> Lowered:
         self._classify()
-        derivations = [one for i in range(len(self.rules)) for one in self._derivations(i)]
+        derivations = [attrs.evolve(one, number=i) for i in range(len(self.rules)) for one in self._derivations(i)]
         relations = {one.name: one for one in self._relations()}
         derivations += self._copies(relations)
         components = tuple(

@@ -12,8 +12,9 @@ from typing import TYPE_CHECKING, cast
 from attrs import evolve
 
 from bloompy.engine.codegen import Codegen
-from bloompy.engine.evaluator import Evaluator, Telling
+from bloompy.engine.evaluator import Evaluator, Telling, tally_of
 from bloompy.engine.provenance.timeline import Rows, Timeline
+from bloompy.engine.rows.tally import Tally
 from bloompy.engine.tick import Batch, Commit, Durable, Environment, PlainRow, Tick, Waiting
 from bloompy.errors import InvariantViolation
 from bloompy.ir.nodes import Program
@@ -80,6 +81,10 @@ class Recording:
     def waiting(self) -> Mapping[str, Mapping[Key, Waiting]]:
         """As of `Telling`."""
         return cast(Telling, self._evaluator).waiting()
+
+    def tally(self) -> Tally:
+        """The counts of the rules."""
+        return tally_of(self._evaluator)
 
     def workings(self) -> Workings:
         """What it shows of itself."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeAlias
 
@@ -17,6 +18,7 @@ from bloompy.analysis.dependencies import reads_tick, references
 from bloompy.analysis.strata import strata
 from bloompy.engine.reference.query import Query
 from bloompy.engine.rows import rounds
+from bloompy.engine.rows.tally import Found, Tally
 from bloompy.engine.tick import Batch, Change, Commit, Durable, Environment, Expiry, PlainRow, Tick, Waiting
 from bloompy.errors import InvariantViolation, KeyConflict, RowError
 from bloompy.ir.nodes import Collection, Program, Rule
@@ -123,6 +125,7 @@ class Naive:
         self._queries = {id(rule): Query(rule, program, environment) for rule in program.rules}
         self._strata = strata(program)
         self._staged: dict[str, None] = {}
+        self._tally: Tally | None = None
         self._standing_rules = self._classify()
         nothing = Facts.empty(program)
         stored: dict[str, dict[Key, PlainRow]] = {one.name: {} for one in program.collections if one.durable}
@@ -145,6 +148,11 @@ class Naive:
         from bloompy.engine.explain.workings import naive_workings  # asked for by few, at import by none
 
         return naive_workings(self.program, self.environment.parameters, self.environment.debug, self.read)
+
+    def tally(self) -> Tally:
+        """The counts of the rules; counting begins with the first call."""
+        self._tally = self._tally or Tally(self.program)
+        return self._tally
 
     def pending(self) -> bool:
         """Whether the pending `<+ <- <+-` of the last tick would change something in the next."""
@@ -184,10 +192,37 @@ class Naive:
         after = State(facts, standing, sent, pending, {name: future.get(name, facts.rows[name]) for name in self._state.stored}, False)
         durable = self._durable(after)
         tick = self._report(batch, after, sends)
+        found = self._found(facts, batch) if self._tally else {}
         if commit is not None and not durable.empty:
             commit(durable)
         self._state = after
+        if self._tally:
+            self._tally.found.update(found)
+            self._tally.commit()
         return tick
+
+    # -- counts
+
+    def _found(self, facts: Facts, batch: Batch) -> Found:
+        """How many rows each rule finds that did not stand before, and did not come from outside. Of several rules the first counts."""
+        known = {name: set(rows.values()) for name, rows in self._begin(batch).rows.items()}
+        for name, rows in self._state.standing.rows.items():
+            known[name].update(() if self._is_table(name) else rows.values())
+        found = {}
+        for number, rule in enumerate(self.program.rules):
+            if rule.kind != "bootstrap" or self._state.first:
+                old = self._stood_before(rule, batch) if self._is_right_side(rule) else known[rule.head]
+                if new := set(self._rows(rule, facts, batch)) - old:
+                    found[number] = len(new)
+                    old |= new
+        return found
+
+    def _stood_before(self, rule: Rule, batch: Batch) -> set[PlainRow]:
+        """The rows of a right side that followed from tables alone in the tick before."""
+        if not self._state.first and any(rule is one for one in self._standing_rules):
+            with suppress(Exception):  # a name around the program has changed, and the rows of then do not fit it
+                return set(self._rows(rule, self._state.standing, batch))
+        return set()
 
     # -- (a) what the tick starts from
 

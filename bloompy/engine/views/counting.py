@@ -14,6 +14,7 @@ from typing import TypeAlias
 
 from bloompy.engine.functions.runner import Groups, Runner
 from bloompy.engine.rows.relation import UNCOUNTED, Conflict, Relation
+from bloompy.engine.rows.tally import count_new
 from bloompy.engine.tick import PlainRow
 from bloompy.engine.views.difference import Changes, changes_of, difference
 from bloompy.engine.views.filling import Filling
@@ -64,10 +65,15 @@ class Counting:
             self.follow(first)
             return
         rows: dict[Key, PlainRow] = {}
+        found, ends = self.runners[0].found, []
         for runner in self.runners:
             if runner.possible():
                 runner.pass_on(rows)
+                if found is not None:
+                    ends.append((runner.derivation.number, len(rows)))
         if rows != self.head.rows:
+            if found is not None:
+                count_new(found, self.head.rows, rows, ends)
             renew(self.touch, self.head, rows)
         self.head.again = UNCOUNTED
 
@@ -95,7 +101,10 @@ class Counting:
         else:
             lost, gained = list[PlainRow](), list[PlainRow]()
             for one, changes in changed:
+                start = len(gained)
                 self._follow(one, changes, lost, gained)
+                if one.found is not None and len(gained) > start:
+                    self._count_gained(one, gained, start)
             delta = dict.fromkeys([*lost, *gained], 0)
             for row in gained:
                 delta[row] += 1
@@ -111,7 +120,10 @@ class Counting:
             return False
         self.touch(self.head)
         self.head.clear()
-        return self.filling.from_inputs(None)
+        filled = self.filling.from_inputs(None)
+        if filled:
+            count_filled(self.head, self.runners)
+        return filled
 
     def _once_each(self) -> bool:
         """Whether every row has one derivation, so that there is nothing to count."""
@@ -126,7 +138,9 @@ class Counting:
                 groups: Groups = {}
                 if one.possible():
                     one.listed(None, (), groups, False)
-                self._apply(dict(Counter(grouped.fill(groups))))
+                made = dict(Counter(grouped.fill(groups)))
+                self._apply(made)
+                one.count(len(made))
             elif one.possible():
                 self._put(one, None, ())
         self.head.settle()
@@ -161,6 +175,13 @@ class Counting:
         lost += old
         gained += new
 
+    def _count_gained(self, runner: Runner, gained: list[PlainRow], start: int) -> None:
+        """Count the rows from `start` on that are new: the view does not hold them, and no other rule has gained them."""
+        rows, key_of, new = self.head.rows, self.head.key, 0
+        for row in set(gained[start:]).difference(gained[:start]) if len(gained) > 1 else gained:
+            new += rows.get(key_of(row)) != row
+        runner.count(new)
+
     def _apply(self, delta: dict[PlainRow, int]) -> None:
         head = self.head
         rows, key_of, again = head.rows, head.key, head.again
@@ -192,6 +213,12 @@ class Counting:
         finally:
             if new:
                 head.added(new)
+
+
+def count_filled(view: Relation, runners: list[Runner]) -> None:
+    """Count the rows of a view that was filled on columns. Columns do not tell which rule found a row, so all count for the last one."""
+    if runners[0].found is not None:
+        next((one for one in reversed(runners) if one.possible()), runners[-1]).count(view.size)
 
 
 def renew(touch: Touch, view: Relation, rows: dict[Key, PlainRow]) -> None:

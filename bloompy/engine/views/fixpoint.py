@@ -194,7 +194,10 @@ class Fixpoint:
         try:
             for runner in self.transient:
                 if runner.possible():  # else it is not planned yet: that is done with the sizes that tables have when it is needed
+                    start = len(head.rows)
                     runner.pass_on(head.rows)
+                    if runner.found is not None:
+                        runner.count(len(head.rows) - start)
         finally:  # what was derived before an error is taken back
             if len(head.rows) > there:
                 self.touch(head)

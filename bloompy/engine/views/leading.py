@@ -136,6 +136,7 @@ class Leading:
         self.touch(head)
         head.delete_all(gone)
         head.place(new, self.touch, self.conflict)
+        self.runner.count(len(new))
 
 
 class Changed:

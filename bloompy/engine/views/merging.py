@@ -45,7 +45,9 @@ class Merging(Counting):
     def _put(self, runner: Runner, driver: int | None, driven: Iterable[PlainRow]) -> None:
         rows: list[PlainRow] = []
         runner.listed(driver, driven, rows, False)
-        runner.explained(lambda: self._apply(Counter(rows)))
+        derived = Counter(rows)
+        runner.explained(lambda: self._apply(derived))
+        runner.count(len(derived))
 
     def _apply(self, delta: dict[PlainRow, int]) -> None:
         key_of = self.head.key

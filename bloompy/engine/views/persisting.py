@@ -92,7 +92,7 @@ class Persisting:
         new: list[PlainRow] = []
         if self.head.growing is not None:
             runner.put(driver, driven, self.head.rows, new, [])
-            self._place(runner, new)
+            runner.explained(lambda: self.head.merge(new, self.touch))
             return
         try:
             runner.put(driver, driven, self.head.rows, new, [])
@@ -104,6 +104,8 @@ class Persisting:
     def _place(self, runner: Runner, rows: Iterable[PlainRow]) -> None:
         head = self.head
         if head.growing is not None:
-            runner.explained(lambda: head.merge(rows, self.touch))
-            return
-        head.place(rows, self.touch, self.conflict)
+            new = runner.explained(lambda: head.merge(rows, self.touch))
+        else:
+            new = head.place(rows, self.touch, self.conflict)
+        if runner.found is not None:
+            runner.count(len(new))

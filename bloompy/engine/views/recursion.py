@@ -17,7 +17,7 @@ from bloompy.engine.functions.runner import Runner
 from bloompy.engine.rows import rounds
 from bloompy.engine.rows.relation import Conflict, Kind, Relation
 from bloompy.engine.tick import PlainRow
-from bloompy.engine.views.counting import Touch
+from bloompy.engine.views.counting import Touch, count_filled
 from bloompy.engine.views.difference import Changes, changes_of, follow
 from bloompy.engine.views.filling import Filling, enough
 
@@ -174,6 +174,7 @@ class Recursion:
             for view in self.views:
                 if isinstance(view, Loaded) and not view.was_empty:  # what changed is found row by row
                     view.made()
+                count_filled(view, self.by_head[view.name])
             self.clock += filling.rounds + 1
             fresh.clear()
         return found
@@ -204,14 +205,16 @@ class Recursion:
         if runner.head.growing is not None:
             if new := self._merged(runner, gained):
                 fresh[runner.head.name] = [*fresh.get(runner.head.name, ()), *new]
-            return
-        self._place(runner.head, gained, fresh)
+        else:
+            new = self._place(runner.head, gained, fresh)
+        runner.count(len(new))
 
-    def _place(self, head: Relation, rows: Iterable[PlainRow], fresh: Fresh) -> None:
+    def _place(self, head: Relation, rows: Iterable[PlainRow], fresh: Fresh) -> list[PlainRow]:
         new = head.place(rows, self.touch, self.conflict)
         if new:
             self._rank(head, new)
             fresh[head.name] = [*fresh.get(head.name, ()), *new]
+        return new
 
     # -- losses
 

@@ -13,7 +13,7 @@ from bloompy.engine.provenance.told import told
 from bloompy.engine.tick import PlainRow, Tick
 from bloompy.errors import UsageError
 from bloompy.program import Bloom, machine_of
-from bloompy.runtime.instance import Read, find, key_of_json, kind_of, leader_in, rules, schema_in, tables, view
+from bloompy.runtime.instance import busy_rules, Read, find, key_of_json, kind_of, leader_in, rules, schema_in, tables, view
 from bloompy.runtime.looking import FOLLOWED
 from bloompy.runtime.recent import Recent
 from bloompy.sim.events import Event
@@ -86,8 +86,8 @@ class Simulated:
         for tick in ticks[-_RECENT:]:
             recent.take(tick)
         host = self._sim.hosts[node]
-        timed = rules(host.machine.evaluator) if host.up else None
-        return {**tables(self._program(node).program_ir, read, recent, now, given.get("table", "")), "rules": timed}
+        timed, counted = (rules(host.machine.evaluator), busy_rules(host.machine)) if host.up else (None, [])
+        return {**tables(self._program(node).program_ir, read, recent, now, given.get("table", "")), "rules": timed, "counts": counted}
 
     def view(self, name: str, question: str, given: Mapping[str, str]) -> Any:
         """What the programs show in a view: "now", or at "moments" all over the run, each with its time."""

@@ -184,7 +184,7 @@ function shortNames(ids) {
     if (!up(one, n)) return say(`Its last message came at ${clock(one.downs.filter(([from]) => from < end(n)).at(-1)[0])}. `, one.trouble ? `${one.trouble}. ` : "", "Choose an earlier time to see what it did.");
     if (!held || held.node !== my.node) return say("Asking the node …");
     if (!held.holds) return say(held.error, held.hint ? h("p", {}, held.hint) : null);
-    const { tables: found, table, rules } = held.holds, all = sorted(found), shown = my.many ? all : all.slice(0, ROWS);
+    const { tables: found, table, rules, counts } = held.holds, all = sorted(found), shown = my.many ? all : all.slice(0, ROWS);
     if (!my.many && table && !shown.some(([name]) => name === table.name)) shown.push(...all.filter(([name]) => name === table.name));
     return [who,
       h("div", { class: "part" }, h("h3", {}, "Tables", h("small", {}, told.live && my.moment !== null ? "as they are now, last changed first" : "last changed first")), h("div", { class: "acts" },
@@ -192,7 +192,7 @@ function shortNames(ids) {
         all.length > shown.length ? h("button", { class: "act", "data-key": "act:more", style: "border-color:transparent;background:none", onclick: () => { my.many = true; show(); } }, h("span", { class: "none" }, `and ${all.length - shown.length} more`)) : null)),
       table ? h("div", { class: "part" }, rowsOf(table)) : null,
       my.why ? h("div", { class: "part" }, h("h3", {}, "Why"), my.why.said ? h("p", { class: "none" }, my.why.said, my.why.hint ? [": ", h("code", {}, my.why.hint)] : null) : h("ul", { class: "why" }, why(my.why, my.why.root, { fold: 3 }))) : null,
-      h("div", { class: "part" }, h("h3", {}, "Rules", h("small", {}, "by time")), rules ? meters(rules) : h("p", { class: "none" }, "To see times, create the program with ", h("code", {}, "profile=True"), ", or start its command with ", h("code", {}, "--set profile=1"), "."))];
+      h("div", { class: "part" }, h("h3", {}, "Rules", h("small", {}, rules ? "by time" : "by new rows")), meters(rules || counts || []), rules ? null : h("p", { class: "none" }, "To see times, create the program with ", h("code", {}, "profile=True"), ", or start its command with ", h("code", {}, "--set profile=1"), "."))];
   }
 
   function rowsOf(table) {
@@ -212,11 +212,12 @@ function shortNames(ids) {
     if (text === my.find && node === my.node && table === my.table) { my.found = { ...found, at: Date.now() }; show(); }
   }
 
+  /** Rules with their runs and time, or with their new rows only. */
   function meters(rules) {
-    if (!rules.length) return h("p", { class: "none" }, "No rule has run yet.");
-    const total = rules[0][5];
+    if (!rules.length) return h("p", { class: "none" }, "No rule has found a row yet.");
+    const total = rules[0].at(-1);
     return rules.slice(0, 7).map(([label, place, head, text, runs, took]) => h("button", { class: "meter", "data-key": `rule:${text}`, "aria-pressed": String(my.rule === text), onclick: () => { my.rule = my.rule === text ? null : text; show(); } },
-      h("code", {}, `${label} → ${short(head)}`), h("span", {}, `${runs.toLocaleString("en")}×`), h("span", {}, took < 0.0995 ? `${+(took * 1000).toPrecision(2)} ms` : `${+took.toPrecision(3)} s`), h("i", { style: `width:${(100 * took) / total}%` }), my.rule === text ? h("pre", { class: "rule", style: "grid-column:1/-1" }, h("small", {}, place), layout(text)) : null));
+      h("code", {}, `${label} → ${short(head)}`), h("span", {}, took === undefined ? "" : `${runs.toLocaleString("en")}×`), h("span", {}, took === undefined ? count(runs, "row") : took < 0.0995 ? `${+(took * 1000).toPrecision(2)} ms` : `${+took.toPrecision(3)} s`), h("i", { style: `width:${(100 * (took ?? runs)) / total}%` }), my.rule === text ? h("pre", { class: "rule", style: "grid-column:1/-1" }, h("small", {}, place), layout(text)) : null));
   }
 
   async function explain(collection, key) {

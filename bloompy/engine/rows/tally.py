@@ -1,0 +1,62 @@
+"""How many new rows each rule of an instance has found. Evaluators keep a tally only after somebody has asked for it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from itertools import islice
+from typing import Any, TypeAlias
+
+from bloompy.engine.tick import PlainRow
+from bloompy.ir.nodes import Program, Rule
+
+Found: TypeAlias = dict[int, int]
+"""Numbers of rows, by the position of a rule in its program. Rules that the evaluator adds for itself have the position -1."""
+
+
+class Tally:
+    """See the module.
+
+    Attributes:
+        program: the program whose rules it counts.
+        found: the rows of the tick under way. Generated code holds this dictionary, so it is never replaced.
+        last: the rows of the last committed tick.
+        totals: the rows of all committed ticks, by the position of the rule; the last entry is for the position -1.
+    """
+
+    def __init__(self, program: Program) -> None:
+        self.program = program
+        self.found: Found = {}
+        self.last: Found = {}
+        self.totals = [0] * (len(program.rules) + 1)
+
+    def commit(self) -> None:
+        """The tick has happened, so its rows count."""
+        totals, self.last = self.totals, self.found.copy()
+        self.found.clear()
+        for number, rows in self.last.items():
+            totals[number] += rows
+
+    def roll_back(self) -> None:
+        """The tick has not happened."""
+        self.found.clear()
+
+
+def is_listed(rule: Rule) -> bool:
+    """Whether people are told its count: not that of an invariant, or of the rules that bloompy adds for lattices and soft tables."""
+    return rule.kind != "invariant" and rule.statement >= 0 and "refreshing" not in rule.made
+
+
+def count_new(found: Found, held: Mapping[Any, PlainRow], rows: Mapping[Any, PlainRow], ends: Iterable[tuple[int, int]]) -> None:
+    """Count the rows that are not held yet, where several rules have filled one dictionary in turn.
+
+    Args:
+        found: gets the numbers.
+        held, rows: by key.
+        ends: for each rule its position, and how many rows there were after it.
+    """
+    items, start = iter(rows.items()), 0
+    for number, end in ends:
+        for key, row in islice(items, end - start):
+            if held.get(key) != row:
+                found[number] = found.get(number, 0) + 1
+        start = end
