@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Mapping
+from itertools import compress, count
+from operator import ne
+from typing import TypeAlias
 
 from bloompy.analysis.dependencies import references
 from bloompy.analysis.strata import with_following
@@ -12,6 +15,9 @@ from bloompy.engine.rows.tally import Found, Tally, is_listed
 from bloompy.engine.tick import Batch, Commit, PlainRow, Tick, Told
 from bloompy.ir.nodes import Program, Rule
 from bloompy.schema import Key
+
+Around: TypeAlias = tuple[Found, Found]
+"""The totals before a tick, and after it."""
 
 
 class Fired:
@@ -26,7 +32,7 @@ class Fired:
         self._counting: Evaluator | None = None
         self._names: dict[str, dict[int, tuple[str, int]]] = {}  # by scratch and position of a rule, the key of its row
         self._read: list[str] = []  # the scratches that rules read
-        self._last: Found = {}
+        self._last: Around = [], []
         self._shown: dict[str, dict[Key, PlainRow]] = {}
 
     def read(self, collection: str) -> Mapping[Key, PlainRow]:
@@ -45,8 +51,9 @@ class Fired:
         if self._read:
             given = {name: tuple(rows) for name in self._read if (rows := self._rows(name, before))}
             batch = Batch(batch.step, batch.now, batch.rand, batch.changes, {**batch.events, **given})
+        totals = self._tally.totals
         tick = evaluator.tick(batch, commit)
-        last = self._last = self._tally.last
+        last = self._last = totals, self._tally.totals
         self._shown = {}
         return Tick(tick.step, tick.now, tick.sent, lambda: self._told(tick, before, last))
 
@@ -61,13 +68,15 @@ class Fired:
         self._read = [name for name in scratches if any(name in read for read in reads)]
         self._counting = evaluator
 
-    def _rows(self, scratch: str, found: Found) -> list[PlainRow]:
+    def _rows(self, scratch: str, around: Around) -> list[PlainRow]:
         names, rows = self._names[scratch], dict[tuple[str, int], int]()
-        for number in sorted(found.keys() & names.keys()):
-            rows[names[number]] = rows.get(names[number], 0) + found[number]
-        return [(*key, count) for key, count in rows.items()]
+        before, after = around
+        for number in compress(count(), map(ne, before, after)):  # of hundreds of rules, few find rows in a tick
+            if number in names:
+                rows[names[number]] = rows.get(names[number], 0) + after[number] - before[number]
+        return [(*key, found) for key, found in rows.items()]
 
-    def _told(self, tick: Tick, before: Found, last: Found) -> Told:
+    def _told(self, tick: Tick, before: Around, last: Around) -> Told:
         """What a tick has changed, with the counts as Python reads them."""
         inserted, deleted = dict(tick.inserted), dict(tick.deleted)
         for name in self._names:

@@ -58,7 +58,13 @@ class Whole:
     """
 
     def __init__(
-        self, prepared: Prepared, workspace: Workspace, components: Sequence[Fixpoint], gather: Gather, replace: Replace, found: Found | None
+        self,
+        prepared: Prepared,
+        workspace: Workspace,
+        components: Sequence[Fixpoint],
+        gather: Gather,
+        replace: Replace,
+        found: Found | None,
     ) -> None:
         self._prepared, self._workspace = prepared, workspace
         self.variables = prepared.variables
@@ -92,7 +98,7 @@ class Whole:
         self.count(found)
 
     def count(self, found: Found | None) -> None:
-        """Make the function: one that counts the new rows of each rule into a dictionary, or one that does not count."""
+        """Make the function: one that counts the new rows of each rule in a list, or one that does not count."""
         code = self._prepared.whole if found is None else self._prepared.whole_counting
         self._names["_tally"], self._columns = found, []
         exec(code, self._names)

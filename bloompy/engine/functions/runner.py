@@ -108,9 +108,8 @@ class Runner:
 
     def count(self, rows: int) -> None:
         """Note that the rule has found so many new rows, if the instance counts."""
-        if rows and (found := self.found) is not None:
-            number = self.derivation.number
-            found[number] = found.get(number, 0) + rows
+        if self.found is not None:
+            self.found[self.derivation.number] += rows
 
     # -- the forms
 
@@ -149,7 +148,7 @@ class Runner:
             self.annotate(error)
             raise
         if self.found is not None and new:
-            self.count(len(new))
+            self.found[self.derivation.number] += len(new)
 
     def listed(
         self, driver: int | None, driven: Iterable[PlainRow], out: Any, before: bool, skip: Mapping[int, Any] | None = None

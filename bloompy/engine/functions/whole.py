@@ -48,7 +48,7 @@ class Writer:
 
     Args:
         lowered: the program. The agenda's updates are its components, invariants, targets and channels, in this order.
-        counting: the function also puts the number of each rule's new rows into `_tally` (`rows.tally.Found`).
+        counting: the function also adds the number of each rule's new rows to `_tally` (`rows.tally.Found`).
 
     Attributes:
         names: by relation of this tick's rows, the variable that has them; other relations keep their rows themselves.
@@ -66,7 +66,6 @@ class Writer:
         self.beside: list[str] = []  # further variables: rows of this tick that go beside others
         self.derivations = [one for component in lowered.components for one in component.derivations]
         self.numbers = {id(one): i for i, one in enumerate(self.derivations)}
-        self.twice = {one.number for one in self.derivations if one.standing}  # a view may have counted for these before
         self.tables: dict[str, str] = {}  # by relation, the variable that has it: the same in all functions
         self.places = {name: i for i, name in enumerate(self.relations)}
         components = [*enumerate(lowered.components)]
@@ -192,11 +191,10 @@ class Writer:
         """A call, and what counts the rows that it adds to a variable. `Runner.put` counts for the rules that overlays drive."""
         if not self.counting or derivation.overlays:
             return [call]
-        number = derivation.number
-        before = f"_tally.get({number}, 0) + " if number in self.twice else ""
+        count = f"_tally[{derivation.number}] += len({variable})"
         if empty:
-            return [call, f"if {variable}: _tally[{number}] = {before}len({variable})"]
-        return [f"_had = len({variable})", call, f"if len({variable}) > _had: _tally[{number}] = {before}len({variable}) - _had"]
+            return [call, f"if {variable}: {count}"]
+        return [f"_had = len({variable}) if {variable} else 0", call, f"if {variable}: {count} - _had"]
 
     def _end(self, derivation: Derivation, rows: str) -> list[str]:
         """What notes how many rows there are after a rule, for `_count_new`."""

@@ -18,7 +18,7 @@ from bloompy.analysis.dependencies import reads_tick, references
 from bloompy.analysis.strata import strata
 from bloompy.engine.reference.query import Query
 from bloompy.engine.rows import rounds
-from bloompy.engine.rows.tally import Found, Tally
+from bloompy.engine.rows.tally import Tally
 from bloompy.engine.tick import Batch, Change, Commit, Durable, Environment, Expiry, PlainRow, Tick, Waiting
 from bloompy.errors import InvariantViolation, KeyConflict, RowError
 from bloompy.ir.nodes import Collection, Program, Rule
@@ -197,13 +197,14 @@ class Naive:
             commit(durable)
         self._state = after
         if self._tally:
-            self._tally.found.update(found)
+            for number, rows in found.items():
+                self._tally.found[number] += rows
             self._tally.commit()
         return tick
 
     # -- counts
 
-    def _found(self, facts: Facts, batch: Batch) -> Found:
+    def _found(self, facts: Facts, batch: Batch) -> dict[int, int]:
         """How many rows each rule finds that did not stand before, and did not come from outside. Of several rules the first counts."""
         known = {name: set(rows.values()) for name, rows in self._begin(batch).rows.items()}
         for name, rows in self._state.standing.rows.items():

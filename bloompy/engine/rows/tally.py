@@ -9,8 +9,8 @@ from typing import Any, TypeAlias
 from bloompy.engine.tick import PlainRow
 from bloompy.ir.nodes import Program, Rule
 
-Found: TypeAlias = dict[int, int]
-"""Numbers of rows, by the position of a rule in its program. Rules that the evaluator adds for itself have the position -1."""
+Found: TypeAlias = list[int]
+"""Numbers of rows, by the position of a rule in its program. The last entry, -1, is for the rules that the evaluator adds for itself."""
 
 
 class Tally:
@@ -18,27 +18,22 @@ class Tally:
 
     Attributes:
         program: the program whose rules it counts.
-        found: the rows of the tick under way. Generated code holds this dictionary, so it is never replaced.
-        last: the rows of the last committed tick.
-        totals: the rows of all committed ticks, by the position of the rule; the last entry is for the position -1.
+        found: the rows of all ticks, with those of the tick under way. Generated code holds this list, so it is never replaced.
+        totals: the rows of all committed ticks. Each tick makes a new list, which nobody changes.
     """
 
     def __init__(self, program: Program) -> None:
         self.program = program
-        self.found: Found = {}
-        self.last: Found = {}
-        self.totals = [0] * (len(program.rules) + 1)
+        self.found: Found = [0] * (len(program.rules) + 1)
+        self.totals = self.found.copy()
 
     def commit(self) -> None:
         """The tick has happened, so its rows count."""
-        totals, self.last = self.totals, self.found.copy()
-        self.found.clear()
-        for number, rows in self.last.items():
-            totals[number] += rows
+        self.totals = self.found.copy()
 
     def roll_back(self) -> None:
         """The tick has not happened."""
-        self.found.clear()
+        self.found[:] = self.totals
 
 
 def is_listed(rule: Rule) -> bool:
@@ -58,5 +53,5 @@ def count_new(found: Found, held: Mapping[Any, PlainRow], rows: Mapping[Any, Pla
     for number, end in ends:
         for key, row in islice(items, end - start):
             if held.get(key) != row:
-                found[number] = found.get(number, 0) + 1
+                found[number] += 1
         start = end

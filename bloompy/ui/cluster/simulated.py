@@ -13,7 +13,7 @@ from bloompy.engine.provenance.told import told
 from bloompy.engine.tick import PlainRow, Tick
 from bloompy.errors import UsageError
 from bloompy.program import Bloom, machine_of
-from bloompy.runtime.instance import busy_rules, Read, find, key_of_json, kind_of, leader_in, rules, schema_in, tables, view
+from bloompy.runtime.instance import Read, busy_rules, find, key_of_json, kind_of, leader_in, rules, schema_in, tables, view
 from bloompy.runtime.looking import FOLLOWED
 from bloompy.runtime.recent import Recent
 from bloompy.sim.events import Event
