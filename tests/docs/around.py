@@ -95,6 +95,7 @@ AROUND = {
     "bloompy.std.system_r.join_orders": _GRAPH + "from bloompy.std import join_orders\nroutes = Routes()\nSAMPLE\n",
     "bloompy.stages.making.staged": _STAGES,
     "bloompy.stages.tracing.traced": _STAGES,
+    "bloompy.monitoring.counting.counts": _GRAPH + "from bloompy.monitoring import counts\nSAMPLE\n",
     "bloompy.stages.places.writing": """
 from bloompy import Bloom, module, rule, scratch, table
 from bloompy.std import Mirror
