@@ -3,13 +3,19 @@
 from __future__ import annotations
 
 from functools import cache
+from operator import itemgetter
 
 import pytest
 
+from benchmarks.join_order import Pair, Star, in_orders, questions
 from bloompy import Bloom
+from bloompy.engine.columnar.codes import Codes
+from bloompy.engine.columnar.columns import Column, Columns
+from bloompy.engine.columnar.loaded import Loaded, load
 from bloompy.engine.planning.lower import lower
 from bloompy.engine.planning.plan import Measured, Step, Test, layouts_of, plan
 from bloompy.engine.planning.types import ANY, Scope, column_types, value_of
+from bloompy.engine.rows.pages import Pages
 from bloompy.engine.rows.relation import Kind, Relation
 from bloompy.errors import UnsupportedStatement
 from bloompy.ir.nodes import Condition, Exists
@@ -135,6 +141,33 @@ def test_sizes_are_those_of_the_first_plan_also_for_who_explains_it():
     assert (looked("r", ()), looked("r", (1,)), looked("r", (0,))) == (0, 4, 0)  # powers of two
     rows.place([(7, 7)], ignored, ignored)
     assert measured("r", (1,)) == 2  # who looked has left no trace
+
+
+@pytest.mark.parametrize("kept", ["as rows", "packed", "in columns"])
+def test_a_sample_tells_how_many_rows_a_value_finds(kept):
+    """Columns: unique; equal values lie together; values take turns; one value."""
+    rows = [(i, i // 128, i % 64, 0) for i in range(8_192)]
+    relation = Relation("r", Kind.STANDING, itemgetter(0))
+    if kept == "in columns":
+        load(relation, Columns(tuple(Column.of(column, Codes()) for column in zip(*rows, strict=True)), len(rows)), None)
+    else:
+        relation.rows = Pages(rows, 1) if kept == "packed" else {row[0]: row for row in rows}
+    measured = Measured({"r": relation})
+    assert [measured("r", columns) for columns in [(0,), (1,), (2,), (3,), (0, 3), (2, 3)]] == [1, 128, 128, 8_192, 1, 128]
+    assert not relation.indexes and isinstance(relation, Loaded) == (kept == "in columns")
+    assert kept != "packed" or all(type(page) is bytes for page in relation.rows._pages)
+
+
+def test_a_sample_of_a_packed_table_has_rows_whose_keys_have_no_order():
+    pages = Pages([(i, "number") for i in range(100)] + [(i + 0.5, "other") for i in range(100)], 1)
+    sample = pages.rows_at(range(0, 200, 2))
+    assert len(set(sample)) == len(sample) > 80 and sum(kind == "other" for _, kind in sample) == 50
+
+
+@pytest.mark.parametrize("program", [Star, Pair])
+def test_a_join_takes_as_many_instructions_in_every_order(program):
+    counts = [one.total() for one in in_orders(program, questions, (0, 1, 5))]
+    assert 0 < max(counts) <= 1.1 * min(counts), counts
 
 
 def path_of(edges: int) -> Bloom:

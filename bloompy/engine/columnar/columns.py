@@ -8,7 +8,7 @@ from operator import itemgetter
 from typing import Any
 
 import numpy as np
-from attrs import define, frozen
+from attrs import define, evolve, frozen
 
 from bloompy.base.garbage import without_collection
 from bloompy.engine.columnar.codes import Array, Codes, whole_numbers
@@ -77,6 +77,10 @@ class Columns:
             if not self.columns or not self.length:
                 return [()] * self.length
             return list(zip(*self._lists(), strict=True))
+
+    def rows_at(self, positions: Sequence[int]) -> list[tuple[Any, ...]]:
+        """The rows at some positions."""
+        return Columns(tuple(evolve(one, values=one.values[list(positions)]) for one in self.columns), len(positions)).rows()
 
     def rows_of(self, row: type[tuple[Any, ...]]) -> list[Any]:
         """The rows as instances of a class of tuples, made without plain ones in between."""

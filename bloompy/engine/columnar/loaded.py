@@ -38,6 +38,10 @@ class Loaded(Relation):
         """Number of rows."""
         return len(self.columns)
 
+    def rows_at(self, positions: Sequence[int]) -> list[PlainRow]:
+        """As of `Relation`; it makes no other rows."""
+        return self.columns.rows_at(positions)
+
     @property
     def changed(self) -> bool:
         """Whether something was inserted or deleted in this tick."""

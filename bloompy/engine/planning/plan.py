@@ -18,6 +18,7 @@ from bloompy.engine.planning.deadline import Deadline, deadline_of, of_row
 from bloompy.engine.planning.lower import Declared, Lowered
 from bloompy.engine.planning.types import Scope, column_types, equals_itself, value_of
 from bloompy.engine.rows.relation import Kind, Relation
+from bloompy.engine.rows.sampling import positions, rows_per_value
 from bloompy.ir.equal import column_of
 from bloompy.ir.nodes import Clause, Condition, Exists, Expression, Iterate, Lookup, Python, Scan
 from bloompy.ir.walk import free_names, target_names, walk
@@ -78,7 +79,8 @@ Step: TypeAlias = Drive | ScanAll | Find | Probe | Flatten | Test
 class Measured:
     """Sizes as they are when the planner first asks; kept, so that a plan that is made again is the same.
 
-    They are powers of two: a plan does not need more, and instances of like sizes have the same plans.
+    They are powers of two: a plan does not need more, and instances of like sizes have the same plans. An index tells how many rows a value
+    finds. Where there is none yet, a sample does.
 
     Args:
         relations: what is measured.
@@ -92,10 +94,7 @@ class Measured:
     def __call__(self, relation: str, columns: tuple[int, ...]) -> float:
         size = self._known.get((relation, columns))
         if size is None:
-            held = self._relations[relation]
-            index = held.indexes.get(columns, ())
-            size = _power_of_two(held.size / (len(index) or 1)) if index or not columns else 0.0
-            self._known[relation, columns] = size
+            size = self._known[relation, columns] = _power_of_two(_rows_found(self._relations[relation], columns))
         return size
 
     def forget(self) -> None:
@@ -105,6 +104,19 @@ class Measured:
     def copy(self) -> Measured:
         """One that knows as much, to ask without leaving a trace."""
         return Measured(self._relations, self._known)
+
+
+_TELLING_ROWS = 32
+"""Fewer rows say little about those to come, so the planner does not sample them."""
+
+
+def _rows_found(relation: Relation, columns: tuple[int, ...]) -> float:
+    size = relation.size
+    if not columns:
+        return size
+    if index := relation.indexes.get(columns):
+        return size / len(index)
+    return rows_per_value(relation.rows_at(positions(size)), columns, size) if size >= _TELLING_ROWS else 0.0
 
 
 def _power_of_two(size: float) -> float:
@@ -197,10 +209,16 @@ class _Test:
 
 @frozen(order=True)
 class _Rank:
-    """How good it is to take a clause next: the class, then the bindings to expect, then the place in the text."""
+    """How good it is to take a clause next, among those of one class.
 
-    level: int
+    Attributes:
+        expected: bindings, if small relations grow.
+        measured: rows that the step finds now.
+        position: in the text. Where the rows say nothing yet, the author may know better.
+    """
+
     expected: float
+    measured: float
     position: int
 
 
@@ -232,10 +250,12 @@ class _Planner:
 
     def take_next(self) -> None:
         """Place the scan or the flat map that promises the fewest bindings."""
-        best = min(map(self._rank, self.unplaced))
-        if best.level > _BY_KEY and self.test_all():
+        levels = {i: self._level(i) for i in self.unplaced}
+        level = min(levels.values())
+        if level > _BY_KEY and self.test_all():
             return  # what was tested may have opened a better way
-        position = best.position
+        best = [i for i in levels if levels[i] == level]
+        position = min(best, key=self._rank) if len(best) > 1 else best[0]  # without a choice, nothing is measured
         clause = self.unplaced[position]
         if isinstance(clause, Iterate):
             self._place(position, Flatten(clause))
@@ -302,20 +322,30 @@ class _Planner:
 
     # -- which is next
 
-    def _rank(self, i: int) -> _Rank:
+    def _level(self, i: int) -> int:
         clause = self.unplaced[i]
         if isinstance(clause, Iterate):
-            return _Rank(_ITEMS if self._is_ready(i) else _NOT_YET, 0, i)
-        if not self.layouts[clause.collection].schema.key_indexes:
-            return _Rank(_BY_KEY, 0, i)
-        columns = self._reached(clause, {one.column for one in self._usable(i, self.bound)})
+            return _ITEMS if self._is_ready(i) else _NOT_YET
+        layout, columns = self.layouts[clause.collection], self._columns(i, self.bound)
+        if not layout.schema.key_indexes or columns == layout.schema.key_indexes:
+            return _BY_KEY
         if columns:
-            by_key = columns == self.layouts[clause.collection].schema.key_indexes
-            level = _BY_KEY if by_key else _ITEMS if self._items_lead_to_its_key(i) else _BY_INDEX
-            return _Rank(level, self._expected(clause, columns), i)
-        passing = self.layouts[clause.collection].kind is Kind.TRANSIENT
-        level = _EVENTS if passing and not self._items_lead_to_its_key(i) else _ALL
-        return _Rank(level, self._expected_beyond(i), i)
+            return _ITEMS if self._items_lead_to_its_key(i) else _BY_INDEX
+        return _EVENTS if layout.kind is Kind.TRANSIENT and not self._items_lead_to_its_key(i) else _ALL
+
+    def _rank(self, i: int) -> _Rank:
+        clause = self.unplaced[i]
+        if isinstance(clause, Iterate) or not self.layouts[clause.collection].schema.key_indexes:
+            return _Rank(0, 0, i)
+        if columns := self._columns(i, self.bound):
+            return _Rank(self._expected(clause, columns), max(1, self._measured(clause, columns)), i)
+        return _Rank(self._expected_beyond(i), max(_TELLING_ROWS, self._measured(clause, ())), i)
+
+    def _columns(self, i: int, bound: frozenset[str]) -> tuple[int, ...]:
+        """The columns by which a scan is read when some names are bound."""
+        clause = self.unplaced[i]
+        assert isinstance(clause, Scan)
+        return self._reached(clause, {one.column for one in self._usable(i, bound)})
 
     def _items_lead_to_its_key(self, i: int) -> bool:
         """Whether a flat map that can come next leads to one row: `for n in range(2) for x in self.c if x.key == n and x.of == y`."""
@@ -325,7 +355,7 @@ class _Planner:
         for j, other in self.unplaced.items():
             if isinstance(other, Iterate) and self._is_ready(j):
                 bound = self.bound | frozenset(target_names(other.target))
-                if self._reached(clause, {one.column for one in self._usable(i, bound)}) == key:
+                if self._columns(i, bound) == key:
                     return True
         return False
 
@@ -339,14 +369,18 @@ class _Planner:
         return key if key and columns >= set(key) else tuple(sorted(columns))
 
     def _expected(self, scan: Scan, columns: tuple[int, ...]) -> float:
-        """How many rows of a relation have given values in some columns."""
+        """How many rows of a relation have given values in some columns, if it grows."""
         kind, schema = self.layouts[scan.collection].kind, self.layouts[scan.collection].schema
         least = _EVENT_ROWS if kind is Kind.TRANSIENT else _TABLE_ROWS
         if not columns:
-            return max(least, self.sizes(scan.collection, ()))
+            return max(least, self._measured(scan, ()))
         known = set(columns)
         missing = [1 - len(known & set(all_of)) / len(all_of) for all_of in (schema.key_indexes, range(schema.width)) if all_of]
-        return max(float(least ** min(missing)), self.sizes(scan.collection, columns))
+        return max(float(least ** min(missing)), self._measured(scan, columns))
+
+    def _measured(self, scan: Scan, columns: tuple[int, ...]) -> float:
+        """How many have them now."""
+        return 1.0 if columns == self.layouts[scan.collection].schema.key_indexes else self.sizes(scan.collection, columns)
 
     def _expected_beyond(self, i: int) -> float:
         """How many bindings to expect when all rows of a relation are taken next and then what they lead to."""
@@ -356,8 +390,7 @@ class _Planner:
         expected = self._expected(clause, ())
         for j, other in self.unplaced.items():
             if j != i and isinstance(other, Scan):
-                columns = {one.column for one in self._usable(j, bound)}
-                expected *= self._expected(other, self._reached(other, columns))
+                expected *= self._expected(other, self._columns(j, bound))
         return expected
 
     def _usable(self, i: int, bound: frozenset[str]) -> list[_Equality]:

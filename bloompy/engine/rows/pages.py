@@ -12,10 +12,11 @@ from __future__ import annotations
 import marshal
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Iterator, MutableMapping, Sequence, ValuesView
-from itertools import chain
+from itertools import chain, groupby
 from operator import itemgetter, ne
 from typing import Any, TypeAlias
 
+from bloompy.engine.rows.sampling import picked
 from bloompy.engine.tick import PlainRow
 from bloompy.schema import Key
 
@@ -136,6 +137,16 @@ class Pages(MutableMapping[Key, PlainRow]):
         for number in range(0, len(self._pages), len(self._pages) // 16 + 1):
             page = self._pages[number]
             yield marshal.loads(page) if type(page) is bytes else page
+
+    def rows_at(self, positions: Sequence[int]) -> list[PlainRow]:
+        """A sample: the rows near ascending positions, as if all pages were equally full. It leaves the pages packed."""
+        found = list(picked(self._others.values(), (at - self._length for at in positions if at >= self._length)))
+        places = (divmod(at * len(self._pages), self._length) for at in positions if at < self._length)
+        for number, within in groupby(places, itemgetter(0)):
+            page = self._pages[number]
+            rows = marshal.loads(page) if type(page) is bytes else page
+            found += picked(rows, dict.fromkeys(rest * len(rows) // self._length for _, rest in within))
+        return found
 
     def _regular(self) -> Iterator[PlainRow]:
         for page in list(self._pages):

@@ -8,7 +8,7 @@ the tick began.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from enum import Enum
 from operator import itemgetter
 from typing import Any, TypeAlias
@@ -17,6 +17,7 @@ from bloompy.base.display import counted
 from bloompy.engine.rows import pages
 from bloompy.engine.rows.deadlines import Due
 from bloompy.engine.rows.pages import PagedIndex, Pages
+from bloompy.engine.rows.sampling import picked
 from bloompy.engine.tick import PlainRow
 from bloompy.errors import UnorderableValues
 from bloompy.schema import Key, Schema
@@ -103,6 +104,11 @@ class Relation:
     def size(self) -> int:
         """Number of rows."""
         return len(self.rows)
+
+    def rows_at(self, positions: Sequence[int]) -> list[PlainRow]:
+        """A sample: the rows at ascending positions."""
+        rows: Any = self.rows
+        return rows.rows_at(positions) if type(rows) is Pages else list(picked(rows.values(), positions))
 
     def index(self, columns: tuple[int, ...]) -> Index:
         """Rows by some columns, made when it is first asked for. O(rows) once, then O(1)."""
