@@ -16,6 +16,7 @@ from bloompy.analysis.monotonicity import clocks
 from bloompy.analysis.natures import CONSTANT, MOVES, Natures
 from bloompy.analysis.standing import standing, stands, transient
 from bloompy.analysis.strata import with_following
+from bloompy.analysis.unreadable import Unreadable, unreadable
 from bloompy.base.span import UNKNOWN, Span
 from bloompy.ir.nodes import Aggregate, Collection, Condition, Const, Program, Rule, Scan
 from bloompy.ir.walk import walk
@@ -170,12 +171,13 @@ class _Checker:
                 message = f"rows of {rule.head} stay when the rows of {one.collection} behind them are deleted"
                 hint = f"if they should go too, make {rule.head} a scratch; if they should stay, write <+ to say so"
                 yield Finding("warning" if shrinks else "note", "stays", rule.head, message, hint, one.span, rule.label)
+        dead = {one.table: one for one in unreadable(self.program)}
         for each in self.own():
             rules = self._fills.get(each.name, [])
             grows = self.natures.of[each.name] != CONSTANT and bool(each.schema.key_indexes)
             if each.kind == "table" and each.ttl_s is None and grows and rules and not any(rule.operator == "<-" for rule in rules):
                 message = "no rule deletes from it, so it needs more and more memory"
-                yield _of(each, "note", "only-grows", message, "delete rows that nobody needs any more")
+                yield _of(each, "note", "only-grows", message, _deleting(dead.get(each.name)))
 
     # -- sends
 
@@ -248,6 +250,15 @@ class _Checker:
 
 def _of(collection: Collection, level: Level, kind: str, message: str, hint: str) -> Finding:
     return Finding(level, kind, collection.name, f"{shown(collection.name)} ({collection.kind}): {message}", hint, collection.span)
+
+
+def _deleting(rows: Unreadable | None) -> str:
+    """What to do about a table that only grows."""
+    if rows is None:
+        return "delete rows that nobody needs any more"
+    if rows.hides_conflicts:
+        return f"if a key never comes again with other values, delete the rows that no rule can read any more: {rows.statement}"
+    return f"delete the rows that no rule can read any more, with the stage `reclaimed` or this line: {rows.statement}"
 
 
 def _is_false(clause: Condition) -> bool:

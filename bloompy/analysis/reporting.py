@@ -116,8 +116,9 @@ def _findings(findings: Iterable[Finding]) -> Iterator[str]:
         yield f"  {place(one.span)}: {one.message}   [{one.kind}]"
         if one.level == "warning":
             yield from (f"      {line}" for line in caret(one.span))
-        if one.kind not in told:
-            told.add(one.kind)
+        about = one.hint if one.kind == "only-grows" else one.kind  # such a hint may have a line for this very table
+        if about not in told:
+            told.add(about)
             yield f"      hint: {one.hint}"
 
 

@@ -13,13 +13,14 @@ from bloompy.stages.applying import Staging
 from bloompy.stages.calling import calling
 from bloompy.stages.declaring import declared
 from bloompy.stages.making import staged, until_same
+from bloompy.stages.reclaiming import reclaimed
 from bloompy.stages.stating import stated
 from bloompy.stages.tracing import traced
 
 if TYPE_CHECKING:
     from bloompy.stages.catalog import Catalog, Stage
 
-__all__ = ["Catalog", "Stage", "Staging", "calling", "declared", "staged", "stated", "traced", "until_same"]
+__all__ = ["Catalog", "Stage", "Staging", "calling", "declared", "reclaimed", "staged", "stated", "traced", "until_same"]
 
 
 def __getattr__(name: str) -> object:
