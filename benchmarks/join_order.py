@@ -88,7 +88,8 @@ def commits(make: Any) -> Callable[[], object]:
 
 def jobs(make: Any) -> Callable[[], object]:
     def run() -> None:
-        results = simulate(make, [SimulatedJob(maps=40, map_s=20, reduces=4, reduce_s=20)], SimulatedCluster(trackers=8, slow=1, tick_s=3.0))
+        job = SimulatedJob(maps=40, map_s=20, reduces=4, reduce_s=20)
+        results = simulate(make, [job], SimulatedCluster(trackers=8, slow=1, tick_s=3.0))
         if results[0].status != "SUCCEEDED":
             raise WrongResult(f"the job ended as {results[0].status}")
 
@@ -152,7 +153,7 @@ def of_application(name: str, found: list[Costs]) -> list[Figure]:
     worst, counts = max(by_rule.items(), key=lambda one: spread(one[1]))
     return [
         Figure(f"{name}, all rules: worst order / best", spread([one.total() for one in found]), "times", GOAL),
-        Figure(f"{name}, all rules: as written / each in its best order", found[0].total() / sum(map(min, by_rule.values())), "times", GOAL),
+        Figure(f"{name}, all rules: as written / each at its best", found[0].total() / sum(map(min, by_rule.values())), "times", GOAL),
         Figure(f"{name}, the statement where order matters most ({worst})", spread(counts), "times", GOAL),
         Figure(f"{name}, statements that ran", len(by_rule), ""),
         Figure(f"{name}, statements above {GOAL} times", sum(spread(one) > GOAL for one in by_rule.values()), ""),

@@ -81,6 +81,8 @@ self.out <= ((p.v, q.y) for p in self.a for q in self.b if """
                      for v in self.vote if v.slot == slot and v.ballot == t.ballot)""", None, "scan applied, scan told, flatten, find vote, test"),
         (TURNS + "self.out <= ((t.ballot, m.by) for t in self.told for n in range(t.upto) for m in self.named if m.number == n)", None,
          "scan told, flatten, find named"),
+        (TURNS + "self.out <= ((t.ballot, m.by) for m in self.named for t in self.told for n in range(t.upto) if m.number == n)", None,
+         "scan told, flatten, find named"),
         # a relation of one row comes first and needs no index
         (TURNS + "self.out <= ((m.by, a.slot) for m in self.asked for a in self.applied if m.ballot == a.slot)", None, "scan applied, scan asked, test"),
         # the smallest bucket comes first
@@ -154,14 +156,16 @@ def test_a_sample_tells_how_many_rows_a_value_finds(kept):
         relation.rows = Pages(rows, 1) if kept == "packed" else {row[0]: row for row in rows}
     measured = Measured({"r": relation})
     assert [measured("r", columns) for columns in [(0,), (1,), (2,), (3,), (0, 3), (2, 3)]] == [1, 128, 128, 8_192, 1, 128]
-    assert not relation.indexes and isinstance(relation, Loaded) == (kept == "in columns")
+    assert not relation.indexes
+    assert isinstance(relation, Loaded) == (kept == "in columns")
     assert kept != "packed" or all(type(page) is bytes for page in relation.rows._pages)
 
 
 def test_a_sample_of_a_packed_table_has_rows_whose_keys_have_no_order():
     pages = Pages([(i, "number") for i in range(100)] + [(i + 0.5, "other") for i in range(100)], 1)
     sample = pages.rows_at(range(0, 200, 2))
-    assert len(set(sample)) == len(sample) > 80 and sum(kind == "other" for _, kind in sample) == 50
+    assert len(set(sample)) == len(sample) > 80
+    assert sum(kind == "other" for _, kind in sample) == 50
 
 
 @pytest.mark.parametrize("program", [Star, Pair])

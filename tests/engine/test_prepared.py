@@ -138,7 +138,7 @@ def test_functions_are_shared_by_instances_of_like_sizes_only(made: list[str]) -
 
         @rule
         def join(self):
-            self.found <= ((f.k, m.w) for a in self.asked for m in self.many for f in self.few if f.v == m.v and f.k == a.k)
+            self.found <= ((f.k, m.w) for a in self.asked for m in self.many for f in self.few if m.v == a.k and f.k == a.k)
 
     def compiled(few: int, many: int) -> int:
         made.clear()

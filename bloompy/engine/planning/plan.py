@@ -387,6 +387,9 @@ class _Planner:
         clause = self.unplaced[i]
         assert isinstance(clause, Scan)
         bound = self.bound | frozenset(target_names(clause.target))
+        for j, needs in self.needs.items():
+            if j in self.unplaced and needs <= bound:  # the items of a flat map may lead further
+                bound |= frozenset(target_names(self.unplaced[j].target))
         expected = self._expected(clause, ())
         for j, other in self.unplaced.items():
             if j != i and isinstance(other, Scan):
