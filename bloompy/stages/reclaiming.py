@@ -9,8 +9,7 @@ from bloompy.stages.stating import stated
 def reclaimed(program: Program) -> Program:
     """Delete the rows that no rule can read any more. The stage adds the statements that `bloompy check` suggests.
 
-        class Cart(WrittenDown, stages=[reclaimed]):
-            "Forgets an item when the customer has removed it."
+        class Frugal(Cart, stages=[reclaimed]): "A cart that forgets what no rule can read."
 
     If every rule that reads `added` asks for `a not in self.removed`, and `removed` only grows, it adds
     `self.added <- (a for a in self.added if a in self.removed)`. Rules then derive and send the same rows as before.

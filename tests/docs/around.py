@@ -144,6 +144,7 @@ class Mail(Bloom):
     SAMPLE
 """,
     "bloompy.analysis.became.became": f"{_GRAPH}\nfrom bloompy.analysis.became import became\nRoutes = type(program)\nSAMPLE\n",
+    "bloompy.stages.reclaiming.reclaimed": f"{_CART}\nfrom bloompy.stages import reclaimed\nSAMPLE\n",
     "bloompy.analysis.checking.check": f"{_CART}\nfrom bloompy.analysis.checking import check\nSAMPLE\n",
     "bloompy.testing.confluence.check_confluence": f"{_CART}\nfrom bloompy.testing.confluence import check_confluence\nSAMPLE\n",
     "bloompy.lattices.base.Lattice": "from bloompy import lattice\nSAMPLE\n",

@@ -107,17 +107,21 @@ def test_a_table_that_may_still_be_read_stays(parts):
 
 def test_the_check_leaves_it_to_the_user_whether_keys_can_conflict():
     hint = hints(program_of(added="added = table('k -> v')", **OPEN))["added"]
-    assert hint.startswith("if a key never comes again") and hint.endswith("if a.k in self.closed)")
+    assert hint.startswith("if a key never comes again")
+    assert hint.endswith("if a.k in self.closed)")
 
 
 def test_the_report_has_the_line_of_each_table():
     report = str(check(program_of(also="kept = table('k, v')\nself.kept <= self.ask\nself.more <= (b for b in self.kept if b.k not in self.closed)")))
-    assert "self.added <- (" in report and "self.kept <- (" in report and report.count("delete rows that nobody needs") == 1
+    assert "self.added <- (" in report
+    assert "self.kept <- (" in report
+    assert report.count("delete rows that nobody needs") == 1
 
 
 def test_rows_go_and_the_program_stays_confluent():
     cart = staged(program_of(reading="self.seen <= (a for a in self.added if a not in self.removed)"), reclaimed)
-    assert check(cart).confluent and "added" not in hints(cart)
+    assert check(cart).confluent
+    assert "added" not in hints(cart)
     assert after(cart(), "add.insert((1, 1), (2, 2))", "remove.insert((1, 1))", "add.insert((1, 1))", "").added.rows() == {(2, 2)}
 
 
@@ -184,4 +188,5 @@ def compared(seed: int) -> str:
 @pytest.mark.parametrize("seeds", [range(30), pytest.param(range(30, 500), marks=pytest.mark.slow)])
 def test_random_programs_mean_the_same(seeds):
     found = Counter(map(compared, seeds))
-    assert found["freed"] > len(seeds) / 3 and found["same"] > len(seeds) / 6, found
+    assert found["freed"] > len(seeds) / 3, found
+    assert found["same"] > len(seeds) / 6, found
