@@ -14,7 +14,7 @@ from benchmarks.measure import Figure, add_small, show
 
 NAMES = [
     "import_time", "tick_cost", "chain", "get_by_key", "many_rules", "projection", "grouping", "tracing", "join_order",  # one tick
-    "incremental", "fqpath", "reachability", "operations",  # changes one a tick
+    "incremental", "fqpath", "reachability", "operations", "questions",  # changes one a tick
     "closure", "tc", "sg", "apsp", "points_to", "triangles",  # bulk fixpoints
     "memory", "file_memory", "replayed_leader", "store", "looking", "page",
     "requests", "group_commit", "wordcount", "flows",

@@ -45,6 +45,9 @@ class Port(Protocol):
     def count(self, collection: str) -> int:
         """How many there are."""
 
+    def ask(self, collection: str, columns: Mapping[str, Any]) -> frozenset[Any]:
+        """The rows with these values, derived first if the view needs a question."""
+
     def listen(self, collection: str, callback: Callable[[Any], object]) -> None:
         """Have a callback called with each row that begins to hold."""
 
@@ -108,6 +111,18 @@ class Collection(Generic[R, *Ts]):
     def rows(self) -> frozenset[R]:
         """All rows as a set."""
         return frozenset(self)
+
+    def ask(self, /, **columns: Any) -> frozenset[R]:
+        """All rows with these values: `program.may.ask(who="ann", thing="page 7")`.
+
+        If the stage `asked` derives the view only for questions, this runs a tick with all input that waits. The next `tick()` reports the
+        messages that this tick sent. Any other collection is read by an index, which the first question builds.
+
+        Raises:
+            UsageError: a column does not exist, or the stage needs another column. Or a node runs the program: use `Node.ask`.
+            Exception: whatever `tick()` raises.
+        """
+        return self._bound().ask(self.name, columns)
 
     def arrow(self) -> Any:
         """All rows as a `pyarrow.Table`, which pandas, polars and DuckDB can read.
@@ -323,8 +338,8 @@ class Expired(Collection[R, *Ts]):
 
 
 OWN_NAMES = frozenset(name for name in dir(Table) if name[0] != "_") | {"kind", "schema", "span", "said", "name"}
-OWN_NAMES |= {"durable", "delayed", "period", "past", "ask"}
-"""Attributes of handles, which hide columns of these names; `ask` is kept for later."""
+OWN_NAMES |= {"durable", "delayed", "period", "past"}
+"""Attributes of handles, which hide columns of these names."""
 
 # --- what one writes --------------------------------------------------------------------------------------------
 

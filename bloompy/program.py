@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal, TypeAlias
 import attrs
 
 from bloompy.analysis.dependencies import references
+from bloompy.analysis.questions import check_readers
 from bloompy.analysis.standing import check_soft
 from bloompy.analysis.strata import strata
 from bloompy.base.display import closest, counted
@@ -150,6 +151,7 @@ class Bloom:
         cls.program_ir = _finished(cls, collections)
         _Later.put(cls, "global_ir", lambda: _as_one_place(cls))
         cls.cluster_ir = _cluster_program(cls, collections)
+        check_readers(cls.program_ir, (*cls.program_ir.rules, *cls.cluster_ir.rules))
         strata(cls.program_ir)
         check_soft(cls.program_ir)
         kept.save(cls._own_rules)
@@ -233,11 +235,7 @@ class Bloom:
             )
         if now is not None and not _is_time(now):
             raise UsageError(f"tick(now={now!r}): this is not a time", hint="give seconds of the clock, or leave it out")
-        tick = machine.run(machine.take(machine.clock() if now is None else now))
-        for channel, rows in tick.sent.items():
-            _deliver(machine, machine.program.by_name[channel], rows)
-        machine.notify(tick)
-        return tick
+        return machine.tick_by_hand(now)
 
     def explain(self, part: str | None = None) -> Explanation:
         """Show how the program is evaluated: its strata, its indexes, and what each rule does when something changes.
@@ -353,17 +351,6 @@ def machine_of(program: Bloom) -> Machine:
         name = program.__name__ if isinstance(program, type) else "Program"
         raise UsageError(f"{program!r:.200} is not an instance of a Bloom class", hint=f"make one: {name}()")
     return program._machine
-
-
-def _deliver(machine: Machine, channel: nodes.Collection, rows: list[tuple[Any, ...]]) -> None:
-    if channel.kind == "stdio":
-        for row in rows:
-            print(row[0])
-    else:
-        address = channel.schema.address
-        for row in rows:
-            if address is None or row[address] == machine.me:
-                machine.deliver(channel.name, row)
 
 
 def _recording(make: Callable[[nodes.Program, Environment], Evaluator]) -> Callable[[nodes.Program, Environment], Evaluator]:
@@ -541,6 +528,7 @@ def _finished(cls: type[Bloom], collections: Mapping[str, nodes.Collection]) -> 
         return program
     from bloompy.stages.applying import added, applied  # most programs have none
 
+    check_readers(program, program.rules)  # of inner modules, before a stage marks the rules
     found = applied(program, _bound_stages(cls), _is_taken(cls))
     cls._added = added(program, found)
     return attrs.evolve(found, whole=partial(getattr, cls, "global_ir")) if has_places(found) else found

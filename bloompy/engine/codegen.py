@@ -194,6 +194,12 @@ class Codegen:
         relation = self._relations[collection]
         return relation.reading() if isinstance(relation, Loaded) else relation.rows
 
+    def indexed(self, collection: str, columns: tuple[int, ...]) -> Mapping[Any, Iterable[PlainRow]] | None:
+        """The rows of a table or a standing view by some columns, in an index that stays. None for other collections."""
+        relation = self._relations[collection]
+        plain = type(relation) is Relation and type(relation.rows) is dict and collection not in self._held
+        return relation.index(columns) if plain and relation.kind in (Kind.TABLE, Kind.STANDING) else None
+
     def pending(self) -> bool:
         """Whether the pending `<+ <- <+-` of the last tick would change something in the next."""
         return bool(self._ahead) or any(self._relations[name].kind is not Kind.TABLE for name in self._pending)

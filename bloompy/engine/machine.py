@@ -7,13 +7,15 @@ from __future__ import annotations
 
 import math
 import threading
-from collections.abc import Callable, Hashable, Mapping
+from collections.abc import Callable, Hashable, Iterable, Mapping
 from functools import partial
 from random import Random
 from typing import Any, cast
 
 from attrs import define
 
+from bloompy.analysis.questions import questions
+from bloompy.engine.answering import Question, answers, question_of
 from bloompy.engine.columnar.loaded import Reading
 from bloompy.engine.evaluator import Evaluator, Telling, tally_of
 from bloompy.engine.living import check_here, check_stored, moved, moved_rows
@@ -90,6 +92,9 @@ class Machine:
             from bloompy.engine.fired import Fired  # for few programs
 
             self._fired = Fired(lambda: self.evaluator)
+        self._questions: dict[str, list[Collection]] | None = None
+        self._unreported: dict[str, list[PlainRow]] = {}  # what the ticks of questions have sent
+        self._given_now: float | None = None
 
     def make_with(self, make: Callable[[Callable[[Program, Environment], Evaluator], Program, Environment], Evaluator]) -> None:
         """Have the evaluator, when it is needed, made by another function, which gets the class that would be it, too."""
@@ -303,6 +308,30 @@ class Machine:
                 self.on_tick(batch, tick)
             return tick
 
+    def tick_by_hand(self, now: float | None) -> Tick:
+        """Run a tick without a node. It also reports the messages that the ticks of questions have sent since the last one."""
+        tick = self.run(self.take(self.clock() if now is None else now))
+        self._given_now = now
+        for channel, rows in tick.sent.items():
+            self._send_here(self.program.by_name[channel], rows)
+        if self._unreported:
+            self._report_later(tick)
+            tick.sent, self._unreported = self._unreported, {}
+        self.notify(tick)
+        return tick
+
+    def _send_here(self, channel: Collection, rows: list[PlainRow]) -> None:
+        address = channel.schema.address
+        for row in rows:
+            if channel.kind == "stdio":
+                print(row[0])
+            elif address is None or row[address] == self.me:
+                self.deliver(channel.name, row)
+
+    def _report_later(self, tick: Tick) -> None:
+        for channel, rows in tick.sent.items():
+            self._unreported.setdefault(channel, []).extend(rows)
+
     def notify(self, tick: Tick) -> None:
         """Call back for every row that began to hold; raises the first exception of a callback when all have run."""
         if not self._listeners:
@@ -347,6 +376,38 @@ class Machine:
                 raise UsageError(f"the period of {collection.name!r} cannot be {seconds!r}", hint=f"give seconds, at least {_SHORTEST_S}")
             timers[collection.name] = Timer(float(seconds), now + seconds)
         return timers
+
+    # -- questions
+
+    def question(self, view: str, columns: Mapping[str, Any]) -> Question:
+        """A question to a collection. Raises UsageError for columns by which it cannot be asked."""
+        if self._questions is None:
+            self._questions = questions(self.program)
+        return question_of(self.program.by_name[view], self._questions.get(view, ()), columns)
+
+    def answers(self, view: str, asked: Iterable[Question]) -> list[frozenset[Any]]:
+        """The answers that the last tick has for some questions."""
+        with self.lock:
+            return answers(self.program.by_name[view], self.evaluator, asked)
+
+    def ask(self, collection: str, columns: Mapping[str, Any]) -> frozenset[Any]:
+        """The rows with these values. If they are derived only for questions, a tick does that."""
+        question = self.question(collection, columns)
+        if not question.scratch:
+            return self.answers(collection, [question])[0]
+        if self.on_stage is not None:
+            hint = f"write `await node.ask({collection!r}, …)`, or node.ask_sync({collection!r}, …)"
+            raise UsageError(f"{collection}.ask(…) needs a tick, but this program runs in a node, which ticks itself", hint=hint)
+        with self.lock:
+            self.deliver(question.scratch, question.row)
+            # If the caller sets the time of ticks, the clock must not fire timers or expire rows.
+            tick = self.run(self.take(self.clock() if self._given_now is None else self._given_now))
+            found = self.answers(collection, [question])[0]
+            for channel, rows in tick.sent.items():
+                self._send_here(self.program.by_name[channel], rows)
+            self._report_later(tick)
+        self.notify(tick)
+        return found
 
     # -- the port of the collection handles
 

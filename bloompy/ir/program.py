@@ -45,7 +45,7 @@ class Collection:
         past: what it was before, for older stores; names are full ones.
         packed: its rows take less memory, once they are many, and looks at them more time.
         ttl_s: a row of it that nobody has refreshed for so many seconds goes; None where rows stay.
-        of: of an "expired" collection, the table whose rows it holds when they go so.
+        of: of an "expired" collection, the table whose rows it holds when they go so; of a collection of questions, the view that answers.
         optional: of a "periodic", a param of 0 switches it off.
         records: its rows count as often as rules yield them, as in a `Flow` with `records=True`.
         counts: the instance fills it with the counts of the rules, for the stage `traced`.

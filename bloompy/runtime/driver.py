@@ -29,6 +29,7 @@ from bloompy.base.limits import Limits
 from bloompy.engine.machine import Machine
 from bloompy.engine.tick import Batch, Durable, Expiry, PlainRow, Tick
 from bloompy.interfaces import Clock, Codec, Store, Timer, Transport
+from bloompy.runtime.askers import Askers
 from bloompy.runtime.calls import Calls
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.habits import Habits
@@ -65,6 +66,7 @@ class Driver:
     ) -> None:
         self.machine, self.counters = machine, counters
         self.mailbox, self.calls = Mailbox(), Calls(machine.program)
+        self.askers = Askers(machine)
         self.outbox = Outbox(machine.program, machine.me, transport, codec, counters, self.mailbox.put, self.set_aside)
         self._codec, self._clock, self._transport, self._store, self._limits = codec, clock, transport, store, limits
         self._on_failure = on_failure
@@ -256,7 +258,10 @@ class Driver:
         self._follows_unsafe = self._unsafe
         self._fired = self._fired or not self._periodic.isdisjoint(batch.events)
         try:
-            return self.machine.run(batch, self._commit)
+            tick = self.machine.run(batch, self._commit)
+            if self.askers.waiting:
+                self.askers.read(batch)
+            return tick
         finally:
             counters.tick_s += counters.clock() - start
 
@@ -349,6 +354,8 @@ class Driver:
                     self.show(rows)
         if done:
             self.outbox.flush()
+        if done and self.askers.answered:
+            self.askers.release()
         for tick in done:
             self.calls.resolve(tick)
             try:
@@ -402,6 +409,7 @@ class Driver:
         self.counters.set_aside(channel, error)
         self.machine.dead_letter(channel, row, error)
         self.calls.fail(channel, row, error)
+        self.askers.fail(channel, row, error)
 
 
 def _is_due(due: float | None, now: float) -> bool:

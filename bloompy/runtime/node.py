@@ -290,6 +290,39 @@ class Node(Generic[P]):
         except LoopEnded:
             raise NodeStopped("the node was stopped") from None
 
+    async def ask(self, view: str, /, **columns: Any) -> frozenset[Any]:
+        """All rows of a view with these values: `await node.ask("may", who="ann", thing="page 7")`.
+
+        If the stage `asked` derives the view only for questions, the next tick answers, together with all other questions that wait.
+        Any other collection is read as the last tick left it.
+
+        Raises:
+            UsageError: the view or a column does not exist, the stage needs another column, or this is not the event loop of the node.
+            NodeStopped: the node stopped before it answered.
+            any error that made the question's tick fail.
+        """
+        driver = self._running()
+        if self._loop is not asyncio.get_running_loop():
+            raise UsageError("ask() only works in the event loop of its node", hint="use ask_sync() with a node started by plain `with`")
+        question = self._machine.question(driver.calls.collection(view).name, columns)
+        if not question.scratch:
+            return self._machine.answers(view, [question])[0]
+        answer: asyncio.Future[frozenset[Any]] = asyncio.get_running_loop().create_future()
+        driver.askers.ask(question, answer)
+        return await answer
+
+    def ask_sync(self, view: str, /, **columns: Any) -> frozenset[Any]:
+        """`ask` for nodes that you started with plain `with`. It blocks your thread, which can be any but the node's own."""
+        self._running()
+        if threading.get_ident() == self._ident:
+            raise UsageError("ask_sync() would block the node that must answer it", hint="use `await node.ask(…)`, or another thread")
+        assert self._loop is not None
+        try:
+            found: frozenset[Any] = done_in(self._loop, begun_in(self._loop, self.ask(view, **columns)))
+        except LoopEnded:
+            raise NodeStopped("the node was stopped") from None
+        return found
+
     # -- opening
 
     def _check_unused(self) -> None:
@@ -346,6 +379,7 @@ class Node(Generic[P]):
         if self._driver is not None:
             self._driver.stop()
             self._driver.calls.close(NodeStopped("the node was stopped"))
+            self._driver.askers.close(NodeStopped("the node was stopped"))
         self._machine.on_stage = None
         try:
             await self._transport.close()
@@ -358,6 +392,7 @@ class Node(Generic[P]):
         self._error = error
         if self._driver is not None:
             self._driver.calls.close(_stopped_by(error))
+            self._driver.askers.close(_stopped_by(error))
         self._ended.set()
 
     async def _watch(self) -> None:

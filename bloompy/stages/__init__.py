@@ -18,13 +18,14 @@ from bloompy.stages.stating import stated
 from bloompy.stages.tracing import traced
 
 if TYPE_CHECKING:
+    from bloompy.stages.asking import asked
     from bloompy.stages.catalog import Catalog, Stage
 
-__all__ = ["Catalog", "Stage", "Staging", "calling", "declared", "reclaimed", "staged", "stated", "traced", "until_same"]
+__all__ = ["Catalog", "Stage", "Staging", "asked", "calling", "declared", "reclaimed", "staged", "stated", "traced", "until_same"]
 
 
 def __getattr__(name: str) -> object:
-    """`Catalog` and `Stage` are loaded when they are first asked for: they are programs, and programs load this package."""
+    """`Catalog` and `Stage` are programs, and programs load this package. So they are loaded on first use, like the larger stages."""
     from bloompy.base.lazy import found_in
 
     return found_in(__name__, name)

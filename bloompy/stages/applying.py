@@ -93,9 +93,16 @@ def _localizes(stage: AnyStage) -> bool:
 
 
 def _through(program: Program, stages: Iterable[AnyStage], taken: Callable[[str], bool]) -> Program:
-    for stage in stages:
+    for stage in _together([*stages]):
         program = after(program, stage, taken)
     return program
+
+
+def _together(stages: Sequence[Any]) -> list[AnyStage]:
+    """All `asked` become one stage at the end: they share the views below, and must see the rules that other stages add."""
+    asking = [one for one in stages if hasattr(one, "__bloompy_together__")]
+    others = [one for one in stages if not hasattr(one, "__bloompy_together__")]
+    return [*others, asking[0].__bloompy_together__(asking)] if asking else others
 
 
 def after(program: Program, stage: AnyStage, taken: Callable[[str], bool] = lambda name: False) -> Program:

@@ -7,7 +7,7 @@ view is kept only where a rule reads it, in a subclass; else it is computed when
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any, Self
 
 import attrs
@@ -82,6 +82,10 @@ class _Now:
     def count(self, collection: str) -> int:
         """How many there are."""
         return len(self._paths())
+
+    def ask(self, collection: str, columns: Mapping[str, Any]) -> frozenset[Any]:
+        """The paths with these values."""
+        return frozenset(self._paths().ask(**columns))
 
     def stage(self, collection: str, operation: str, rows: tuple[Any, ...]) -> None:
         """It follows from the inodes."""
