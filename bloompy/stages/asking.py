@@ -170,8 +170,12 @@ class _Magic:
     def _resending(self, found: Program, partial: set[str]) -> str:
         """What negates or aggregates answers is transient (docs/meaning.md), so a message that was sent once would be sent in each tick."""
         edges, stands = [one for one in _edges(found) if found.by_name[one.head].kind != "table"], standing(self.program)
-        passing = {one.head for one in edges if not one.reference.monotone and one.reference.collection in partial}
-        passing = with_following(passing, lambda known: (one.head for one in edges if one.reference.collection in known))
+
+        def above(names: set[str]) -> set[str]:
+            return with_following(names, lambda known: (one.head for one in edges if one.reference.collection in known))
+
+        mixed = above(partial)
+        passing = above({one.head for one in edges if not one.reference.monotone and one.reference.collection in mixed})
         for rule in self.program.rules:
             read = references(rule, self.program.schemas)
             if (
@@ -181,7 +185,7 @@ class _Magic:
                 or any(r.required and r.collection not in stands for r in read)
             ):
                 continue
-            if any(one.collection in passing or not one.monotone and one.collection in partial for one in read):
+            if any(one.collection in passing or not one.monotone and one.collection in mixed for one in read):
                 what = f"{rule.label} would send its messages in every tick, not once: they depend on negated or aggregated answers"
                 hint = "join the rule with a request or a periodic, or leave out asked(…)"
                 return self._spare(sorted(self.lazy), StageError(what, rule.span, hint=hint))
