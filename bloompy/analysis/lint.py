@@ -95,7 +95,7 @@ class _Checker:
     def reading_and_filling(self) -> Iterator[Finding]:
         """Collections never read, never filled, or neither."""
         for one in self.own():
-            filled, read = one.name in self._fills, one.name in self._read
+            filled, read = one.name in self._fills or one.counts, one.name in self._read
             level: Level
             if one.kind == "table":
                 if not read and not filled:
@@ -149,7 +149,7 @@ class _Checker:
         always = ("table", "input", "channel", "periodic", "expired", "stdio")
         kinds = {one.name: one.kind for one in self.program.collections if one.kind in always}
         found = {name for name, kind in kinds.items() if kind != "input" or name not in self._fills}
-        found |= {one.name for one in self.program.collections if one.owner == MIRROR}
+        found |= {one.name for one in self.program.collections if one.owner == MIRROR or one.counts}
         rules = [rule for rule in self.program.rules if rule.head]
         return with_following(found, lambda known: (rule.head for rule in rules if self._can_fire(rule, known)))
 

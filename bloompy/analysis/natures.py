@@ -124,7 +124,7 @@ class Natures:
 
     def _outside(self, name: str) -> Nature:
         collection = self.program.by_name[name]
-        if name == "dead_letter" or is_seen(collection):
+        if name == "dead_letter" or is_seen(collection) or collection.counts:
             return frozenset({"changes"})
         if collection.owner == MIRROR and name.rpartition(".")[2] == "came" and "." in name:
             return frozenset({"passes"})

@@ -208,12 +208,14 @@ class _Finder:
             yield from self.of_others(rule, reads)
 
     def of_others(self, rule: Rule, reads: list[Read]) -> Iterator[Point]:
-        """Points of a rule that reads rows of other nodes, or such as go by time."""
+        """Points of a rule that reads rows of other nodes, rows that expire, or the counts of `traced`."""
         if (rule.label, rule.span) in self.natures.remote:
             yield Point("remote", rule, rule.head, rule.query.span)
         for read in reads:
             if is_seen(self.program.by_name[read.reference.collection]):
                 yield Point("remote", rule, read.reference.collection, read.reference.span)
+            elif self.program.by_name[read.reference.collection].counts:  # counts of a tick depend on which messages it takes together
+                yield Point("aggregation", rule, read.reference.collection, read.reference.span)
             elif self.program.by_name[read.reference.collection].ttl_s is not None:
                 yield Point("expiry", rule, read.reference.collection, read.reference.span, self.way(read.reference.collection))
 

@@ -11,6 +11,7 @@ from attrs import evolve
 
 from bloompy import Bloom, agg, bootstrap, channel, exec_source, interface, lattice, module, scratch, table
 from bloompy import rule as rule
+from bloompy.analysis.checking import check
 from bloompy.errors import BloomError
 from bloompy.ir.nodes import Program
 from bloompy.sim import Simulation
@@ -97,6 +98,21 @@ def test_modules_are_told_apart(evaluator: str) -> None:
     two.tick()
     assert two.fired.rows() == {("one.Chat.begin", 0, 2), ("other.Chat.begin", 0, 2)}  # type: ignore[attr-defined]
     assert two.other.fired.rows() == {("Chat.begin", 0, 2)}  # type: ignore[attr-defined]
+
+
+def test_the_check_knows_that_counts_come_and_depend_on_order() -> None:
+    class Covered(Bloom, stages=[traced]):
+        say = channel("@to, text")
+        heard = table("text")
+        fired = scratch("rule, statement -> rows")
+        kept = table("rule, statement, rows")
+
+        @rule
+        def keep(self):
+            self.heard <= ((s.text,) for s in self.say)
+            self.kept <= self.fired
+
+    assert "Covered: 1 point of order, 0 warnings" in str(check(Covered))
 
 
 def twice(program: Program) -> Program:

@@ -252,6 +252,14 @@ SCROLLED = """() => {
 }"""
 
 
+def test_rules_are_listed_by_their_rows_where_they_are_not_timed(page: Page) -> None:
+    with running(clerks=2, porters=0) as nodes, BackgroundServer(WebServer(site := cluster_site([nodes[0].address], None))) as server:
+        page.goto(server.url)
+        expect(page.locator(".meter").first).to_contain_text(re.compile(r"Clerk\.telling → \w+\d+ rows?"))
+        page.goto("about:blank")
+        site.close()
+
+
 def test_a_cluster_is_seen_from_one_of_its_nodes(page: Page) -> None:
     with running(secret="s", profile=True, provenance=True) as nodes:
         first, second, _, porter = (node.address for node in nodes)
