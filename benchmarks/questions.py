@@ -29,6 +29,16 @@ class Routes(Bloom):
         self.best <= ((p.src, p.dst, agg.min(p.cost)) for p in self.path)
 
 
+class Backwards(Routes):
+    """The same paths, extended at their start: a question for one node leads to questions for all nodes that it reaches."""
+
+    @rule
+    def paths(self):
+        self.path <= self.link
+        self.path <= ((i.src, p.dst, i.cost + p.cost) for i in self.link for p in self.path(src=i.dst) if i.cost + p.cost < 100)
+        self.best <= ((p.src, p.dst, agg.min(p.cost)) for p in self.path)
+
+
 class Access(Bloom):
     """Who may read what: groups are in groups, things are in folders."""
 
@@ -54,8 +64,10 @@ def routes(nodes: int, rounds: int) -> list[Figure]:
     """Three links a node. The questions go through all nodes, after a first pass that plans the rules and builds the indexes."""
     generator = Generator(7)
     links = [(i, (i + 1 + 7 * j + generator.draw(7)) % nodes, 20 + generator.draw(30)) for i in range(nodes) for j in range(3)]
-    lazy = staged(Routes, asked("best", "src"))()
-    lazy.link.insert(*links)
+    lazy, backwards = (staged(one, asked("best", "src"))() for one in (Routes, Backwards))
+    for program in (lazy, backwards):
+        program.link.insert(*links)
+        program.best.ask(src=0)
     whole_s, one_s = [], []
     for _ in range(rounds):
         full = Routes()
@@ -70,6 +82,11 @@ def routes(nodes: int, rounds: int) -> list[Figure]:
         Figure(f"{what}: all, rows derived", len(full.path) + len(full.best), "rows"),
         Figure(f"{what}: from one node", one * 1e3, "ms"),
         Figure(f"{what}: all ÷ from one node", whole / one, "times", 300, rate=True),
+        Figure(
+            f"{what}: from one node, paths extended at their start",
+            seconds_each(lambda i: backwards.best.ask(src=i), range(10)) * 1e3,
+            "ms",
+        ),
     ]
 
 
