@@ -13,7 +13,8 @@ from bloompy.engine.columnar.codes import Codes
 from bloompy.engine.columnar.columns import Column, Columns
 from bloompy.engine.columnar.loaded import Loaded, load
 from bloompy.engine.planning.lower import lower
-from bloompy.engine.planning.plan import Measured, Step, Test, layouts_of, plan
+from bloompy.engine.planning.plan import Measured, Step, layouts_of, plan
+from bloompy.engine.planning.plan import Test as Tested  # pytest would take its own name for a class of tests
 from bloompy.engine.planning.types import ANY, Scope, column_types, value_of
 from bloompy.engine.rows.pages import Pages
 from bloompy.engine.rows.relation import Kind, Relation
@@ -108,7 +109,7 @@ def test_the_order_of_a_plan(text, driver, expected):
 
 def test_conditions_keep_the_place_that_they_have_in_the_text_unless_a_param_could_make_them_raise():
     text = TYPED + "p.k == q.x and p.v > 0 and self.limit <= p.v + 1 < 10)"
-    columns = [step.condition.test.span.column for step in steps(text, 0, limit=3) if isinstance(step, Test)]
+    columns = [step.condition.test.span.column for step in steps(text, 0, limit=3) if isinstance(step, Tested)]
     assert columns == sorted(set(columns))
     assert shown(steps(text, 0, limit="three")) == "drive a, test, probe b, test"
 

@@ -51,6 +51,7 @@ ARGUMENTS = {
     "mr flow": ["tests.flows.tasks:WordCount", "books=source"],
     "mr run": ["wordcount", "--input", "source", "--output", "out"],
     "mr streaming": ["-input", "source", "-output", "out", "-mapper", "cat"],
+    "top": [AT],
     "ui": ["--connect", AT, "--no-browser"],
 }
 """Of commands that need more than a word for each argument."""

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 from math import isqrt
 from operator import itemgetter
+from random import Random
 
 from bloompy.engine.tick import PlainRow
 
@@ -22,8 +23,6 @@ def positions(size: int) -> Sequence[int]:
     wanted = min(MOST, max(FEWEST, 2 * isqrt(size)))
     if size <= wanted:
         return range(size)
-    from random import Random  # most programs never sample
-
     return sorted(Random(size).sample(range(size), wanted))
 
 
