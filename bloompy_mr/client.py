@@ -165,7 +165,7 @@ class Client:
         self,
         jobtracker: str,
         *,
-        secret: bytes,
+        secret: str | bytes,
         listen: str | None = None,
         timeout_s: float = 10.0,
         fs_secret: bytes | None = None,
@@ -174,6 +174,7 @@ class Client:
         restart_s: float = RESTART_S,
     ) -> None:
         self.user = user
+        secret = secret.encode() if isinstance(secret, str) else secret
         self.fs_secret = secret if fs_secret is None else fs_secret
         self.jobtracker, self.secret, self.timeout_s, self.quiet_s = jobtracker, secret, timeout_s, quiet_s
         self.restart_s = restart_s

@@ -252,3 +252,8 @@ def test_dask_uses_it(executor: Executor) -> None:
     assert (total, pid == os.getpid()) == (328350, False)
     with pytest.raises(ZeroDivisionError):
         dask.delayed(lambda: 1 / 0)().compute(scheduler=executor)
+
+
+def test_a_secret_may_be_text() -> None:
+    with LocalCluster(map_slots=1, secret="sésame".encode()) as own, Client(own.address, secret="sésame") as client, client.executor() as executor:
+        assert executor.submit(abs, -1).result() == 1
