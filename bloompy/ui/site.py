@@ -34,7 +34,7 @@ class Obeys(Protocol):
 
 @frozen
 class Nothing:
-    """Stands for a view that has nothing to show.
+    """Stands for a view that has nothing to show. It has no tab; only a link to it shows this text.
 
     Attributes:
         text: a sentence that says why.
@@ -53,7 +53,8 @@ class Site:
         title: what it shows.
         state: in a few words, such as "live, 127.0.0.1:7070".
         live: whether it changes, so that the page asks again and again.
-        views: by name: "run", "nodes", "files", "jobs".
+        views: by name, such as "run" or "nodes", in the order of their tabs. The page opens with the first one that has something to
+            show. A live page reads them twice a second, so a tab appears when a view replaces its `Nothing`.
     """
 
     title: str

@@ -50,8 +50,37 @@ def test_what_is_not_there_says_what_brings_it(page: Page) -> None:
         expect(page.locator("h1")).to_have_text("Nobody <b>runs</b>.")
         expect(page.locator("pre")).to_have_text("bloompy </script> run")
         expect(page.locator("#state")).to_have_text("live, <b>here</b>")
-        page.keyboard.press("2")
+        page.goto(f"{server.url}#nodes")
         expect(page.locator("h1")).to_have_text("No nodes.")
+        expect(page.locator("nav a")).to_have_count(0)
+
+
+def test_only_views_that_show_something_have_tabs_and_keys(page: Page) -> None:
+    sim = Simulation()
+    sim.add(Broadcast, "a")
+    sim.settle()
+    whole = site_of(sim).views
+    views = {"run": Nothing("Not yet."), "nodes": whole["nodes"], "jobs": Nothing("No jobs.")}
+    tabs, current = page.locator("nav a"), page.locator("nav a[aria-current]")
+    with BackgroundServer(WebServer(Site("a try", "live", True, views))) as server:
+        page.goto(server.url)
+        expect(tabs).to_have_text(["Nodes"])
+        page.keyboard.press("2")
+        assert "#" not in page.url
+        views["run"] = whole["run"]
+        expect(tabs).to_have_text(["Run", "Nodes"])
+        expect(current).to_have_text("Nodes")  # the new tab takes nobody away
+        page.keyboard.press("1")
+        expect(current).to_have_text("Run")
+        views["run"] = Nothing("Closed.")
+        expect(page.locator("h1")).to_have_text("Closed.")
+        expect(tabs).to_have_text(["Nodes"])
+        views["run"] = whole["run"]  # a link waits for its view
+        expect(current).to_have_text("Run")
+        page.goto(f"{server.url}#constructor")
+        page.keyboard.press("?")
+        expect(page.locator("#digits")).to_have_text("12Run, Nodes")
+        page.goto("about:blank")
 
 
 def test_a_page_whose_server_has_gone_says_so_and_comes_back(page: Page) -> None:
@@ -87,6 +116,7 @@ def test_a_browser_gets_in_by_the_address_and_stays_in(page: Page) -> None:
 def test_a_saved_run_explains_its_rows_and_ends_otherwise(page: Page, tmp_path: Path) -> None:
     page.goto(save(lost(), tmp_path / "run.html", test=ordering, forks=4).as_uri())
     expect(page.locator("h1")).to_contain_text("✗ both_or_neither does not hold")
+    expect(page.locator("nav a")).to_have_text(["Run"])
     chips, asked, why = page.locator(".chip"), page.locator(".line.asked"), page.locator("ul.why")
     expect(chips).to_have_text([re.compile(r"^done\("), re.compile(r"^cancelled\(")])
 

@@ -1,5 +1,5 @@
 // What all views build with. Every value becomes text by textContent or setAttribute: there is no markup made of values anywhere.
-const VIEWS = {}; // by name, in the order of the line on top; `main.js` says what a view is
+const VIEWS = {}; // by name; `main.js` says what a view is
 const $ = (id) => document.getElementById(id);
 function fill(node, given, children) {
   for (const [name, value] of Object.entries(given || {})) {

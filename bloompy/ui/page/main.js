@@ -1,6 +1,7 @@
 /*
- * The page: four views in one frame. A view is an object in VIEWS, by its name:
- *   title          in the line on top
+ * The page: some views in one frame. The server says which of them have something to show, and in which order (`about.views`).
+ * A view is an object in VIEWS, by its name:
+ *   title          of its tab. Only links lead to a view without one
  *   load(first)    async: ask for what it shows. When it is entered (`first`), and again and again where the source is live; false if nothing is new
  *   said() draw() panel()   the answer in words, the picture, what is selected: each returns children for its place
  *   steps() now() go(i) label(i)   the moments, the one that is shown, show another, its time in words
@@ -66,11 +67,29 @@ async function load(first) {
 /** Whether somebody just presses a button or marks a text, which would be gone if all was drawn anew. */
 const touched = () => held || !getSelection().isCollapsed;
 
+/** The names of the views that have a tab. */
+const tabs = () => Object.keys(about.views).filter((one) => about.views[one] === true && VIEWS[one]?.title);
+
+function showTabs() {
+  const all = tabs(), key = JSON.stringify([all, name]), nav = $("views");
+  if (nav.dataset.shows === key) return; // a tab that is drawn again loses the focus, and a click
+  nav.dataset.shows = key;
+  const focused = nav.contains(document.activeElement) && document.activeElement.hash;
+  put(nav, all.map((one) => h("a", { href: `#${one}`, onclick: (event) => { event.preventDefault(); location.hash = one; }, "aria-current": one === name ? "page" : null }, VIEWS[one].title)));
+  [...nav.children].find((one) => one.hash === focused)?.focus();
+  nav.parentNode.hidden = INSIDE && all.length < 2 && all.includes(name);
+  put($("digits"), all.length > 1 && [h("td", {}, all.map((_, i) => h("kbd", {}, String(i + 1)))), h("td", {}, all.map((one) => VIEWS[one].title).join(", "))]);
+}
+
+/** The view that the address names, else the first one. A link to a view without a tab shows why it is empty, until it has something. */
+function wanted() {
+  const asked = location.hash.slice(1).split("/")[0], known = Object.keys(about.views).filter((one) => Object.hasOwn(VIEWS, one));
+  return known.includes(asked) ? asked : tabs()[0] || known[0] || "";
+}
+
 async function route() {
-  const asked = location.hash.slice(1).split("/")[0], all = Object.keys(VIEWS);
-  name = all.includes(asked) ? asked : all.find((one) => about.views[one] === true) || all[0];
-  put($("views"), all.map((one) => h("a", { href: `#${one}`, onclick: (event) => { event.preventDefault(); location.hash = one; }, "aria-current": one === name ? "page" : null }, VIEWS[one].title)));
-  $("views").parentNode.hidden = INSIDE && Object.values(about.views).filter((one) => one === true).length < 2;
+  name = wanted();
+  showTabs();
   put($("which"));
   const there = about.views[name];
   view = there === true ? VIEWS[name] : nothing(...(there || ["There is nothing to show here."]));
@@ -85,13 +104,13 @@ function theme(next) {
   else set(asked || document.documentElement.dataset.theme || (matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light"));
 }
 
-const KEYS = [["1 2 3 4", "run, nodes, files, jobs"], ["↑ ↓", "previous or next moment"], ["Home End", "first or last moment"], ["← →", "node to the left or right"], ["Tab Enter", "choose a row, and see why it is there"], ["F", "go to the failure"], ["T", "light or dark"], ["?", "show these keys"]];
-const keys = h("dialog", {}, h("h3", {}, "Keys"), h("table", {}, KEYS.map(([key, what]) => h("tr", {}, h("td", {}, key.split(" ").map((one) => h("kbd", {}, one))), h("td", {}, what)))),
+const KEYS = [["↑ ↓", "previous or next moment"], ["Home End", "first or last moment"], ["← →", "node to the left or right"], ["Tab Enter", "choose a row, and see why it is there"], ["F", "go to the failure"], ["T", "light or dark"], ["?", "show these keys"]];
+const keys = h("dialog", {}, h("h3", {}, "Keys"), h("table", {}, h("tr", { id: "digits" }), KEYS.map(([key, what]) => h("tr", {}, h("td", {}, key.split(" ").map((one) => h("kbd", {}, one))), h("td", {}, what)))),
   h("form", { method: "dialog" }, h("button", { class: "act" }, "Close")));
 
 function pressed(key) {
   const nodes = view.nodes(), i = nodes.indexOf(view.node()), step = (to) => view.go(Math.max(0, Math.min(view.steps() - 1, to)));
-  if (/^[1-4]$/.test(key)) location.hash = Object.keys(VIEWS)[key - 1];
+  if (/^[1-9]$/.test(key) && tabs()[key - 1]) location.hash = tabs()[key - 1];
   else if (key === "?") keys.showModal();
   else if (key === "t") theme(true);
   else if (view.pressed?.(key)) return true;
@@ -106,7 +125,9 @@ function pressed(key) {
 async function again() {
   const before = JSON.stringify(about.views[name]);
   try { about = await ask("about"); } catch (error) { refused(error); return; }
-  if (failed || JSON.stringify(about.views[name]) !== before) await route(); else await load(false);
+  showTabs();
+  const waits = about.views[name] !== true && wanted() !== name; // a new tab takes nobody away from a view that shows something
+  if (failed || waits || JSON.stringify(about.views[name]) !== before) await route(); else await load(false);
 }
 
 async function begin() {
