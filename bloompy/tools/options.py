@@ -145,8 +145,14 @@ def read_secret(path: Path) -> bytes:
 # --- parameters
 
 
+SWITCHES = ("profile", "provenance")
+"""Settings of all programs that are on or off."""
+
+_POSITIONS = {"1": True, "true": True, "on": True, "yes": True, "0": False, "false": False, "off": False, "no": False}
+
+
 def settings_option(about: str) -> Decorator:
-    """The option --set NAME=VALUE, which may be given many times: a dictionary with ints, floats and strings."""
+    """The option --set NAME=VALUE, which may be given many times: a dictionary with ints, floats and strings, and bools for `SWITCHES`."""
 
     def parse(context: click.Context, parameter: click.Parameter, given: tuple[str, ...]) -> dict[str, Any]:
         return dict(map(_setting, given))
@@ -158,6 +164,10 @@ def _setting(text: str) -> tuple[str, Any]:
     name, equals, value = text.partition("=")
     if not equals:
         raise click.UsageError(f"--set {text}: write it as NAME=VALUE")
+    if name in SWITCHES:
+        if value.lower() not in _POSITIONS:  # as a string, any value would switch it on
+            raise click.UsageError(f"--set {text}: write {name}=1 or {name}=0")
+        return name, _POSITIONS[value.lower()]
     with suppress(ValueError):
         return name, int(value)
     with suppress(ValueError):

@@ -29,7 +29,7 @@ _LOOK_S = 0.2
 @click.option(
     "--listen", metavar="HOST:PORT", help="Address for `bloompy fs` and Python.  [default: as before, or a free port on loopback]"
 )
-@settings_option("Set a parameter of the NameNodes, such as unfinished_s=600.")
+@settings_option("Set a parameter of the NameNodes, such as unfinished_s=600. profile=1 times the rules of all servers.")
 @secret_option
 @hdfs_option
 @no_authentication_option

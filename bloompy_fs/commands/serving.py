@@ -44,7 +44,7 @@ hdfs_option = click.option("--hdfs", metavar="HOST:PORT", help="Serve hdfs://HOS
     "--members", metavar="HOST:PORT,…", help="All NameNodes, including this one: ',' between replicas (3 or 5), ';' between partitions."
 )
 @click.option("--join", is_flag=True, help="Instead of --members: wait until `members add` adds this NameNode to others.")
-@settings_option("Set a parameter of the NameNode, such as retention_s=15.")
+@settings_option("Set a parameter of the NameNode, such as retention_s=15, or profile=1 to time rules.")
 @secret_option
 @hdfs_option
 @no_authentication_option
@@ -114,7 +114,7 @@ def _check_is_new(store: Path, address: str, members: str, secret: bytes | None)
 @click.option(
     "--heartbeat-s", "--heartbeat", cls=Renamed, default=3.0, show_default=True, metavar="SECONDS", help="Time between heartbeats."
 )
-@settings_option("Set a parameter: look_s=30, scrub_s=604800 and scrub_bytes_per_s=8388608 for the checks of chunks, or timeout_s=30.")
+@settings_option("Set a parameter: look_s=30, scrub_s=604800, scrub_bytes_per_s=8388608, timeout_s=30, or profile=1 to time rules.")
 @secret_option
 @no_authentication_option
 @serving_options
@@ -141,7 +141,7 @@ def datanode_command(
     from bloompy_fs.servers import DataNodeServer  # its rules take time to load
 
     address, web = known(namenode), _web(serving, no_authentication)
-    check_inspection(**settings)
+    check_inspection(**{name: value for name, value in settings.items() if name != "profile"})
     server = DataNodeServer(address, data_dir, listen, secret, host=host, rack=rack, heartbeat_s=heartbeat_s, web=web, **settings)
 
     def begin(one: DataNodeServer) -> None:

@@ -58,6 +58,7 @@ class DataNodeServer:
         look_s: seconds between two checks that all chunk files exist and are unchanged; None: never check.
         scrub_bytes_per_s: how many bytes to read per second to check chunks.
         web: where and how to serve WebHDFS and the page of the cluster; None: nowhere.
+        profile: measure how long each rule takes, for `bloompy ui`.
 
     Entering it raises UsageError if another DataNode uses the directory, and everything that Node raises. ClusterMismatch stops it.
     """
@@ -77,10 +78,11 @@ class DataNodeServer:
         look_s: float | None = 30.0,
         scrub_bytes_per_s: float = 8 * 1024 * 1024,
         web: Web | None = None,
+        profile: bool = False,
     ) -> None:
         given = {"look_s": look_s, "scrub_s": scrub_s, "scrub_bytes_per_s": scrub_bytes_per_s, "timeout_s": timeout_s}
         check_inspection(**{name: value for name, value in given.items() if value is not None})
-        self._web, self.web = web, ""
+        self._web, self.web, self._profile = web, "", profile
         self._look_s, self._scrub_bytes_per_s = look_s, scrub_bytes_per_s
         self._known: dict[int, int] = {}
         self.damaged: set[int] = set()
@@ -183,6 +185,7 @@ class DataNodeServer:
             rack=self.rack,
             disk=disk_of(self.directory),
             heartbeat_s=self._heartbeat_s,
+            profile=self._profile,
         )
         self._known.update(await to_thread.run_sync(self.store.chunks))
         self.program.local.insert(*((chunk, length, "ok") for chunk, length in self._known.items()))

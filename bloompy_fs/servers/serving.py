@@ -20,6 +20,7 @@ from attrs import evolve, frozen
 
 from bloompy.base.display import counted
 from bloompy.errors import UsageError
+from bloompy.tools.cluster import settings_options
 from bloompy.tools.servers import ProcessServer, Server, free_addresses, listener_at
 from bloompy.transports.addresses import cannot_listen, is_loopback, is_unspecified, join_address, split_address
 from bloompy_fs.cluster import LocalCluster
@@ -238,7 +239,8 @@ class ServedDirectory(LocalCluster):
 
     def _datanode_options(self) -> list[str]:
         listen, web = (join_address(split_address(one)[0], 0) for one in (self._addresses()[0], self.web[0]))
-        return ["--listen", listen, "--web", web, "--heartbeat-s", str(HEARTBEAT_S)]
+        shared = {name: value for name, value in self._parameters.items() if name == "profile"}
+        return ["--listen", listen, "--web", web, "--heartbeat-s", str(HEARTBEAT_S), *settings_options(shared)]
 
     def _joined(self) -> int:
         """Asked while all begins: that nobody answers yet is no news then."""

@@ -88,7 +88,7 @@ _OPTIONS = [
         "--slow-node-percentile", type=click.IntRange(0, 100),
         help="With LATE: percentage of the TaskTrackers that count as slow, and get no speculative attempts.  [default: 25]",
     ),
-    settings_option("Set a param of your own policy. Can be repeated."),
+    settings_option("Set a param of your own policy, or profile=1 to time rules. Can be repeated."),
 ]  # fmt: skip
 
 

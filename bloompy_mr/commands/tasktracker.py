@@ -7,12 +7,13 @@ from typing import Any
 
 import click
 
-from bloompy.tools.options import Renamed, secret_option
+from bloompy.tools.options import Renamed, secret_option, settings_option
 from bloompy.tools.serving import Serving, serving_options
 from bloompy.tools.signals import StopSignal
 from bloompy_mr.commands.group import jobtracker_option, known, mr, needed
 
 _LOG = logging.getLogger(__name__)
+_SETTINGS = ("profile",)
 QUIET_S = 1.0
 """After so long a server says whom it cannot reach."""
 
@@ -29,6 +30,7 @@ QUIET_S = 1.0
 @click.option("--heartbeat-s", default=1.0, show_default=True, help="Time between heartbeats.")
 @click.option("--memory-mb", default=0, help="Memory limit of a task, in MiB.  [default: no limit]")
 @click.option("--task-timeout-s", default=600.0, show_default=True, help="A task fails after this time without progress.")
+@settings_option("profile=1 measures how long each rule takes.")
 @secret_option
 @serving_options
 def tasktracker_command(
@@ -36,6 +38,7 @@ def tasktracker_command(
     data_dir: str | None,
     memory_mb: int,
     task_timeout_s: float,
+    settings: dict[str, Any],
     secret: bytes | None,
     serving: Serving,
     **given: Any,
@@ -45,8 +48,10 @@ def tasktracker_command(
     from bloompy_mr.tracker.pool import Limits
     from bloompy_mr.tracker.tasktracker import TaskTracker
 
+    for name in settings.keys() - set(_SETTINGS):
+        raise click.UsageError(f"a TaskTracker has no setting {name!r}: --set takes {', '.join(_SETTINGS)}, and --help lists its options")
     limits = Limits(memory_mb << 20, task_timeout_s, given["map_slots"] + given["reduce_slots"])
-    tracker = TaskTracker(known(jobtracker), secret=needed(secret), directory=data_dir, limits=limits, **given)
+    tracker = TaskTracker(known(jobtracker), secret=needed(secret), directory=data_dir, limits=limits, **given, **settings)
     said = ""
     with (
         StopSignal() as stop,

@@ -52,6 +52,7 @@ class TaskTracker:
         limits: the limits of a worker process.
         fs_secret: the secret of the file systems. The default is the secret of the cluster.
         launched: the process that starts workers, if it runs already.
+        profile: measure how long each rule takes, for `bloompy ui`.
     """
 
     def __init__(
@@ -68,6 +69,7 @@ class TaskTracker:
         limits: Limits | None = None,
         fs_secret: bytes | None = None,
         launched: Launched | None = None,
+        profile: bool = False,
     ) -> None:
         self.jobtracker, self.secret = jobtracker, secret
         self.listen = listen or own_address([jobtracker])
@@ -76,7 +78,7 @@ class TaskTracker:
         self.directory = Path(directory).resolve() if directory is not None else None
         self.map_slots, self.reduce_slots, self.heartbeat_s = map_slots, reduce_slots, heartbeat_s
         self.limits = limits or Limits(idle_workers=map_slots + reduce_slots)
-        self._launched = launched
+        self._launched, self._profile = launched, profile
         self._stack = ExitStack()
         self._sessions: dict[int, str] = {}
         self._outputs: dict[int, Output] = {}
@@ -98,6 +100,7 @@ class TaskTracker:
                 map_slots=self.map_slots,
                 reduce_slots=self.reduce_slots,
                 heartbeat_s=self.heartbeat_s,
+                profile=self._profile,
             )
             slots = (self.map_slots, self.reduce_slots)
             self.pool = Pool(directory, self.secret, shuffle.address, slots, self.limits, self.fs_secret, self._launched)
