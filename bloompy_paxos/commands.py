@@ -225,7 +225,7 @@ def serve(
         if typed("listen", "first", "join", "web", "web_secret_file"):  # what stands in a file is for single replicas
             others = "--listen, --members, --join, --web and --web-secret-file"
             raise click.UsageError(f"--local cannot be used with {others}: it chooses the addresses itself")
-        _serve_all(directory, local, settings, secret)
+        _serve_all(directory, local, settings, secret, serving.name)
         return
     if first is not None and join:
         raise click.UsageError("give --members to a first member of a group, or --join to a later one, not both")
@@ -238,6 +238,7 @@ def serve(
     if named and listen in named and identity_of(directory) is None:
         _check_is_new(directory, listen, named, secret)
     node = replica_server(directory, listen, named, secret, **settings)
+    node.about.name = serving.name
 
     def health() -> Health:
         return worded(log_health(node.program.log), directory)
@@ -295,14 +296,13 @@ def _secret_beside(directory: Path) -> bytes | None:
     return os.fsencode(group.secret) if group is not None and group.secret else None
 
 
-def _serve_all(directory: Path, count: int, settings: dict[str, Any], secret: bytes | None) -> None:
+def _serve_all(directory: Path, count: int, settings: dict[str, Any], secret: bytes | None, name: str) -> None:
     from bloompy.tools.servers import ProcessServer
     from bloompy_paxos.cluster import LocalCluster
 
-    with (
-        LocalCluster(count, directory, processes=True, secret=secret, **settings) as cluster,
-        StopSignal() as stop,
-    ):  # while it starts, signals end it at once
+    cluster = LocalCluster(count, directory, processes=True, secret=secret, **settings)
+    cluster.prefix = name
+    with cluster, StopSignal() as stop:  # while it starts, signals end it at once
         if len(cluster.addresses) != count:
             click.echo(f"{directory} already has a group of {len(cluster.addresses)} replicas, so these start, not {count}", err=True)
         running = {address: server for address, server in cluster.servers.items() if isinstance(server, ProcessServer)}

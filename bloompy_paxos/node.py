@@ -20,5 +20,6 @@ def replica_node(program: P, **options: Any) -> Node[P]:
         **options: of `Node`.
     """
     node = Node(program, limits=Limits(linger_s=LINGER_S, idle_linger_s=IDLE_LINGER_S), **options)
+    node.about.keeps(node.store, program.me if ":" in program.me else options.get("listen") or "")
     node.on_hang_up(lambda address: program.log.hung_up.insert((address,)))
     return node

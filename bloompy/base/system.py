@@ -81,6 +81,17 @@ def resident_bytes(processes: Iterable[int]) -> dict[int, int]:
     return {int(pid): int(kib) << 10 for pid, kib in map(str.split, said.splitlines())}
 
 
+def own_memory_bytes() -> int:
+    """How much memory this process has, without starting another one: now on Linux; on macOS, the most that it ever had. 0 on Windows."""
+    if sys.platform == "linux" and os.path.exists("/proc/self/statm"):
+        return own_resident_bytes()
+    try:
+        import resource
+    except ImportError:
+        return 0
+    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * (1 if sys.platform == "darwin" else 1024)
+
+
 def own_resident_bytes() -> int:
     """How much memory this process has now. On Linux, this starts no other process."""
     try:

@@ -24,6 +24,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING
 
 from bloompy.base.limits import Limits
 from bloompy.engine.machine import Machine
@@ -36,6 +37,9 @@ from bloompy.runtime.habits import Habits
 from bloompy.runtime.mailbox import Mailbox
 from bloompy.runtime.outbox import Outbox
 from bloompy.runtime.splitting import Part, batch_of, letters, units
+
+if TYPE_CHECKING:
+    from bloompy.runtime.watch import Watch
 
 _LOG = logging.getLogger("bloompy.node")
 _EARLY_S = 0.01
@@ -67,6 +71,7 @@ class Driver:
         self.machine, self.counters = machine, counters
         self.mailbox, self.calls = Mailbox(), Calls(machine.program)
         self.askers = Askers(machine)
+        self.watch: Watch | None = None  # a live node has one
         self.outbox = Outbox(machine.program, machine.me, transport, codec, counters, self.mailbox.put, self.set_aside)
         self._codec, self._clock, self._transport, self._store, self._limits = codec, clock, transport, store, limits
         self._on_failure = on_failure
@@ -261,6 +266,8 @@ class Driver:
             tick = self.machine.run(batch, self._commit)
             if self.askers.waiting:
                 self.askers.read(batch)
+            if self.watch is not None and batch.now >= self.watch.due:
+                self.watch.ticked(batch)
             return tick
         finally:
             counters.tick_s += counters.clock() - start
@@ -354,6 +361,8 @@ class Driver:
                     self.show(rows)
         if done:
             self.outbox.flush()
+            if self.watch is not None:
+                self.watch.left(done)
         if done and self.askers.answered:
             self.askers.release()
         for tick in done:

@@ -6,7 +6,7 @@ import json
 from collections.abc import Callable, Collection, Iterator, Mapping
 from importlib import import_module
 from itertools import islice
-from typing import Any
+from typing import Any, NamedTuple
 
 from bloompy.engine.evaluator import Evaluator
 from bloompy.engine.machine import Machine
@@ -26,7 +26,7 @@ Read = Callable[[str], Mapping[Key, PlainRow]]
 """Gives the rows of a collection by key, as they were at the end of some tick. They are not to be changed."""
 
 
-def kind_of(program: type[Bloom]) -> dict[str, Any]:
+def kind_of(program: type) -> dict[str, Any]:
     """What a program is: its class, the kind by which it is grouped, its views."""
     kind = getattr(program, "__kind__", program.__name__)
     return {"class": program.__qualname__, "kind": kind, "views": sorted(getattr(program, "__views__", {}))}
@@ -40,39 +40,54 @@ def who(program: type[Bloom], read: Read) -> dict[str, Any]:
     return found
 
 
-def known(program: type[Bloom], schemas: Mapping[str, Schema], read: Read) -> list[tuple[str, str, float | None]]:
-    """The nodes that a program knows, also where it never sends to them: address, kind, and when those that it misses were heard last.
+class Other(NamedTuple):
+    """A node that a program knows. `identity` is "" and `seen` is None where the program does not say them."""
 
-    By kind, "" for its own, it names in `__known__` and `__silent__` collections of them. The address, or a tuple of several, is in the
-    column `address`, or the first where none is called so; `seen` is when those of `__silent__` were heard.
+    address: str
+    kind: str
+    identity: str
+    seen: float | None
+
+
+def others(program: type, attribute: str, schemas: Mapping[str, Schema], read: Read) -> Iterator[Other]:
+    """The nodes in the collections that a program names in `__known__` or `__silent__`, by kind; "" is its own kind.
+
+    The address, or a tuple of several, is in the column `address`, or the first where none is called so. A column `node` beside it has the
+    identity; `seen` is when those of `__silent__` were heard.
     """
-
-    def named(attribute: str) -> Iterator[tuple[str, str, PlainRow, Schema]]:
-        for kind, name in getattr(program, attribute, {}).items():
-            schema = schemas[name]
-            at = schema.names.index("address") if "address" in schema.names else 0
-            for row in islice(read(name).values(), _KNOWN):
-                for address in row[at] if isinstance(row[at], tuple) else (row[at],):
-                    yield str(address), kind or kind_of(program)["kind"], row, schema
-
-    silent = [(address, kind, float(row[schema.names.index("seen")])) for address, kind, row, schema in named("__silent__")]
-    silent.sort(key=lambda one: -one[2])
-    return [*((address, kind, None) for address, kind, _, _ in named("__known__")), *silent[:ROWS]]
+    for kind, name in getattr(program, attribute, {}).items():
+        index = schemas[name].index
+        at = index.get("address", 0)
+        for row in islice(read(name).values(), _KNOWN):
+            identity = str(row[index["node"]]) if index.get("node", at) != at else ""
+            seen = float(row[index["seen"]]) if attribute == "__silent__" else None
+            for address in row[at] if isinstance(row[at], tuple) else (row[at],):
+                yield Other(str(address), kind or kind_of(program)["kind"], identity, seen)
 
 
-def check_names(program: type[Bloom], schemas: Collection[str]) -> None:
+def known(program: type[Bloom], schemas: Mapping[str, Schema], read: Read) -> list[tuple[str, str, float | None]]:
+    """The nodes that a program knows, also where it never sends to them: address, kind, and when those that it misses were heard last."""
+    silent = sorted(others(program, "__silent__", schemas, read), key=lambda one: -(one.seen or 0.0))
+    return [(one.address, one.kind, one.seen) for one in (*others(program, "__known__", schemas, read), *silent[:ROWS])]
+
+
+def check_names(program: type, schemas: Mapping[str, Schema]) -> None:
     """See whether there is what a program names.
 
     Raises:
-        UsageError: if `__leader__`, `__known__` or `__silent__` names no collection.
+        UsageError: if `__leader__`, `__leading__`, `__unsure__`, `__known__` or `__silent__` names no collection.
     """
-    leader = getattr(program, "__leader__", None)
-    named = {"__leader__": () if leader is None else (leader,)}
+    single = {attribute: getattr(program, attribute, None) for attribute in ("__leader__", "__leading__", "__unsure__")}
+    named: dict[str, tuple[str, ...]] = {attribute: (name,) for attribute, name in single.items() if name is not None}
     named |= {attribute: tuple(getattr(program, attribute, {}).values()) for attribute in ("__known__", "__silent__")}
     for attribute, names in named.items():
         for name in names:
-            if name not in schemas:
+            if not isinstance(name, str) or name not in schemas:
                 raise UsageError(f"{program.__qualname__}.{attribute}: {name!r} is not one of its collections")
+    for name in named["__silent__"]:
+        if "seen" not in schemas[name].index:
+            hint = "add that column, with the time at which the node was heard last"
+            raise UsageError(f"{program.__qualname__}.__silent__: {name!r} has no column 'seen'", hint=hint)
 
 
 def leader_in(rows: Mapping[Key, PlainRow]) -> str:

@@ -15,9 +15,10 @@ from bloompy.engine.tick import Batch, Tick
 from bloompy.errors import UsageError
 from bloompy.program import Bloom, machine_of
 from bloompy.runtime.counters import Counters
-from bloompy.runtime.instance import busy_rules, check_names, find, key_of_json, known, leader_in, rules, schema_in, tables, view, who
+from bloompy.runtime.instance import busy_rules, find, key_of_json, known, leader_in, rules, schema_in, tables, view, who
 from bloompy.runtime.questions import as_json, paced
 from bloompy.runtime.recent import Recent
+from bloompy.runtime.watch import Watch
 
 if TYPE_CHECKING:
     from bloompy.runtime.reasons import Reasons
@@ -59,19 +60,15 @@ class Looking:
 
     Args:
         program: it.
-        counters: of the node.
-
-    Raises:
-        UsageError: if the program names collections that it has not; see `check_names`.
+        counters, watch: of the node.
     """
 
-    def __init__(self, program: Bloom, counters: Counters) -> None:
+    def __init__(self, program: Bloom, counters: Counters, watch: Watch) -> None:
         self._program, self._counters, self._machine = program, counters, machine_of(program)
         self._recent: Recent | None = None
         self._reasons: Reasons | None = None
         self._thrift, self._watched_until = Thrift(), 0.0
-        self._since = self._machine.clock()
-        check_names(type(program), self._machine.program.schemas)
+        self._own, self._since = watch, watch.began
         leader = getattr(type(program), "__leader__", None)
         if leader is not None:
             counters.pace.leads = lambda: leader_in(self._machine.evaluator.read(leader)) == self._machine.me
@@ -80,7 +77,7 @@ class Looking:
         """The answer as JSON, or what makes it in another thread.
 
         Args:
-            question: "who", "tables", "find", "why", "counts", or "view".
+            question: "who", "stories", "tables", "find", "why", "counts", or "view".
             given: what it is about; see `_who` and those below it.
 
         Raises:
@@ -89,6 +86,8 @@ class Looking:
         match question:
             case "who":  # costs next to nothing, and says that it lives
                 return as_json(self._who(given))
+            case "stories":
+                return as_json(self._own.stories(int(given.get("after", "0"))))
             case "tables":
                 return self._thrift.answer(question, given, self._tables)
             case "view":
@@ -104,11 +103,17 @@ class Looking:
     # -- the questions
 
     def _who(self, given: Mapping[str, str]) -> Any:
-        """Who it is, whom it takes for the leader, and what it did in each half second `after` the number of one."""
+        """Who it is, whom it takes for the leader, and what it did in each half second `after` the number of one.
+
+        With a version of its diary in `stories`, the answer has the notes that changed since, which saves a question.
+        """
         said = who(type(self._program), self._machine.evaluator.read)
         said |= {"address": self._machine.me, "began": self._since, "step": self._machine.step}
         said |= {"knows": known(type(self._program), self._machine.program.schemas, self._machine.evaluator.read)}
-        return {**said, **paced(self._counters, int(given.get("after", "0")))}
+        if "stories" in given:
+            said["stories"] = self._own.stories(int(given["stories"]))
+        after = int(given.get("after", "0"))
+        return {**said, **paced(self._counters, after), **self._own.told(after)}
 
     def _tables(self, given: Mapping[str, str]) -> Any:
         """All tables with their sizes, a window of `table`, by default of that which changed last, and the busiest rules."""

@@ -19,6 +19,7 @@ from bloompy.base.limits import Limits
 from bloompy.errors import InvariantViolation, NodeStopped, UsageError
 from bloompy.interfaces import Store, Transport
 from bloompy.program import Bloom, machine_of
+from bloompy.runtime.about import About
 from bloompy.runtime.batching import Batching, batched
 from bloompy.runtime.blocking import LoopEnded, LoopThread, begun_in, done_in
 from bloompy.runtime.clock import LoopClock
@@ -30,6 +31,7 @@ from bloompy.runtime.pace import Pace
 from bloompy.runtime.questions import PROGRAM as QUESTIONS
 from bloompy.runtime.questions import Asked
 from bloompy.runtime.running import run_until_signal
+from bloompy.runtime.watch import Watch
 from bloompy.stores.tables import tables_of
 from bloompy.transports.frames import FrameCodec
 from bloompy.transports.tcp import TcpTransport
@@ -65,6 +67,7 @@ class Node(Generic[P]):
         on_invariant: "raise" undoes a tick that violates an invariant, "log" only logs the violation.
         limits: how much the node accepts, holds and sends.
         batch: "all" lets a tick take all waiting messages, "message" only the oldest one.
+        name: what the cluster's page calls this node, such as "shop1".
 
     Raises:
         UsageError: for a channel or durable column whose type cannot be sent or stored, and for arguments that contradict each other.
@@ -85,6 +88,7 @@ class Node(Generic[P]):
         on_invariant: Literal["raise", "log"] = "raise",
         limits: Limits | None = None,
         batch: Batching = "all",
+        name: str = "",
     ) -> None:
         if transport is not None and not (listen is None and secret is None and tls is None):
             raise UsageError("a transport has its own listen, secret and tls", hint="give them to the transport")
@@ -97,6 +101,9 @@ class Node(Generic[P]):
             listen, secret=secret, tls=tls, limits=self._limits, address=None if program.me == _UNNAMED else program.me
         )
         self._store: Store | None = _store(store)
+        self.about = About(name)
+        self.about.keeps(self._store)
+        self._on_hang_up: Callable[[str], object] = lambda address: None
         self._codec = FrameCodec(self._machine.program, int(self._limits.frame_rows))
         self._on_invariant = on_invariant
         self._loop: asyncio.AbstractEventLoop | None = None
@@ -209,8 +216,7 @@ class Node(Generic[P]):
 
         The callback runs in the node's thread. Only TCP can notice this. A live peer connects again when it has something to send.
         """
-        if isinstance(self._transport, TcpTransport):
-            self._transport.on_hang_up = callback
+        self._on_hang_up = callback
 
     def admit(self, address: str, take: Callable[[Mapping[str, list[Any]]], None]) -> Callable[[Mapping[str, list[Any]]], None]:
         """Pass all rows for an address to `take`. Return a function that takes the rows of that peer (see `Peer.stay_at`)."""
@@ -352,11 +358,24 @@ class Node(Generic[P]):
             machine, self._codec, LoopClock(machine.clock), self._transport, self._store, self._limits, self.counters, self._fail
         )
         machine.on_stage = self._staged
-        looking = Looking(self.program, self.counters)
+        looking = Looking(self.program, self.counters, self._begin_watch(self._driver))
         await self._transport.start(Asked(self._driver, self._transport, lambda: FrameCodec(QUESTIONS, _QUESTIONS), looking.answer))
         for name in reads_lines(machine.program):
             start_reading(lambda line, name=name: self._typed(name, line))  # type: ignore[misc]
         self._driver.wake()
+
+    def _begin_watch(self, driver: Driver) -> Watch:
+        watch = driver.watch = Watch(type(self.program), self._machine, self.counters, self.about)
+        watch.start(LoopClock(self._machine.clock))
+        if isinstance(self._transport, TcpTransport):
+            own = self._transport.on_hang_up
+
+            def hung_up(address: str) -> None:
+                for callback in (own, self._on_hang_up, watch.hung_up):
+                    callback(address)
+
+            self._transport.on_hang_up = hung_up
+        return watch
 
     def _open_store(self) -> None:
         tables = tables_of(type(self.program))
@@ -378,6 +397,8 @@ class Node(Generic[P]):
         """Stop ticking first, then sending, then the store: nothing leaves that is not safe."""
         if self._driver is not None:
             self._driver.stop()
+            if self._driver.watch is not None:
+                self._driver.watch.stop()
             self._driver.calls.close(NodeStopped("the node was stopped"))
             self._driver.askers.close(NodeStopped("the node was stopped"))
         self._machine.on_stage = None

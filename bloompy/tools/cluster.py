@@ -9,6 +9,7 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, ClassVar, Self
 
+from bloompy.runtime.about import LONGEST_NAME
 from bloompy.runtime.interrupts import held_interrupts
 from bloompy.tools.private import private_directory
 from bloompy.tools.servers import ProcessServer, Server, ThreadServer, temporary_directory
@@ -25,11 +26,13 @@ class LocalServers(ABC):
     Attributes:
         MODULE: what is run as `python -m MODULE …` for a server that is a process.
         secret: shared by all. directory: where all is kept.
+        prefix: set it before the start, and the names of the processes on the cluster's page begin with it.
     """
 
     MODULE: ClassVar[str]
     secret: str | bytes
     directory: Path
+    prefix = ""
 
     def __init__(self, *kinds: dict[str, Server], directory: str | os.PathLike[str] | None = None, processes: bool = False) -> None:
         self._kinds, self._given, self._processes = kinds, directory, processes
@@ -69,9 +72,10 @@ class LocalServers(ABC):
         Args:
             make: it, for a thread.
             arguments: of the command that serves it, for a process.
-            name: of its log, in the directory.
+            name: of its log, in the directory, and of a process on the cluster's page.
         """
-        return self._process(arguments, name) if self._processes else ThreadServer(make)
+        shown = f"{self.prefix}-{name}"[-LONGEST_NAME:].strip() if self.prefix else name
+        return self._process([*arguments, f"--name={shown}"], name) if self._processes else ThreadServer(make)
 
     def _process(self, arguments: list[str], name: str) -> ProcessServer:
         return ProcessServer(self.MODULE, arguments, os.fsdecode(self.secret), name, self.directory)

@@ -23,19 +23,29 @@ if TYPE_CHECKING:  # it loads the language, and --help has no use for it
     from bloompy.runtime.node import Node
 
 _LOG = logging.getLogger("bloompy.server")
+_NAME = "Name of this server on the cluster's page. If the command starts several, their names begin with it."
+
+
+def _checked(context: click.Context, option: click.Parameter, name: str) -> str:
+    from bloompy.runtime.about import checked_name
+
+    return checked_name(name)
 
 
 def serving_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """The options --web, --web-secret-file, --log-format and --log-level; the command gets them as `serving`, a `Serving`."""
+    """The options --name, --web, --web-secret-file, --log-format and --log-level; the command gets them as `serving`, a `Serving`."""
 
     @functools.wraps(command)
-    def run(*arguments: Any, web: str | None, web_secret_file: Path | None, log_format: Form, log_level: str, **options: Any) -> Any:
+    def run(
+        *arguments: Any, name: str, web: str | None, web_secret_file: Path | None, log_format: Form, log_level: str, **options: Any
+    ) -> Any:
         log = Log(log_format, log_level)
         with log.ending():
-            return command(*arguments, serving=Serving(web, web_secret_file, log), **options)
+            return command(*arguments, serving=Serving(web, web_secret_file, log, name), **options)
 
     path = click.Path(exists=True, dir_okay=False, path_type=Path)
     for option in reversed([  # help shows them in this order
+        click.option("--name", default="", envvar="BLOOMPY_SERVER_NAME", callback=_checked, help=_NAME),
         click.option("--web", metavar="HOST:PORT", help="Serve /metrics, /health, the cluster's page and, for files, WebHDFS here."),
         click.option("--web-secret-file", type=path, help="A file with the password for --web.  [default: the secret]"),
         click.option("--log-format", type=click.Choice(FORMS), default="text", show_default=True, help="Lines for people, or JSON."),
@@ -53,11 +63,13 @@ class Serving:
         web: "host:port" for those who watch, or None.
         web_secret_file: holds the password for it; None: it is the secret of the cluster.
         log: of this process.
+        name: of the server; "" for none.
     """
 
     web: str | None
     web_secret_file: Path | None
     log: Log
+    name: str = ""
 
     def check(self) -> None:
         """Raises UsageError for a password that was typed, and nothing that asks for it."""

@@ -65,6 +65,7 @@ def serve(
         options=[*serving.log.options, *(["--web-secret-file", str(serving.web_secret_file)] if serving.web_secret_file else [])],
         **settings,
     )
+    served.prefix = serving.name
     try:
         with served, StopSignal() as stop:  # while it starts, signals end it at once
             for url in served.urls:

@@ -76,6 +76,7 @@ def namenode_command(
     if members and not join:
         _check_is_new(Path(store), address or listen, members, secret)
     server = NameNodeServer(listen, store, secret, address=address, members=members or (), join=join, web=web, hdfs=native, **settings)
+    server.node.about.name = serving.name
     run_until_signal(server, lambda one: serving.begin(f"NameNode listening on {one.address}{_web_of(one)}{_hdfs_of(one)}", one.address))
 
 
@@ -142,7 +143,8 @@ def datanode_command(
 
     address, web = known(namenode), _web(serving, no_authentication)
     check_inspection(**{name: value for name, value in settings.items() if name != "profile"})
-    server = DataNodeServer(address, data_dir, listen, secret, host=host, rack=rack, heartbeat_s=heartbeat_s, web=web, **settings)
+    settings |= {"host": host, "rack": rack, "heartbeat_s": heartbeat_s, "web": web, "name": serving.name}
+    server = DataNodeServer(address, data_dir, listen, secret, **settings)
 
     def begin(one: DataNodeServer) -> None:
         serving.begin(f"DataNode {one.identity.node} listening on {one.address}, data on {one.data}{_web_of(one)}", one.address)

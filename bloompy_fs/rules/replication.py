@@ -46,6 +46,7 @@ class Replication(Chunks):
     leaving_replica = scratch("chunk, node")
     leaving_replicas = scratch("chunk -> n", default=0)
     short = scratch("chunk -> n, replication")
+    last_copy = scratch("chunk")
     lost = scratch("chunk")
     short_since = table("chunk: int -> since: float")
 
@@ -86,6 +87,7 @@ class Replication(Chunks):
         self.leaving_replicas <= (row(p, n=agg.count()) for p in self.leaving_replica)
         self.short <= (row(w, n=self.copies[w].n - self.leaving_replicas[w].n)
                        for w in self.wanted if self.copies[w].n - self.leaving_replicas[w].n < w.replication)
+        self.last_copy <= (row(s) for s in self.short for c in self.copies(s) if c.n == 1)
         self.lost <= (row(w) for w in self.wanted if w not in self.copies)
         self.chunk_count <= (agg.count() for w in self.wanted)
         self.missing_count <= (agg.count() for x in self.lost)

@@ -18,6 +18,7 @@ from anyio import to_thread
 
 from bloompy.errors import UsageError
 from bloompy.monitoring.monitor import NodeSite
+from bloompy.runtime.about import About, checked_name
 from bloompy.runtime.node import Node
 from bloompy.tools.private import private_directory, worded
 from bloompy.transports.addresses import is_unspecified, join_address, split_address
@@ -59,6 +60,7 @@ class DataNodeServer:
         scrub_bytes_per_s: how many bytes to read per second to check chunks.
         web: where and how to serve WebHDFS and the page of the cluster; None: nowhere.
         profile: measure how long each rule takes, for `bloompy ui`.
+        name: what that page calls this server.
 
     Entering it raises UsageError if another DataNode uses the directory, and everything that Node raises. ClusterMismatch stops it.
     """
@@ -79,10 +81,11 @@ class DataNodeServer:
         scrub_bytes_per_s: float = 8 * 1024 * 1024,
         web: Web | None = None,
         profile: bool = False,
+        name: str = "",
     ) -> None:
         given = {"look_s": look_s, "scrub_s": scrub_s, "scrub_bytes_per_s": scrub_bytes_per_s, "timeout_s": timeout_s}
         check_inspection(**{name: value for name, value in given.items() if value is not None})
-        self._web, self.web, self._profile = web, "", profile
+        self._web, self.web, self._profile, self._name = web, "", profile, checked_name(name)
         self._look_s, self._scrub_bytes_per_s = look_s, scrub_bytes_per_s
         self._known: dict[int, int] = {}
         self.damaged: set[int] = set()
@@ -196,7 +199,9 @@ class DataNodeServer:
         self._mismatch = anyio.Event()
         self.program.order.on_insert(self._ordered)
         self.program.heartbeat_ack.on_insert(self._acknowledged)
-        self.node = await self._stack.enter_async_context(Node(self.program, listen=self.listen, secret=self._secret))
+        node = Node(self.program, listen=self.listen, secret=self._secret)
+        node.about = About(self._name, self.identity.node, self.host, lambda: sum(self._known.values()))
+        self.node = await self._stack.enter_async_context(node)
 
     # -- between rules and data
 

@@ -35,7 +35,7 @@ def jobtracker_command(
 
     first_job = int(time.time()) * 20  # trackers may still know jobs of a JobTracker that ran a second before
     program = make_jobtracker(**scheduling, secret=needed(secret), first_job=first_job, expiry_s=expiry_s)
-    node = Node(program, listen=listen, secret=secret, store=store)
+    node = Node(program, listen=listen, secret=secret, store=store, name=serving.name)
 
     def health() -> Health:
         return worded(jobtracker_health(program), Path(store)) if store else jobtracker_health(program)

@@ -17,6 +17,12 @@ class FcfsJobTracker(Jobs, Attempts, Trackers, Fcfs):
     __views__ = {"jobs": "bloompy_mr.seen.jobs:jobs"}
     __needs_store__ = False
     __known__, __silent__ = {"TaskTracker": "tracker"}, {"TaskTracker": "silent"}
+    __requests__ = {
+        "submit": ("submitted", "submit {name}"), "kill_job": ("job_killed", "kill job {jobid}"),
+        "set_priority": ("priority_set", "priority of job {jobid}"), "ask_status": ("job_status", "status of job {jobid}"),
+        "ask_attempts": ("attempt_list", "attempts of job {jobid}"), "ask_logs": ("log_list", "logs of job {jobid}"),
+        "ask_jobs": ("job_list", "jobs"), "ask_trackers": ("tracker_list", "trackers"),
+    }
 
 
 class LateJobTracker(FcfsJobTracker, Reasons):

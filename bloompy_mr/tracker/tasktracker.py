@@ -15,6 +15,7 @@ from types import TracebackType
 from typing import IO, Any, Self
 
 from bloompy.errors import BloomError
+from bloompy.runtime.about import About
 from bloompy.runtime.node import Node
 from bloompy.tools.private import private_directory
 from bloompy.transports.addresses import own_address, split_address
@@ -53,6 +54,7 @@ class TaskTracker:
         fs_secret: the secret of the file systems. The default is the secret of the cluster.
         launched: the process that starts workers, if it runs already.
         profile: measure how long each rule takes, for `bloompy ui`.
+        name: what the cluster's page calls this server.
     """
 
     def __init__(
@@ -70,6 +72,7 @@ class TaskTracker:
         fs_secret: bytes | None = None,
         launched: Launched | None = None,
         profile: bool = False,
+        name: str = "",
     ) -> None:
         self.jobtracker, self.secret = jobtracker, secret
         self.listen = listen or own_address([jobtracker])
@@ -78,7 +81,7 @@ class TaskTracker:
         self.directory = Path(directory).resolve() if directory is not None else None
         self.map_slots, self.reduce_slots, self.heartbeat_s = map_slots, reduce_slots, heartbeat_s
         self.limits = limits or Limits(idle_workers=map_slots + reduce_slots)
-        self._launched, self._profile = launched, profile
+        self._launched, self._profile, self._about = launched, profile, About(name, host=self.host)
         self._stack = ExitStack()
         self._sessions: dict[int, str] = {}
         self._outputs: dict[int, Output] = {}
@@ -109,7 +112,9 @@ class TaskTracker:
             self._work = directory
             self._connect()
             self._transport = TcpTransport(self.listen, secret=self.secret)
-            self.node = stack.enter_context(Node(self.program, transport=self._transport))
+            node = Node(self.program, transport=self._transport)
+            node.about = self._about
+            self.node = stack.enter_context(node)
             self.program.register.insert((-1,))
             self._stack = stack.pop_all()
         return self

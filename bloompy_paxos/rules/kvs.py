@@ -14,6 +14,7 @@ class ReplicatedKeyValueStore(ReplicatedState, state=("kvs",)):
     """A replicated key-value store. Commands: ("put", key, value), ("delete", key). Read: ("get", key), for the value or None."""
 
     __kind__ = "Replica"
+    __requests__ = {"request": ("reply", "{command[0]} {command[1]}")}
 
     kvs = module(KeyValueStore)
 

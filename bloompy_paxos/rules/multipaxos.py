@@ -16,7 +16,7 @@ class MultiPaxos(Reads):
             address, last slot applied, seconds since its last message.
     """
 
-    __leader__ = "leader"
+    __leader__, __leading__ = "leader", "leading"
 
     inquiry = interface.input("no: int")
     condition = interface.output("-> role: str, leader: str, ballot: tuple, decided: int, applied: int, first: int, "

@@ -40,7 +40,8 @@ class ReplicatedState(Snapshots, Service, state=("answered", "session")):
         session_retention_s, sweep_s: how long results are kept for a client that sends nothing, and how often that is checked.
     """
 
-    __leader__, __known__ = "log.leader", {"": "log.config"}
+    __leader__, __leading__, __known__ = "log.leader", "log.leading", {"": "log.config"}
+    __requests__ = {"request": ("reply", "{kind} {command}")}
 
     members: tuple[str, ...] = param(())
     pulse_s = param(0.04)

@@ -39,7 +39,8 @@ class ReplicatedNameNode(
     `cluster_id` counts.
     """
 
-    __kind__, __leader__ = "NameNode", "log.leader"
+    __kind__, __leader__, __leading__ = "NameNode", "log.leader", "log.leading"
+    __requests__ = {"request": ("response", "{op} {path}"), "passed": ("response", "{op} {path}")}
     __known__ = {"NameNode": "log.config", "DataNode": "datanode"}
 
     members: tuple[str, ...] = param(())
