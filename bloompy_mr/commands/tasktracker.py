@@ -51,7 +51,8 @@ def tasktracker_command(
     for name in settings.keys() - set(_SETTINGS):
         raise click.UsageError(f"a TaskTracker has no setting {name!r}: --set takes {', '.join(_SETTINGS)}, and --help lists its options")
     limits = Limits(memory_mb << 20, task_timeout_s, given["map_slots"] + given["reduce_slots"])
-    tracker = TaskTracker(known(jobtracker), secret=needed(secret), directory=data_dir, limits=limits, name=serving.name, **given, **settings)
+    given |= {"name": serving.name, **settings}
+    tracker = TaskTracker(known(jobtracker), secret=needed(secret), directory=data_dir, limits=limits, **given)
     said = ""
     with (
         StopSignal() as stop,
