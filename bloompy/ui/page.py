@@ -10,7 +10,9 @@ from typing import Any
 
 from bloompy.pictures import look
 
-_SCRIPTS = ("base", "hand", "run", "nodes", "files", "jobs", "main")
+_NODES = tuple(f"nodes/{name}" for name in ("past", "columns", "rivers", "present", "verdict", "happened", "server", "view"))
+_SCRIPTS = (("base",), ("names",), ("hand",), ("run",), _NODES, ("files",), ("jobs",), ("main",))
+"""The scripts of one view stand in a block of their own, so they share their names with each other only."""
 
 
 _NARROW, _NARROW_INSIDE = "980px", "620px"
@@ -36,5 +38,9 @@ def _empty() -> str:
     def read(name: str) -> str:
         return files("bloompy.ui").joinpath("page", name).read_text(encoding="utf-8")
 
-    script = "\n".join(read(f"{name}.js") for name in _SCRIPTS)
+    def block(names: tuple[str, ...]) -> str:
+        text = "\n".join(read(f"{name}.js") for name in names)
+        return f"{{\n{text}}}" if len(names) > 1 else text
+
+    script = "\n".join(map(block, _SCRIPTS))
     return read("page.html").replace("/*look*/", look.page() + read("look.css")).replace("/*script*/", script)

@@ -54,10 +54,11 @@ def test_a_simulation_tells_who_led_who_was_down_and_who_did_how_much(sim: Simul
     assert not nodes["p"]["elects"]
     assert (told["last"] - told["first"] + 1) * told["moment_s"] == 4.0
     for name, one in nodes.items():
-        assert sum(one["ticks"]) == sim[name].tick_count
-    assert sum(told["frames"]) == len([event for event in sim.trace.events if event.kind == "send"])
+        assert sum(ticks for _, ticks, *_ in one["moments"]) == sim[name].tick_count
+    frames = sum(row[2] for one in nodes.values() for row in one["moments"])
+    assert frames == len([event for event in sim.trace.events if event.kind == "send"])
     at = round(1 / told["moment_s"])
-    assert {to for to, _ in view.answer("node", {"node": "b", "moment": str(at)})["sends"]} == {"a", "p"}
+    assert {to: round(rate) for by, to, rate in view.answer("links", {"moment": str(at)}) if by == "b"} == {"a": 20, "p": 20}
 
 
 def test_a_simulated_node_tells_what_it_held_and_why_at_any_time(sim: Simulation) -> None:
@@ -98,22 +99,6 @@ def test_questions_that_come_together_are_answered_from_the_whole_run(sim: Simul
 
         monkeypatch.setattr(simulated, "_history", reading)
         assert len(source.overview(0)["nodes"]) == len(others[0].result()["nodes"]) == 3
-
-
-def test_a_history_forgets_what_is_old_and_tells_late_news_again() -> None:
-    history = History(0.5, live=True)
-    one = history.meet("a")
-    history.go_on(1_000)
-    for moment in range(990, 1_001):
-        history.did(one, moment, 2, {"b": 1})
-    version = history.told(0, 500)["version"]
-    assert history.told(1_000, 500)["since"] == 997
-    history.did(one, 1_000, 2, {})
-    assert history.told(1_000, 500)["version"] == version
-    history.did(one, 980, 2, {})
-    assert history.told(1_000, 500)["version"] > version
-    history.go_on(5_000)
-    assert (history.first, one.ticks, one.sent) == (3_201, {}, {})
 
 
 def test_a_node_that_does_not_know_the_questions_is_named() -> None:

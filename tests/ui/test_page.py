@@ -285,6 +285,7 @@ SCROLLED = """() => {
 def test_rules_are_listed_by_their_rows_where_they_are_not_timed(page: Page) -> None:
     with running(clerks=2, porters=0) as nodes, BackgroundServer(WebServer(site := cluster_site([nodes[0].address], None))) as server:
         page.goto(server.url)
+        page.locator(".head").first.click()
         expect(page.locator(".meter").first).to_contain_text(re.compile(r"Clerk\.telling → \w+\d+ rows?"))
         page.goto("about:blank")
         site.close()
@@ -292,13 +293,15 @@ def test_rules_are_listed_by_their_rows_where_they_are_not_timed(page: Page) -> 
 
 def test_a_cluster_is_seen_from_one_of_its_nodes(page: Page) -> None:
     with running(secret="s", profile=True, provenance=True) as nodes:
-        first, second, _, porter = (node.address for node in nodes)
+        first, second, *_ = (node.address for node in nodes)
         with BackgroundServer(WebServer(site := cluster_site([second], "s"))) as server:
             page.goto(server.url)
-            expect(page.locator("h1")).to_have_text(f"Clerk {first.split(':')[1]} leads")
+            expect(page.locator("h1")).to_have_text("All is well")
+            expect(page.locator(".said p")).to_contain_text(re.compile(r"^clerk\d leads"))
             expect(page.locator(".group")).to_have_text(["Clerks", "Porters"])
             expect(page.locator(".head")).to_have_count(4)
-            expect(page.locator(".who h2")).to_have_text(first)  # who leads is shown first
+            page.get_by_role("button", name=re.compile(f", {first}$")).click()
+            expect(page.locator(".who")).to_contain_text("leads since")
             expect(page.locator(".river.leads").first).to_be_visible()
             # its tables, what changed last first; text stays text
             page.get_by_role("button", name=re.compile("^note")).click()
@@ -320,13 +323,13 @@ def test_a_cluster_is_seen_from_one_of_its_nodes(page: Page) -> None:
             assert not hasattr(site.views["jobs"], "answer")
             # one goes
             nodes[3].__exit__(None, None, None)
-            expect(page.locator(".said p")).to_contain_text(f"Porter {porter.split(':')[1]} is down for")
+            expect(page.locator("h1")).to_contain_text("porter1 is down for")
             expect(page.locator(".head.down")).to_have_count(1)
             page.keyboard.press("f")
-            expect(page.locator(".who")).to_contain_text(f"{porter}is down")
+            expect(page.locator(".who")).to_contain_text("porter1down since")
             page.keyboard.press("Home")
             expect(page.locator("#when")).not_to_contain_text("now")
-            expect(page.locator(".said p")).to_contain_text("All nodes are up")
+            expect(page.locator(".head.down")).to_have_count(0)
         site.close()
 
 
@@ -339,13 +342,13 @@ def test_a_cluster_that_does_not_answer_is_named_and_waited_for(page: Page) -> N
         expect(page.locator(".said p")).to_contain_text("refused. Is it running")
         expect(page.locator("#state.lost")).to_contain_text("no node answers")
         with Node(Porter(), address) as node:
-            expect(page.locator("h1")).to_have_text(f"Porter {address.split(':')[1]} is up")
+            expect(page.locator(".said p")).to_contain_text("porter1 is up")
             expect(page.locator("#state:not(.lost)")).to_contain_text("live")
             # of one node the same is said on top and beside it
-            figures = page.evaluate("['.aside div:last-child b', '.who span'].map(one => document.querySelector(one).textContent)")
-            assert figures[1].startswith(f"{figures[0]} tick")
-        expect(page.locator("h1")).to_have_text(f"Porter {address.split(':')[1]} is down")
-        expect(page.locator(".said p")).to_have_text(re.compile(r"^For [\d.]+ s\.$"))
+            page.keyboard.press("ArrowRight")
+            figures = page.evaluate("['.aside div:last-child b', '.facts div:nth-child(2) b'].map(one => document.querySelector(one).textContent)")
+            assert figures[0] == figures[1]
+        expect(page.locator("h1")).to_have_text(re.compile(r"^✕ porter1 is down for \d+ s$"))
     site.close()
 
 

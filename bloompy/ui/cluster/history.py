@@ -1,47 +1,91 @@
-"""What the nodes of a cluster did, moment by moment: how often they ticked, whom they sent to, who led, who was down."""
+"""What the servers of a cluster did, moment by moment: how busy they were, whom they sent to, who led, who was down."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping
+import time
+from collections import Counter
+from collections.abc import Mapping
+from itertools import takewhile
 from typing import Any, TypeAlias
 
 from attrs import define, field
+from msgspec import Struct
 
 Stretch: TypeAlias = list[float | None]
-"""Since when and until when something was so; None for still."""
+"""Since when and until when something was so; None if it still is."""
 
 KEPT = 1_800
-"""Moments; of half a second each they are a quarter of an hour."""
-LATE = 4
-"""So many moments a page asks for again each time."""
+"""How many moments a history keeps. Those of a running cluster are half seconds, so this is a quarter of an hour."""
+_LINKED = 4
+"""Messages between servers are averaged over so many moments of a running cluster."""
+_FORMER = 8
+"""How many of its earlier addresses a server is known by."""
 
 
-@define
-class Member:
-    """One node.
+class Moment(Struct, gc=False):
+    """What a server did in a moment. A simulation knows only `ticks` and `sent`.
 
     Attributes:
-        address: its own.
-        kind: of its program, by which nodes are grouped; "" for one that was never heard.
-        client: whether it only asks others.
-        views: that its program has.
-        has_leader: whether its program knows somebody who leads.
-        trouble: why it cannot be reached, where that is known.
-        downs, leads: when it was down, and when it led, in seconds.
-        ticks, sent: by moment; sent frames by destination.
+        revision: of the history, when this last changed.
+        sent: how many frames, by address.
+        took_s: how long a sample of the `requests` took.
+        slowest: the slowest of them, as the node describes it.
     """
 
+    revision: int = 0
+    ticks: int = 0
+    sent: dict[str, int] | None = None
+    cpu_s: float = 0.0
+    disk_s: float = 0.0
+    memory_bytes: int | None = None
+    data_bytes: int | None = None
+    requests: int = 0
+    took_s: list[float] | None = None
+    slowest: dict[str, Any] | None = None
+
+
+@define(eq=False)
+class Member:
+    """One server. It stays the same member if it starts again, at whatever address.
+
+    Attributes:
+        id: never changes. It is the first address, unless another member had that before.
+        address: the latest. former: earlier ones.
+        name: what people call it; its address until it has answered.
+        given: the name that it says it has, if any.
+        identity: of its store or data directory, if it has one.
+        kind: of its program, by which servers are grouped; "" if nobody knows.
+        views: that its program has.
+        has_leader: whether its program has leaders.
+        measures: whether it tells its processor time. Simulated and older nodes do not.
+        recording: what it says of its recorder, with times by the page's clock; None if it says nothing.
+        trouble: why it cannot be reached, if that is known.
+        gone: if another server counts it as gone: the name of that server, and since when (None: since before anybody looked).
+        downs, leads: when it was down, and when it led, in seconds.
+        silences: when it did not answer, though it turned out that its process had not ended. Until then they are in `downs`.
+        until: the last moment that it has told of.
+        moments: by number, in the order in which they last changed.
+    """
+
+    id: str
     address: str
+    name: str
+    former: tuple[str, ...] = ()
+    given: str = ""
+    identity: str = ""
     kind: str = ""
-    client: bool = False
     views: tuple[str, ...] = ()
     has_leader: bool = False
+    measures: bool = False
+    recording: Mapping[str, Any] | None = None
     trouble: str = ""
+    gone: tuple[str, float | None] | None = None
     downs: list[Stretch] = field(factory=list)
     leads: list[Stretch] = field(factory=list)
-    ticks: dict[int, int] = field(factory=dict, repr=False)
-    sent: dict[int, Mapping[str, int]] = field(factory=dict, repr=False)
+    silences: list[Stretch] = field(factory=list)
+    until: int = 0
+    moments: dict[int, Moment] = field(factory=dict, repr=False)
 
     @property
     def up(self) -> bool:
@@ -54,7 +98,7 @@ class Member:
         return _lasts(self.leads)
 
     def goes_down(self, time: float) -> None:
-        """It was heard for the last time, or crashed."""
+        """It answered for the last time, or crashed."""
         if self.up:
             self.downs.append([time, None])
             self.says(False, time)
@@ -67,17 +111,16 @@ class Member:
     def says(self, leads: bool, time: float) -> None:
         """It says whether it leads."""
         if leads and not self.leading:
-            self.leads.append([time, None])
+            self.leads.append([max(time, self.leads[-1][1] or 0.0) if self.leads else time, None])
         elif not leads and self.leading:
             self.leads[-1][1] = max(time, self.leads[-1][0] or 0.0)
 
     def forget(self, first: int, time: float) -> None:
-        """Let go of what was before a moment."""
-        for kept in (self.ticks, self.sent):
-            for moment in [one for one in kept if one < first]:
-                del kept[moment]
-        for stretches in (self.downs, self.leads):
-            stretches[:] = [one for one in stretches if one[1] is None or one[1] >= time]
+        """Drop what was before the moment `first`, which begins at `time`."""
+        for number in list(takewhile(first.__gt__, self.moments)):
+            del self.moments[number]
+        for stretches in (self.downs, self.leads, self.silences):
+            _forget(stretches, time)
 
 
 def _was(stretches: list[Stretch], time: float) -> bool:
@@ -88,16 +131,21 @@ def _lasts(stretches: list[Stretch]) -> bool:
     return bool(stretches) and stretches[-1][1] is None
 
 
+def _forget(stretches: list[Stretch], time: float) -> None:
+    stretches[:] = [one for one in stretches if one[1] is None or one[1] >= time]
+
+
 @define
 class History:
-    """All nodes of a cluster.
+    """All servers of a cluster.
 
     Attributes:
         moment_s: length of a moment in seconds; moment n begins at n times that.
         live: whether times are those of day.
-        first, last: the moments that are shown.
-        members: by address.
-        version: another one whenever something was told of moments that a page may know already.
+        first, last: the moments that are kept.
+        members: by id.
+        unseen: when nobody looked, for so long that the servers no longer remember what they did.
+        revision: grows with every change of a moment. It begins with the time, so that a page notices if its server has started again.
     """
 
     moment_s: float
@@ -105,72 +153,117 @@ class History:
     first: int = 0
     last: int = 0
     members: dict[str, Member] = field(factory=dict)
-    version: int = 0
+    unseen: list[Stretch] = field(factory=list)
+    revision: int = field(factory=lambda: time.time_ns() // 1000)
+    _born: int = field(init=False)
+    _earliest: float = math.inf
+    _by_address: dict[str, Member] = field(factory=dict)
 
-    def meet(self, address: str) -> Member:
-        """A node, which may be new."""
-        if address not in self.members:
-            self.members[address] = Member(address)
-            self.version += 1
-        return self.members[address]
+    def __attrs_post_init__(self) -> None:
+        self._born = self.revision
 
-    def forget(self, address: str) -> None:
-        """A node is no longer of interest."""
-        if self.members.pop(address, None) is not None:
-            self.version += 1
+    # -- members
 
-    def did(self, one: Member, moment: int, ticks: int, sent: Mapping[str, int]) -> None:
-        """Note what a node did in a moment."""
-        one.ticks[moment] = one.ticks.get(moment, 0) + ticks
-        if sent:
-            one.sent[moment] = sent
-        if moment <= self.last - LATE:
-            self.version += 1
+    def at(self, address: str) -> Member | None:
+        """The server that has an address, or had it last."""
+        return self._by_address.get(address)
+
+    def add(self, address: str) -> Member:
+        """A new server. If another had its address, that one keeps its column."""
+        key = address if address not in self.members else f"{address}#{self.revision}"
+        self.revision += 1
+        one = self.members[key] = self._by_address[address] = Member(key, address, address)
+        return one
+
+    def move(self, one: Member, address: str) -> None:
+        """A server has started again at another address."""
+        former = [other for other in (one.address, *one.former) if other != address]
+        self._release(one, former[_FORMER:])
+        one.address, one.former, self._by_address[address] = address, tuple(former[:_FORMER]), one
+
+    def forget(self, one: Member) -> None:
+        """A server is no longer of interest."""
+        del self.members[one.id]
+        self._release(one, [one.address, *one.former])
+
+    def _release(self, one: Member, addresses: list[str]) -> None:
+        for address in addresses:
+            if self._by_address.get(address) is one:
+                del self._by_address[address]
+
+    # -- moments
+
+    def moment(self, one: Member, number: int) -> Moment:
+        """What a server did in a moment, for the caller to fill in. Pages get it with their next question."""
+        found = one.moments[number] = one.moments.pop(number, None) or Moment()
+        found.revision = self.revision = self.revision + 1
+        self._earliest = min(self._earliest, number)
+        return found
 
     def go_on(self, last: int) -> None:
-        """There is a new last moment; those that are too old go."""
-        self.first = max(self.first, last - KEPT + 1) if self.last else last - KEPT + 1
-        self.last = max(self.last, last)
+        """There is a new last moment."""
+        self.last, self.first = last, last - KEPT + 1
+
+    def trim(self) -> None:
+        """Drop what was before the first moment."""
         for member in self.members.values():
             member.forget(self.first, self.first * self.moment_s)
+        _forget(self.unseen, self.first * self.moment_s)
+
+    # -- for the page
 
     def told(self, after: int, now: float) -> dict[str, Any]:
         """What the page needs to draw it.
 
         Args:
-            after: the last moment that the page knows; 0 for none. The `LATE` last ones up to it are told again.
+            after: the `revision` of the last answer that the page got; 0 for none.
             now: seconds.
 
         Returns:
-            `first` and `last` moment; `nodes`, each with its `ticks` in the moments from `since` to the last; and in `frames`, how many
-            all sent in each of them.
+            `first` and `last` moment, and `nodes`, each with those of its `moments` that changed since; `whole` if these are all.
         """
-        began = min((moment for one in self.members.values() for moment in one.ticks), default=self.last)
-        first = max(self.first, min(began, self.last))
-        since = max(first, after + 1 - LATE) if after <= self.last else first
-        moments = range(since, self.last + 1)
-        nodes = [_told(one, moments) for one in self.members.values()]
-        frames = [sum(sum(one.sent.get(moment, {}).values()) for one in self.members.values()) for moment in moments]
-        moved = {"first": first, "last": self.last, "since": since, "version": self.version}
-        about = {"moment_s": self.moment_s, "live": self.live, "now": now, **moved}
-        return {**about, "nodes": nodes, "frames": frames}
+        whole = not self._born <= after <= self.revision
+        nodes = [_told(one, 0 if whole else after) for one in self.members.values()]
+        span = {"first": max(self.first, min(self._earliest, self.last)), "last": self.last, "moment_s": self.moment_s, "now": now}
+        return {**span, "live": self.live, "revision": self.revision, "whole": whole, "unseen": self.unseen, "nodes": nodes}
 
-    def sends(self, address: str, moment: int) -> list[tuple[str, int]]:
-        """To whom a node sent how many frames in a moment."""
-        member = self.members.get(address)
-        return list(member.sent.get(moment, {}).items()) if member is not None else []
+    def links(self, number: int) -> list[tuple[str, str, float]]:
+        """Who sent how many frames a second to whom, up to a moment. Servers are named by their ids, and all clients by ""."""
+        frames, length = Counter[tuple[str, str]](), _LINKED if self.live else 1
+        for one in self.members.values():
+            last = min(number, one.until) if one.up else number  # of many servers, some have not told of the last moments yet
+            for moment in filter(None, map(one.moments.get, range(last - length + 1, last + 1))):
+                for address, sent in (moment.sent or {}).items():
+                    other = self._by_address.get(address)
+                    frames[one.id, other.id if other else ""] += sent
+        return [(one, other, sent / (length * self.moment_s)) for (one, other), sent in frames.items()]
 
     def down(self, time: float = math.inf) -> list[str]:
-        """The nodes that are down at a time."""
-        return [one.address for one in self.members.values() if _was(one.downs, time)]
+        """The addresses of the servers that are down at a time."""
+        return [one.address for one in self.members.values() if _was(one.downs, time) and self.at(one.address) is one]
+
+    def servers(self, now: float) -> dict[str, dict[str, Any]]:
+        """By address, what all views say of a server at a time: its `name`, and for how long it is down (`down_s`; None if it is up)."""
+        return {address: {"name": one.name, "down_s": _down_s(one, now)} for address, one in self._by_address.items()}
 
     def viewed(self, view: str, time: float = math.inf) -> list[str]:
-        """The nodes that can show a view for all at a time: those that lead then, or whose program has nobody who leads."""
+        """The addresses of the servers that can show a view at a time: those that lead then, or whose program has no leaders."""
         able = [one for one in self.members.values() if view in one.views and not _was(one.downs, time)]
         return [one.address for one in able if _was(one.leads, time) or not one.has_leader]
 
 
-def _told(one: Member, moments: Iterable[int]) -> dict[str, Any]:
-    ticks = [one.ticks.get(moment, 0) for moment in moments]
-    about = {"id": one.address, "kind": one.kind, "client": one.client, "elects": one.has_leader, "trouble": one.trouble}
-    return {**about, "downs": one.downs, "leads": one.leads, "ticks": ticks}
+def _down_s(one: Member, now: float) -> float | None:
+    return next((now - (stretch[0] or 0.0) for stretch in one.downs if _was([stretch], now)), None)
+
+
+def _told(one: Member, after: int) -> dict[str, Any]:
+    news = takewhile(lambda item: item[1].revision > after, reversed(one.moments.items()))
+    about = {"id": one.id, "name": one.name, "address": one.address, "kind": one.kind, "elects": one.has_leader, "measures": one.measures}
+    state = {"trouble": one.trouble, "gone": one.gone, "recording": one.recording, "until": one.until}
+    return {**about, **state, "downs": one.downs, "leads": one.leads, "silences": one.silences, "moments": [_row(*item) for item in news]}
+
+
+def _row(number: int, one: Moment) -> tuple[Any, ...]:
+    """A moment as `nodes/past.js` reads it."""
+    row = number, one.ticks, sum(one.sent.values()) if one.sent else 0, one.cpu_s, one.disk_s, one.memory_bytes, one.data_bytes
+    return (*row, one.requests, one.took_s, one.slowest) if one.requests else row

@@ -46,13 +46,12 @@ class Simulated:
     # -- as a Source
 
     def overview(self, after: int) -> dict[str, Any]:
-        """What all nodes did after a moment."""
-        history = self._read()
-        return {**history.told(after, self._sim.now), "silent": []}
+        """What all nodes did. It always tells the whole run, since the moments get longer as that goes on."""
+        return {**self._read().told(0, self._sim.now), "silent": [], "missing": []}
 
-    def sends(self, node: str, moment: int) -> list[tuple[str, int]]:
-        """To whom a node sent how many frames in a moment."""
-        return self._read().sends(node, moment)
+    def links(self, moment: int) -> list[tuple[str, str, float]]:
+        """Who sent how many frames a second to whom."""
+        return self._read().links(moment)
 
     def ask(self, node: str, question: str, given: Mapping[str, str]) -> Any:
         """What a node would have told at a `moment`, or `at` a time; by default at the end."""
@@ -149,9 +148,7 @@ class Simulated:
         with self._reading:  # a page asks several questions at once
             if len(events) != self._length:
                 self._length = len(events)
-                history = _history(self._sim, events[: self._length])
-                history.version = self._history.version + 1
-                self._history = history
+                self._history = _history(self._sim, events[: self._length])
                 self._answers.clear()
             return self._history
 
@@ -163,10 +160,11 @@ def _history(sim: Simulation, events: list[Event]) -> History:
     history.last = max(history.first, math.ceil(sim.now / moment_s) - 1)
     leaders = {}
     for address, node in sim.nodes.items():
-        one = history.meet(address)
+        one = history.add(address)
+        history.moment(one, history.first)
         program = type(node.program)
         about = kind_of(program)
-        one.kind, one.views = about["kind"], tuple(about["views"])
+        one.kind, one.views, one.until = about["kind"], tuple(about["views"]), history.last
         if (leader := getattr(program, "__leader__", None)) is not None:
             one.has_leader = True
             leaders[address] = _Leader(one, leader, machine_of(node.program).program.schemas[leader].key_of)
@@ -177,15 +175,15 @@ def _history(sim: Simulation, events: list[Event]) -> History:
 
 
 def _take(history: History, one: Member, event: Event, leader: _Leader | None) -> None:
-    moment = min(history.last, int(event.time / history.moment_s))
+    number = min(history.last, int(event.time / history.moment_s))
     match event.kind:
         case "tick":
-            one.ticks[moment] = one.ticks.get(moment, 0) + 1
+            history.moment(one, number).ticks += 1
             if leader is not None and event.tick is not None:
                 leader.take(event.tick, event.time)
         case "send":
-            sent = one.sent.setdefault(moment, {})
-            assert isinstance(sent, dict)
+            moment = history.moment(one, number)
+            sent = moment.sent = moment.sent or {}
             sent[event.peer] = sent.get(event.peer, 0) + 1
         case "crash" | "stop":
             one.goes_down(event.time)

@@ -13,10 +13,10 @@ class Source(Protocol):
     """Where the views have it from."""
 
     def overview(self, after: int) -> dict[str, Any]:
-        """What all nodes did after a moment; see `History.told`."""
+        """What has changed since a revision; see `History.told`."""
 
-    def sends(self, node: str, moment: int) -> list[tuple[str, int]]:
-        """To whom a node sent how many frames in a moment."""
+    def links(self, moment: int) -> list[tuple[str, str, float]]:
+        """Who sent how many frames a second to whom; see `History.links`."""
 
     def ask(self, node: str, question: str, given: Mapping[str, str]) -> Any:
         """The answer of a node, as `bloompy.runtime.looking` gives it."""
@@ -31,8 +31,9 @@ class Source(Protocol):
 class NodesView:
     """How much each node does, who leads, who talks to whom, and what they hold.
 
-    It answers "all" (`after` a moment), "node" (a `node` at a `moment`, with a window of a `table`), "find" (the rows of a `table` of a
-    `node` that have a `text`), and "why" (of the row of a `collection` that has a `key`, at a `node`).
+    It answers "all" (`after` a revision), "links" (at a `moment`), "node" (a `node` at a `moment`, with a window of a `table`), "find" (the
+    rows of a `table` of a `node` that have a `text`), and "why" (of the row of a `collection` that has a `key`, at a `node`). A `node` is
+    an address.
     """
 
     def __init__(self, source: Source) -> None:
@@ -42,16 +43,18 @@ class NodesView:
         """Such as ("all", {"after": "0"})."""
         if question == "all":
             return self._source.overview(number(given, "after"))
+        if question == "links":
+            return self._source.links(number(given, "moment"))
         node, rest = given.get("node", ""), {name: value for name, value in given.items() if name != "node"}
         if question in ("why", "find"):
             return self._source.ask(node, question, rest)
         if question != "node":
             raise UsageError(f"this view knows no question {question!r:.80}")
-        sends = self._source.sends(node, number(given, "moment"))
+        number(given, "moment")  # a wrong question is an error, a silent node is not
         try:
-            return {"sends": sends, "holds": self._source.ask(node, "tables", rest)}
+            return {"holds": self._source.ask(node, "tables", rest)}
         except BloomError as error:  # it is down, or older than this page: what is known of it is shown all the same
-            return {"sends": sends, "holds": None, "error": error.message, "hint": error.hint}
+            return {"holds": None, "error": error.message, "hint": error.hint}
 
 
 class ProgramView:

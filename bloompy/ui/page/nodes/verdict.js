@@ -1,0 +1,69 @@
+/* ---- nodes: the answer in words. It names the worst thing that is so at the selected time, or says that all is well. */
+
+const wrong = (...text) => h("em", {}, ...text), strong = (text) => h("strong", {}, text);
+/** "a, b and c"; of many only the first. */
+function listed(names, most = 3) {
+  const shown = names.length > most ? [...names.slice(0, most - 1), `${names.length - most + 1} more`] : names;
+  return shown.length > 1 ? `${shown.slice(0, -1).join(", ")} and ${shown.at(-1)}` : shown.join("");
+}
+const namesOf = (some) => listed(some.map((one) => plain(one.name)).sort(BY_NAME.compare));
+const sinceThen = (time) => lasting(told.live ? Math.max(1, Math.round(when() - time)) : when() - time);
+const countedAsGone = ({ gone: [by, since], name }) => `${plain(by)} counts ${plain(name)} as gone${since ? ` since ${clock(since)}` : ""}`;
+const gapText = ([since, until, why]) => `not recorded ${until && until < Infinity ? `from ${clock(since)} to ${clock(until)}` : `since ${clock(since)}`}${why ? `: ${why}` : ""}`;
+
+/** What is so at the selected time. */
+function findings() {
+  const t = when(), all = servers(), now = my.moment === null, slow = slowestLately(all);
+  return {
+    t, all, slow, down: all.filter((one) => away(one, t)), leaders: all.filter((one) => leads(one, t)),
+    headless: kinds().filter(({ elects, members }) => elects && !members.some((one) => leads(one, t))),
+    short: stories.filter((one) => one.mark === "short" && one.at <= t && (one.open || t < one.until)),
+    cutOff: now ? all.filter((one) => one.gone && !away(one, t)) : [], silent: now ? told.silent : [], missing: now ? told.missing : [],
+  };
+}
+
+function downText({ down, t }) {
+  const verb = down.every((one) => !within(one.downs, t)) ? ["does not answer", "do not answer"] : ["is down", "are down"];
+  return `${down.length > 2 ? `${down.length} servers` : namesOf(down)} ${verb[+(down.length > 1)]}`;
+}
+
+function headline(found) {
+  const { t, down, headless, short, cutOff, silent, missing, slow } = found, lacks = short.length ? `: ${short[0].title}` : "";
+  if (within(told.unseen, t)) return "Nobody looked at this time";
+  if (headless.length) return [wrong("✕ Nobody leads"), ` the ${listed(headless.map((one) => one.name))}`];
+  if (down.length) return [wrong(`✕ ${downText(found)}`), down.length === 1 ? ` for ${sinceThen(away(down[0], t)[0])}` : "", lacks];
+  if (short.length) return wrong(short[0].title);
+  if (cutOff.length) return wrong(countedAsGone(cutOff[0]));
+  if (silent.length) return wrong(`${listed(silent.map(([address]) => address))} ${silent.length > 1 ? "do" : "does"} not answer`);
+  if (slow?.s >= SLOW_S) return [missing.length ? "" : "All servers are up, ", wrong(`${missing.length ? "Some" : "some"} requests are slow`)];
+  return missing.length ? `All is well, without ${count(missing.length, "server")}` : "All is well";
+}
+
+/** The sentences below the headline. */
+function details(found) {
+  const { t, all, down, leaders, headless, cutOff, silent, missing, slow } = found, last = stories.find((one) => one.wrong && !one.open && (one.until ?? one.at) <= t);
+  const each = (some) => some.slice(0, 3).map((one) => [strong(plain(one.name)), ` is down for ${sinceThen(away(one, t)[0])}. `]), gone = my.moment === null && down.length === 1 && down[0].gone;
+  const trouble = [down.length > 1 || headless.length ? each(down) : null, gone ? `${countedAsGone(down[0])}. ` : null, cutOff.length ? [strong(namesOf(cutOff)), ` still ${cutOff.length > 1 ? "answer" : "answers"} this page. `] : null,
+    silent.map(([address, why]) => (why ? [strong(address), `: ${why.replace(/[^.?]$/, "$&.")} `] : null)), missing.slice(0, 2).map(([address, kind, gone_s]) => `${kind} ${address} is down for ${lasting(gone_s)}. `),
+    slow?.s >= SLOW_S ? [strong(clip(plain(slow.text), 60)), ` took ${took(slow.s)}. `] : null].flat(3).filter(Boolean);
+  const leading = leaders.length ? [strong(namesOf(leaders)), leaders.length > 1 ? " lead. " : " leads. "] : down.length ? (down.length < all.length && !headless.length ? "The others are up. " : "") : all.length > 1 ? `${all.length > 2 ? `All ${all.length}` : "Both"} servers are up. ` : [strong(namesOf(all)), " is up. "];
+  return within(told.unseen, t) ? "Servers remember only their last three minutes." : [trouble, leading, last && !trouble.length && !down.length ? `${sinceThen(last.at)} ago: ${last.title}.` : null];
+}
+
+function figures({ all, down, slow }) {
+  const sum = (what, back_s) => whole(total(all.map((one) => rate(one, what, moment(), back_s))));
+  return [figure("servers", down.length ? `${all.length - down.length} of ${all.length}` : String(all.length), down.length),
+    serving().length ? [figure("requests a second", sum(REQUESTS, 5)), figure(`slowest of ${RECENT_S} s`, slow ? took(slow.s) : "none", slow?.s >= SLOW_S)] : [figure("messages a second", sum(FRAMES)), figure("ticks a second", sum(TICKS))]];
+}
+
+function nobodyAnswers() {
+  const reasons = new Set(told.silent.map(([, why]) => why).filter(Boolean));
+  return h("div", {}, h("h1", {}, wrong(`${listed(told.silent.map(([one]) => one)) || "The node"} ${told.silent.length > 1 ? "do" : "does"} not answer`)), h("p", {}, [...reasons].join("; "), " It appears here as soon as it answers."));
+}
+
+function verdict() {
+  if (!told) return h("div", {}, h("h1", {}, "Asking the nodes …"));
+  if (!told.nodes.size) return nobodyAnswers();
+  const found = findings();
+  return [h("div", { class: "verdict" }, h("h1", {}, headline(found)), h("p", {}, details(found))), h("div", { class: "aside" }, figures(found))];
+}
