@@ -195,7 +195,7 @@ class History:
 
     def moment(self, one: Member, number: int) -> Moment:
         """What a server did in a moment, for the caller to fill in. Pages get it with their next question."""
-        found = one.moments[number] = one.moments.pop(number, None) or Moment()
+        found = one.moments[number] = one.moments.pop(number) if number in one.moments else Moment()
         found.revision = self.revision = self.revision + 1
         self._earliest = min(self._earliest, number)
         return found

@@ -48,7 +48,7 @@ function arrange(room, from) {
 
 /** Where a request that took so long stands: from 1 ms to 3 s, on a scale of logarithms. */
 const cloudX = ({ gutter, cloud }, time) => gutter + 3 + (cloud - 9) * Math.max(0, Math.min(1, Math.log10(Math.max(time, 1e-6) / 0.001) / 3.5));
-const SCALE = [[0.01, "10 ms"], [0.1, "0.1 s"], [1, "1 s"]];
+const SCALE = [[0.001, "1 ms"], [0.03, "30 ms"], [1, "1 s"]];
 
 /** A name in so many letters: whole, without the kind that stands above it, or its end, where names tend to differ. */
 function fitted(one, letters) {
