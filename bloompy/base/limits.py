@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from typing import Any
 
 from attrs import field, frozen, validators
@@ -9,6 +10,23 @@ from attrs import field, frozen, validators
 
 def _at_least_one(default: float) -> Any:
     return field(default=default, validator=validators.ge(1))
+
+
+RECORDED_BYTES = "BLOOMPY_RECORDED_BYTES"
+"""The environment variable that sets the default of `Limits.recorded_bytes`, for a process and those that it starts."""
+LEAST_RECORDED_BYTES = 100_000
+
+
+def _recorded_bytes() -> int:
+    text = os.environ.get(RECORDED_BYTES) or "64_000_000"
+    if not text.replace("_", "").isdecimal():
+        raise ValueError(f"{RECORDED_BYTES}={text}: give a number of bytes, or 0 for no recording")
+    return int(text)
+
+
+def _room_for_files(limits: Any, attribute: Any, value: int) -> None:
+    if value and not value >= LEAST_RECORDED_BYTES:
+        raise ValueError(f"'recorded_bytes' must be 0, for no recording, or at least {LEAST_RECORDED_BYTES:,}: {value}")
 
 
 @frozen
@@ -32,6 +50,10 @@ class Limits:
             With 0, they never wait.
         idle_linger_s: how many seconds timers may wait for messages that share their tick, if such ticks had no consequences so far. If
             `linger_s` is above 0, so do pending changes of a tick that changed no durable table.
+        recorded_bytes: the most bytes in the files of the node's recording; by default 64 MB, or what `BLOOMPY_RECORDED_BYTES` says. With
+            0, it records nothing.
+        recorded_share: the share of a core that writing the recording may take. If it takes more for ten seconds, the node records only
+            times for a while, and no rows.
     """
 
     frame_bytes: int = _at_least_one(16 * 1024 * 1024)
@@ -47,3 +69,5 @@ class Limits:
     reach_s: float = field(default=10.0, validator=validators.gt(0))
     linger_s: float = field(default=0.0, validator=validators.ge(0))
     idle_linger_s: float = field(default=0.0, validator=validators.ge(0))
+    recorded_bytes: int = field(factory=_recorded_bytes, validator=_room_for_files)
+    recorded_share: float = field(default=0.03, validator=validators.gt(0))

@@ -68,7 +68,7 @@ class Codegen:
         self._asked: dict[str, Asked] = {}
         self._again: list[int] = []  # targets of which rows asked that only the last tick had; until a tick is done
         self._next: list[int] = []  # the same of the tick under way
-        self._first = True
+        self._first = self._bootstraps = True
         self._staged: frozenset[str] = frozenset()
         self._rebuilt = False
         self._profile = _profile() if environment.profile else None
@@ -186,6 +186,19 @@ class Codegen:
         for name, rows in tables.items():
             relation = self._relations[name]
             relation.rows = {relation.key(row): row for row in rows}
+
+    def resume(self, batch: Batch) -> None:
+        """Go on from a tick in the middle of a node's life.
+
+        The tables must be as that tick left them, by `restore` or by the changes of `batch`. The batch also has its transient input, and
+        the rows of scratches that `<+` fills. Its rules run once more, which gives all views and pending changes.
+        """
+        self._catch_up()
+        self._pending, self._ahead, self._rebuilt, self._bootstraps = {}, {}, True, False
+        try:
+            self.tick(batch)
+        finally:
+            self._bootstraps = True
 
     def read(self, collection: str) -> Mapping[Key, PlainRow]:
         """Rows that held at the end of the last tick, by key."""
@@ -429,7 +442,7 @@ class Codegen:
             self._put_transient(self._relations[name], rows)
         if self._ticking:
             self._put_transient(self._relations[TICK], ((batch.step,),))
-        if self._first:
+        if self._first and self._bootstraps:
             self._put_transient(self._relations[START], ((batch.step,),))
 
     def _put_transient(self, relation: Relation, rows: Iterable[PlainRow]) -> None:
@@ -533,7 +546,7 @@ class Codegen:
             self._passing = [one for one in relations.values() if (one.rows if one.kind is Kind.TRANSIENT else one.transient)]
             self._settle()
             raise
-        return Tick(batch.step, batch.now, sent, lambda: tell(told, emptied, before, now, relations, lowered))
+        return Tick(batch.step, batch.now, sent, lambda: tell(told, emptied, before, now, relations, lowered), told)
 
     def _settle(self) -> None:
         for relation in self._agenda.touched.values():

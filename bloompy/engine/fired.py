@@ -25,6 +25,9 @@ class Fired:
 
     Args:
         evaluator: returns the instance's.
+
+    Attributes:
+        batch: the input of the last tick, with the counts that rules read.
     """
 
     def __init__(self, evaluator: Callable[[], Evaluator]) -> None:
@@ -51,11 +54,11 @@ class Fired:
         if self._read:
             given = {name: tuple(rows) for name in self._read if (rows := self._rows(name, before))}
             batch = Batch(batch.step, batch.now, batch.rand, batch.changes, {**batch.events, **given})
-        totals = self._tally.totals
+        totals, self.batch = self._tally.totals, batch
         tick = evaluator.tick(batch, commit)
         last = self._last = totals, self._tally.totals
         self._shown = {}
-        return Tick(tick.step, tick.now, tick.sent, lambda: self._told(tick, before, last))
+        return Tick(tick.step, tick.now, tick.sent, lambda: self._told(tick, before, last), tick.relations)
 
     def _begin(self, evaluator: Evaluator) -> None:
         self._tally: Tally = tally_of(evaluator)

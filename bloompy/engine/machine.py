@@ -308,6 +308,10 @@ class Machine:
                 self.on_tick(batch, tick)
             return tick
 
+    def with_counts(self, batch: Batch) -> Batch:
+        """The input of the tick that has just run, as its rules saw it: with the rows of the stage `traced`."""
+        return batch if self._fired is None else self._fired.batch
+
     def tick_by_hand(self, now: float | None) -> Tick:
         """Run a tick without a node. It also reports the messages that the ticks of questions have sent since the last one."""
         tick = self.run(self.take(self.clock() if now is None else now))

@@ -193,6 +193,7 @@ class Tick:
     now: float
     sent: Mapping[str, list[PlainRow]]
     _tell: Callable[[], Told] = field(repr=False)
+    relations: list[Any] | None = field(default=None, repr=False, eq=False)  # the evaluator's own list of changes, for the recorder
 
     @cached_property
     def inserted(self) -> Mapping[str, list[PlainRow]]:

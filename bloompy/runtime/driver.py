@@ -23,13 +23,14 @@ the next one, for `Limits.delay_s` at most.
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING
 
 from bloompy.base.limits import Limits
 from bloompy.engine.machine import Machine
 from bloompy.engine.tick import Batch, Durable, Expiry, PlainRow, Tick
 from bloompy.interfaces import Clock, Codec, Store, Timer, Transport
+from bloompy.recording.recorder import Recorder
 from bloompy.runtime.askers import Askers
 from bloompy.runtime.calls import Calls
 from bloompy.runtime.counters import Counters
@@ -55,6 +56,7 @@ class Driver:
         limits: bounds.
         counters: kept up to date.
         on_failure: called once with the error that ended the node.
+        recorder: notes ticks, frames and waits for the disk.
     """
 
     def __init__(
@@ -67,12 +69,13 @@ class Driver:
         limits: Limits,
         counters: Counters,
         on_failure: Callable[[BaseException], None],
+        recorder: Recorder | None = None,
     ) -> None:
-        self.machine, self.counters = machine, counters
+        self.machine, self.counters, self.recorder = machine, counters, recorder
         self.mailbox, self.calls = Mailbox(), Calls(machine.program)
         self.askers = Askers(machine)
         self.watch: Watch | None = None  # a live node has one
-        self.outbox = Outbox(machine.program, machine.me, transport, codec, counters, self.mailbox.put, self.set_aside)
+        self.outbox = Outbox(machine.program, machine.me, transport, codec, counters, self.mailbox.put, self.set_aside, recorder)
         self._codec, self._clock, self._transport, self._store, self._limits = codec, clock, transport, store, limits
         self._on_failure = on_failure
         self._commit = self._write if store is not None else None
@@ -101,10 +104,12 @@ class Driver:
         if self.stopped:
             return
         self.counters.frames_received += 1
-        self.take_in(self._codec.decode(frame, lambda reason, error: self.refuse(peer, reason, error)))
+        self.take_in(self._codec.decode(frame, lambda reason, error: self.refuse(peer, reason, error)), peer, frame)
 
-    def take_in(self, letters: Iterable[tuple[str, list[PlainRow]]]) -> None:
-        """Have rows of channels, which fit, wait in the mailbox."""
+    def take_in(self, letters: Collection[tuple[str, list[PlainRow]]], peer: str, frame: bytes | None = None) -> None:
+        """Have rows of channels, which fit, wait in the mailbox. A peer in the same event loop needs no frame."""
+        if self.recorder is not None:
+            self.recorder.came(peer, frame, letters)
         for channel, rows in letters:
             self.counters.rows_received += len(rows)
             self.mailbox.put(channel, rows)
@@ -264,6 +269,13 @@ class Driver:
         self._fired = self._fired or not self._periodic.isdisjoint(batch.events)
         try:
             tick = self.machine.run(batch, self._commit)
+        except Exception as error:
+            if self.recorder is not None:
+                self.recorder.failed(batch, error, start)
+            raise
+        else:
+            if self.recorder is not None:
+                self.recorder.ticked(batch, tick, start)
             if self.askers.waiting:
                 self.askers.read(batch)
             if self.watch is not None and batch.now >= self.watch.due:
@@ -318,6 +330,8 @@ class Driver:
             self._done.clear()
             self.machine.lose(error)
             raise
+        if self.recorder is not None:
+            self.recorder.synced(start)
         counters.syncs += 1
         counters.sync_s += counters.clock() - start
         self._unsafe, self._delayed_since = False, None

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 from bloompy.engine.tick import Batch, Tick
 from bloompy.errors import UsageError
 from bloompy.program import Bloom, machine_of
+from bloompy.recording.recorder import Recorder
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.instance import busy_rules, find, key_of_json, known, leader_in, rules, schema_in, tables, view, who
 from bloompy.runtime.questions import as_json, paced
@@ -60,10 +61,11 @@ class Looking:
 
     Args:
         program: it.
-        counters, watch: of the node.
+        counters, watch, recorder: of the node.
     """
 
-    def __init__(self, program: Bloom, counters: Counters, watch: Watch) -> None:
+    def __init__(self, program: Bloom, counters: Counters, watch: Watch, recorder: Recorder | None = None) -> None:
+        self._recorder = recorder
         self._program, self._counters, self._machine = program, counters, machine_of(program)
         self._recent: Recent | None = None
         self._reasons: Reasons | None = None
@@ -110,6 +112,7 @@ class Looking:
         said = who(type(self._program), self._machine.evaluator.read)
         said |= {"address": self._machine.me, "began": self._since, "step": self._machine.step}
         said |= {"knows": known(type(self._program), self._machine.program.schemas, self._machine.evaluator.read)}
+        said["recording"] = self._recorder.state() if self._recorder else {"on": False, "why": "it is switched off", "gaps": []}
         if "stories" in given:
             said["stories"] = self._own.stories(int(given["stories"]))
         after = int(given.get("after", "0"))

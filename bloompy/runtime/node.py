@@ -19,6 +19,7 @@ from bloompy.base.limits import Limits
 from bloompy.errors import InvariantViolation, NodeStopped, UsageError
 from bloompy.interfaces import Store, Transport
 from bloompy.program import Bloom, machine_of
+from bloompy.recording.recorder import Recorder
 from bloompy.runtime.about import About
 from bloompy.runtime.batching import Batching, batched
 from bloompy.runtime.blocking import LoopEnded, LoopThread, begun_in, done_in
@@ -68,6 +69,8 @@ class Node(Generic[P]):
         limits: how much the node accepts, holds and sends.
         batch: "all" lets a tick take all waiting messages, "message" only the oldest one.
         name: what the cluster's page calls this node, such as "shop1".
+        recording: the directory in which the node records its last minutes. By default it is beside the store, `state.db.recording`;
+            without a store, a temporary one. `Limits(recorded_bytes=0)` switches the recording off.
 
     Raises:
         UsageError: for a channel or durable column whose type cannot be sent or stored, and for arguments that contradict each other.
@@ -89,6 +92,7 @@ class Node(Generic[P]):
         limits: Limits | None = None,
         batch: Batching = "all",
         name: str = "",
+        recording: str | os.PathLike[str] | None = None,
     ) -> None:
         if transport is not None and not (listen is None and secret is None and tls is None):
             raise UsageError("a transport has its own listen, secret and tls", hint="give them to the transport")
@@ -104,6 +108,8 @@ class Node(Generic[P]):
         self.about = About(name)
         self.about.keeps(self._store)
         self._on_hang_up: Callable[[str], object] = lambda address: None
+        self._recording = recording or _beside(self._store)
+        self._recorder: Recorder | None = None
         self._codec = FrameCodec(self._machine.program, int(self._limits.frame_rows))
         self._on_invariant = on_invariant
         self._loop: asyncio.AbstractEventLoop | None = None
@@ -138,6 +144,11 @@ class Node(Generic[P]):
     def store(self) -> Store | None:
         """The store of its durable tables."""
         return self._store
+
+    @property
+    def recorder(self) -> Recorder | None:
+        """What records its last minutes, once it has started. Its `directory` has the files. None if the recording is switched off."""
+        return self._recorder
 
     @property
     def address(self) -> str:
@@ -222,7 +233,7 @@ class Node(Generic[P]):
         """Pass all rows for an address to `take`. Return a function that takes the rows of that peer (see `Peer.stay_at`)."""
         driver = self._running()
         driver.outbox.near[address] = take
-        return lambda letters: driver.take_in(letters.items())
+        return lambda letters: driver.take_in(letters.items(), address)
 
     def dismiss(self, address: str) -> None:
         """End what `admit` began for this address."""
@@ -354,11 +365,12 @@ class Node(Generic[P]):
         self._open_store()
         if self._on_invariant == "log":
             machine.evaluator.on_violation = _log_violation
-        self._driver = Driver(
-            machine, self._codec, LoopClock(machine.clock), self._transport, self._store, self._limits, self.counters, self._fail
-        )
+        clock, limits = LoopClock(machine.clock), self._limits
+        if limits.recorded_bytes:
+            self._recorder = Recorder(self.program, self._recording, limits, clock, self._transport, self.about.name)
+        self._driver = Driver(machine, self._codec, clock, self._transport, self._store, limits, self.counters, self._fail, self._recorder)
         machine.on_stage = self._staged
-        looking = Looking(self.program, self.counters, self._begin_watch(self._driver))
+        looking = Looking(self.program, self.counters, self._begin_watch(self._driver), self._recorder)
         await self._transport.start(Asked(self._driver, self._transport, lambda: FrameCodec(QUESTIONS, _QUESTIONS), looking.answer))
         for name in reads_lines(machine.program):
             start_reading(lambda line, name=name: self._typed(name, line))  # type: ignore[misc]
@@ -402,6 +414,8 @@ class Node(Generic[P]):
             self._driver.calls.close(NodeStopped("the node was stopped"))
             self._driver.askers.close(NodeStopped("the node was stopped"))
         self._machine.on_stage = None
+        if self._recorder is not None:
+            self._recorder.close(self._error)
         try:
             await self._transport.close()
         finally:
@@ -466,6 +480,11 @@ def _store(given: Any) -> Store | None:
     from bloompy.stores.embedded import EmbeddedStore  # most nodes have none, and start sooner without
 
     return EmbeddedStore(given)
+
+
+def _beside(store: Store | None) -> str | None:
+    path = getattr(store, "path", None)
+    return f"{os.fspath(path)}.recording" if isinstance(path, str | os.PathLike) else None
 
 
 def _stopped_by(error: BaseException) -> NodeStopped:

@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING
 
 from bloompy.errors import UsageError
 from bloompy.interfaces import Codec, Transport, Unsendable
 from bloompy.ir.program import Program
 from bloompy.runtime.counters import Counters
 from bloompy.schema import PlainRow
+
+if TYPE_CHECKING:  # clients have an outbox, too, and load nothing that runs programs
+    from bloompy.recording.recorder import Recorder
 
 
 class Outbox:
@@ -21,6 +25,7 @@ class Outbox:
         counters: of the node.
         to_self: takes (channel, rows) for the node itself.
         unsendable: takes (channel, row, error) for a row that cannot be sent.
+        recorder: notes each frame.
 
     Attributes:
         near: by address, takes the rows for somebody in the same event loop, who needs no frames.
@@ -35,10 +40,11 @@ class Outbox:
         counters: Counters,
         to_self: Callable[[str, list[PlainRow]], None],
         unsendable: Unsendable,
+        recorder: Recorder | None = None,
     ) -> None:
         self._address = {one.name: one.schema.address for one in program.collections if one.kind in ("channel", "loopback")}
         self._me, self._transport, self._codec, self._counters = me, transport, codec, counters
-        self._to_self, self._unsendable = to_self, unsendable
+        self._to_self, self._unsendable, self._recorder = to_self, unsendable, recorder
         self._letters: dict[str, dict[str, list[PlainRow]]] = {}
         self.near: dict[str, Callable[[Mapping[str, list[PlainRow]]], None]] = {}
 
@@ -67,13 +73,20 @@ class Outbox:
             return
         letters, self._letters = self._letters, {}
         self._counters.pace.look(self._counters.ticks)
-        frames = self._counters.pace.frames
+        frames, recorder = self._counters.pace.frames, self._recorder
         for address, channels in letters.items():
             if (hand := self.near.get(address)) is not None:
+                if recorder is not None:
+                    recorder.went(self._counters.clock(), address, None, channels)
                 hand(channels)
                 continue
             for frame in self._codec.encode(channels, self._transport.frame_bytes, self._unsendable):
-                self._transport.send(address, frame)
+                if recorder is None:
+                    self._transport.send(address, frame)
+                else:
+                    time = self._counters.clock()
+                    self._transport.send(address, frame)
+                    recorder.went(time, address, frame, channels)
                 self._counters.frames_sent += 1
                 frames[address] = frames.get(address, 0) + 1
             self._counters.rows_sent += sum(map(len, channels.values()))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copy
 import functools
+import os
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -145,19 +146,36 @@ def read_secret(path: Path) -> bytes:
 # --- parameters
 
 
-SWITCHES = ("profile", "provenance")
+SWITCHES = ("profile", "provenance", "record")
 """Settings of all programs that are on or off."""
 
 _POSITIONS = {"1": True, "true": True, "on": True, "yes": True, "0": False, "false": False, "off": False, "no": False}
 
 
 def settings_option(about: str) -> Decorator:
-    """The option --set NAME=VALUE, which may be given many times: a dictionary with ints, floats and strings, and bools for `SWITCHES`."""
+    """The option --set NAME=VALUE, which may be given many times: a dictionary with ints, floats and strings, and bools for `SWITCHES`.
+
+    `record` and `recorded_bytes` are not in it. They apply to all nodes of the command, also in processes that it starts.
+    """
 
     def parse(context: click.Context, parameter: click.Parameter, given: tuple[str, ...]) -> dict[str, Any]:
-        return dict(map(_setting, given))
+        settings = dict(map(_setting, given))
+        size = settings.pop("recorded_bytes", None)
+        size = size if settings.pop("record", True) else 0
+        if size is not None:
+            _record(context, size)
+        return settings
 
     return click.option("--set", "settings", multiple=True, metavar="NAME=VALUE", callback=parse, help=about)
+
+
+def _record(context: click.Context, size: Any) -> None:
+    from bloompy.base.limits import LEAST_RECORDED_BYTES, RECORDED_BYTES
+
+    if not isinstance(size, int) or size != 0 and size < LEAST_RECORDED_BYTES:
+        raise click.UsageError(f"--set recorded_bytes={size}: give a whole number of bytes, at least {LEAST_RECORDED_BYTES}")
+    before, os.environ[RECORDED_BYTES] = os.environ.get(RECORDED_BYTES, ""), str(size)
+    context.call_on_close(lambda: os.environ.update({RECORDED_BYTES: before}))
 
 
 def _setting(text: str) -> tuple[str, Any]:

@@ -28,6 +28,9 @@ HELLO_BYTES = 1024
 """Most bytes of a message before the peer has proved itself."""
 ACCEPTED = b"accepted"
 TAG_BYTES = 16
+LINE_BYTES = 7
+"""The first bytes of a caller's nonce name its connection. Both ends number the frames from there, so recordings can be joined."""
+
 _NONCE_BYTES = 32
 _MALFORMED = (msgspec.MsgspecError, UnicodeDecodeError)  # msgspec passes on what is wrong with the UTF-8 of a str
 
@@ -119,11 +122,12 @@ class Caller:
     Args:
         secret: the shared secret, or None.
         address: by which this node can be reached, "" if it cannot.
+        line: see `LINE_BYTES`.
     """
 
-    def __init__(self, secret: bytes | None, address: str) -> None:
+    def __init__(self, secret: bytes | None, address: str, line: bytes = b"") -> None:
         self._secret = secret
-        self.hello = _hello(address)
+        self.hello = _hello(address, line)
 
     def answer(self, welcome: bytes) -> tuple[bytes, Seal]:
         """The proof to send, and the seal of the session.
@@ -152,7 +156,7 @@ class Listener:
 
     def __init__(self, secret: bytes | None, address: str) -> None:
         self._secret, self._hello = secret, _hello(address)
-        self._session = b""
+        self._session = self.line = b""
 
     def welcome(self, hello: bytes) -> tuple[bytes, str]:
         """What to send, and the address that the caller says it has.
@@ -161,7 +165,7 @@ class Listener:
             WireError: if this is no hello of this version.
         """
         caller = _read_hello(hello)
-        self._session = _session(hello, self._hello)
+        self._session, self.line = _session(hello, self._hello), caller.nonce[:LINE_BYTES]
         return ENCODER.encode(Welcome(self._hello, _proof(self._secret, "listener", self._session))), caller.address
 
     def accept(self, proof: bytes) -> Seal:
@@ -174,8 +178,8 @@ class Listener:
         return _seal(self._secret, self._session)
 
 
-def _hello(address: str) -> bytes:
-    return ENCODER.encode(Hello("bloompy", VERSION, address, secrets.token_bytes(_NONCE_BYTES)))
+def _hello(address: str, line: bytes = b"") -> bytes:
+    return ENCODER.encode(Hello("bloompy", VERSION, address, line + secrets.token_bytes(_NONCE_BYTES - len(line))))
 
 
 def _read_hello(data: bytes) -> Hello:

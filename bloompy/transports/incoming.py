@@ -77,7 +77,7 @@ class Incoming(asyncio.Protocol):
         self._transport.write(prefixed(welcome))
 
     def _accept(self, proof: bytes) -> None:
-        self._seal = self._listener.accept(proof)
+        self._seal, self._frame_no = self._listener.accept(proof), int.from_bytes(self._listener.line)
         self._guest.proved()
         self._reader.limit = self._owner.limits.frame_bytes + TAG_BYTES
         self._deadline.cancel()
@@ -95,6 +95,7 @@ class Incoming(asyncio.Protocol):
         self._tokens -= 1
         if self._tokens < 0 and not self._slow:
             self._refill()
+        self._owner.frame_no = self._frame_no = self._frame_no + 1
         self._owner.receive(self.peer, frame)
 
     def _refill(self) -> None:

@@ -12,7 +12,7 @@ from typing import cast
 
 from bloompy.errors import AuthenticationError, BloomError, WireError
 from bloompy.transports.addresses import split_address
-from bloompy.transports.authentication import ACCEPTED, HELLO_BYTES, Caller, Seal
+from bloompy.transports.authentication import ACCEPTED, HELLO_BYTES, LINE_BYTES, Caller, Seal
 from bloompy.transports.framing import FrameReader, prefixed, set_up
 from bloompy.transports.port import Port
 
@@ -37,6 +37,8 @@ class Outgoing(asyncio.Protocol):
         self._waiting: deque[bytes] = deque()
         self._waiting_bytes = self._failures = 0
         self._seal: Seal | None = None
+        self._line = os.urandom(LINE_BYTES)
+        self._frame_no = int.from_bytes(self._line)
         self._begin_session()
 
     # -- sending
@@ -47,7 +49,9 @@ class Outgoing(asyncio.Protocol):
         held = self._waiting_bytes if self._seal is None or transport is None else transport.get_write_buffer_size()
         if held and held + len(frame) > self._owner.limits.outgoing_bytes:
             self._owner.drop(self.address, 1, "its queue is full")
-        elif self._seal is None or transport is None:
+            return
+        self._owner.frame_no = self._frame_no = self._frame_no + 1
+        if self._seal is None or transport is None:
             self._waiting.append(frame)
             self._waiting_bytes += len(frame)
         elif not transport.is_closing():
@@ -98,7 +102,7 @@ class Outgoing(asyncio.Protocol):
             raise
 
     def _begin_session(self) -> None:
-        self._caller = Caller(self._owner.secret, self._owner.address)
+        self._caller = Caller(self._owner.secret, self._owner.address, self._line)
         self._reader = FrameReader(HELLO_BYTES)
         self._proved: Seal | None = None
         self._opened: asyncio.Future[None] = self._owner.loop.create_future()

@@ -26,6 +26,7 @@ class Port:
         self.limits = limits or Limits()
         self.secret, self.tls, self.address = secret_bytes(secret), tls, address or ""
         self.dropped = self.slowed = 0
+        self.frame_no = 0  # of the frame that came or went last: see `LINE_BYTES`. 0 if it was dropped
         self.paused = False
         self.on_hang_up: Callable[[str], object] = ignore
         self.incoming: dict[Any, None] = {}
@@ -45,6 +46,7 @@ class Port:
 
     def drop(self, address: str, frames: int, why: str) -> None:
         """Count frames that are lost."""
+        self.frame_no = 0
         if frames:
             self.dropped += frames
             _LOG.info("%s for %s dropped: %s", counted(frames, "frame"), address, why)

@@ -199,7 +199,7 @@ class DataNodeServer:
         self._mismatch = anyio.Event()
         self.program.order.on_insert(self._ordered)
         self.program.heartbeat_ack.on_insert(self._acknowledged)
-        node = Node(self.program, listen=self.listen, secret=self._secret)
+        node = Node(self.program, listen=self.listen, secret=self._secret, recording=self.directory / "recording")
         node.about = About(self._name, self.identity.node, self.host, lambda: sum(self._known.values()))
         self.node = await self._stack.enter_async_context(node)
 

@@ -42,6 +42,7 @@ LAYERS = [
     ["bloompy.program"],
     ["bloompy.stages.catalog", "bloompy.stages.__init__"],  # stages in rules are programs themselves
     ["bloompy.interfaces"],
+    ["bloompy.recording"],
     ["bloompy.transports", "bloompy.stores", "bloompy.runtime"],
     ["bloompy.web"],
     ["bloompy"],  # the public names

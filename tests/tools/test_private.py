@@ -26,6 +26,7 @@ def test_a_new_directory_is_for_its_owner_alone_and_an_old_one_stays(tmp_path: P
 
 ELSEWHERE = {
     "bloompy/engine/functions/kept.py": "beside bytecode",
+    "bloompy/recording/ring.py": "below the commands; tests/recording/test_files.py checks its mode",
     "bloompy/tools/tour/own.py": "files to edit",
     "bloompy_mr/places/owned.py": "beside the output of a job",
     "bloompy_mr/places/storage.py": "the output of a job",

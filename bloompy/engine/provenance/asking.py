@@ -26,7 +26,7 @@ class Alone:
     def __init__(self, replay: Replay, node: str) -> None:
         self.only = Prover(replay, node, 1, self)
         self._sent: dict[tuple[str, PlainRow], list[int]] = {}
-        self._looked = 0
+        self._looked = replay.first
 
     def messages(self, prover: Prover, fact: Fact) -> list[Message]:
         """What it sent to itself."""
@@ -40,7 +40,7 @@ class Alone:
         if address is not None and fact.row[address] != fact.node:
             return []
         ticks = [tick for tick in self._sent.get((fact.collection, fact.row), ()) if tick < fact.tick]
-        times = [(prover.replay.batches[tick - 1].now, tick) for tick in ticks[-1:]]
+        times = [(prover.replay.batch(tick).now, tick) for tick in ticks[-1:]]
         return [Message(fact.node, fact.node, sent=sent, delivered=fact.time, tick=tick) for sent, tick in times]
 
     def stored(self, prover: Prover, fact: Fact) -> list[Derivation]:
@@ -66,7 +66,7 @@ class Alone:
 
     def time(self, prover: Prover, tick: int) -> float:
         """By its own clock."""
-        return prover.replay.batches[tick - 1].now
+        return prover.replay.batch(tick).now
 
 
 def shown_by(sender: Prover, fact: Fact, message: Message) -> Derivation | None:

@@ -159,7 +159,7 @@ class _Search:
         """The attempt that came nearest in some ticks, the last of them if several did: what a table or another node got earlier counts."""
         where = {"rule": "", "next": "in the tick before", "message": f"in tick {tick} of {prover.node}"}[how]
         best = self._attempt(prover, rule, known, tick, how, where)
-        for earlier in range(tick - 1, max(0, tick - ticks), -1):
+        for earlier in range(tick - 1, max(0, prover.replay.first - 1, tick - ticks), -1):
             one = self._attempt(prover, rule, known, earlier, how, f"in tick {earlier} of {prover.node}")
             if one[0].reached >= 1:  # it gave the row then, which is another story
                 break
@@ -169,6 +169,8 @@ class _Search:
 
     def _attempt(self, prover: Prover, rule: Rule, known: dict[int, Any], tick: int, how: How, where: str) -> _Tried:
         text = prover.rule(rule)
+        if tick < prover.replay.first:
+            return Attempt(text, how, where, (Step("tick", "that tick is not recorded", False),), 0.0), prover, tick, None
         if tick < 1 or (rule.kind == "bootstrap" and tick != 1):
             said = "there is no tick before the first" if tick < 1 else "it only runs in the first tick after a start"
             return Attempt(text, how, where, (Step("tick", said, False),), 0.0), prover, tick, None

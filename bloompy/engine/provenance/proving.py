@@ -44,7 +44,7 @@ class World(Protocol):
         """The messages by which a row of a channel came into its tick; empty where nothing is known of them."""
 
     def stored(self, prover: Prover, fact: Fact) -> list[Derivation]:
-        """The derivations of a restored row, from the incarnation before."""
+        """The derivations of a row that was there when the replay began: from the incarnation before, or from earlier ticks."""
 
     def prover(self, node: str, incarnation: int) -> Prover:
         """Of another node, or another incarnation."""
@@ -160,7 +160,7 @@ class Prover:
 
     def refreshed(self, fact: Fact) -> tuple[Derivation, ...]:
         """Of a row of a soft table, what last put it there: by what came before that it would have gone."""
-        for tick in range(fact.tick, -1, -1):
+        for tick in range(fact.tick, self.replay.first - 1, -1):
             there = self.fact(tick, fact.collection, fact.row)
             placed = tuple(one for one in self.derivations(there, collapse=False) if one.how != "stayed")
             if placed:
@@ -169,7 +169,7 @@ class Prover:
 
     def _derivations(self, fact: Fact) -> Iterator[Derivation]:
         name, row, tick = fact.collection, fact.row, fact.tick
-        if tick == 0:
+        if tick == self.replay.first:
             yield from self.world.stored(self, fact)
             return
         if name in self._stepwise and self._round(fact).derivations.get((name, row)) is not None:
@@ -204,7 +204,7 @@ class Prover:
 
     def batch(self, tick: int) -> Batch:
         """Of a tick."""
-        return self.replay.batches[tick - 1]
+        return self.replay.batch(tick)
 
     def _derivation(self, fact: Fact, how: str, rule: Rule, tick: int, found: Found, message: Message | None = None) -> Derivation:
         premises, absences = self.premises(tick, found.reads)

@@ -98,21 +98,30 @@ class Replay:
         program, environment: of the instance.
         restored: what its durable tables were filled with.
         batches: of its ticks; may grow later.
+        resumed: the first batch is for `Codegen.resume`, and `restored` has all tables as that tick left them.
 
     Attributes:
+        first: the tick of which only the result is known: 0, or the one that it resumes from. Ticks keep their numbers.
         stored: the rows of durable tables in the store, as of the ticks run again so far.
     """
 
     def __init__(
-        self, program: Program, environment: Environment, restored: Mapping[str, Sequence[PlainRow]], batches: Sequence[Batch]
+        self,
+        program: Program,
+        environment: Environment,
+        restored: Mapping[str, Sequence[PlainRow]],
+        batches: Sequence[Batch],
+        resumed: bool = False,
     ) -> None:
         self.program, self.batches = program, batches
+        self.first = batches[0].step if resumed else 0
+        self._before = self.first - 1 if resumed else 0  # how many ticks there are before the first batch
         self.environment = evolve(environment, debug=False, profile=False)
         self.restored = {name: [tuple(row) for row in rows] for name, rows in restored.items()}
         self.ticks: list[Tick] = []
         self.timelines = {one.name: Timeline(one.schema.key_of) for one in program.collections}
         for name, rows in self.restored.items():
-            self.timelines[name].tell(0, rows, ())
+            self.timelines[name].tell(self.first, rows, ())
         self.stored = {name: {self.timelines[name].key_of(row): row for row in rows} for name, rows in self.restored.items()}
         # Of views whose rows merge a tick does not tell of a row that stood all the time below one that had grown for a tick.
         self._growing = [one.name for one in program.collections if one.schema.lattices and one.kind != "table"]
@@ -121,12 +130,16 @@ class Replay:
     @property
     def last(self) -> int:
         """Number of the last tick."""
-        return len(self.batches)
+        return self._before + len(self.batches)
+
+    def batch(self, number: int) -> Batch:
+        """The input of a tick."""
+        return self.batches[number - self._before - 1]
 
     def tick(self, number: int) -> Tick:
         """The tick of a number, from 1."""
         self._advance(number)
-        return self.ticks[number - 1]
+        return self.ticks[number - self._before - 1]
 
     def at(self, tick: int) -> Facts:
         """What held at the end of a tick; 0 for what was restored."""
@@ -144,14 +157,23 @@ class Replay:
             self._evaluator.on_violation = _ignore
             if self.restored:
                 self._evaluator.restore(self.restored)
-        while len(self.ticks) < number:
+            if self.first:
+                self._resume(self._evaluator)
+        while (step := self._before + len(self.ticks) + 1) <= number:
             tick = self._evaluator.tick(self.batches[len(self.ticks)], self._store)
             self.ticks.append(tick)
             for name in dict.fromkeys((*tick.inserted, *tick.deleted)):
                 if name not in self._growing:
-                    self.timelines[name].tell(len(self.ticks), tick.inserted.get(name, ()), tick.deleted.get(name, ()))
+                    self.timelines[name].tell(step, tick.inserted.get(name, ()), tick.deleted.get(name, ()))
             for name in self._growing:
-                self.timelines[name].show(len(self.ticks), self._evaluator.read(name))
+                self.timelines[name].show(step, self._evaluator.read(name))
+
+    def _resume(self, evaluator: Codegen) -> None:
+        evaluator.resume(self.batches[0])
+        self.ticks.append(Tick(self.first, self.batches[0].now, {}, lambda: ({}, {})))
+        for name, timeline in self.timelines.items():
+            if name not in self.restored:
+                timeline.tell(self.first, evaluator.read(name).values(), ())
 
     def _store(self, change: Durable) -> None:
         """What the store was told."""

@@ -1,0 +1,102 @@
+"""What each file of a recording says first: whose it is, and enough about the program to read its rows without it."""
+
+from __future__ import annotations
+
+import os
+import sys
+import time
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+import attrs
+
+from bloompy.program import Bloom, machine_of
+from bloompy.schema import Key, PlainRow
+
+
+class Shape(NamedTuple):
+    """A collection, as far as a reader of its rows has to know it.
+
+    Attributes:
+        kind: such as "table" or "channel".
+        columns: their names.
+        keys: the positions of the key columns.
+        address: the position of the `@` column, or None.
+    """
+
+    kind: str
+    columns: tuple[str, ...]
+    keys: tuple[int, ...]
+    address: int | None
+
+    def key_of(self, row: PlainRow) -> Key:
+        """The key of a row, as `Schema.key_of` gives it."""
+        return row[self.keys[0]] if len(self.keys) == 1 else tuple([row[at] for at in self.keys])
+
+
+@attrs.frozen(kw_only=True)
+class Header:
+    """Who recorded a file, and where in the node's life it begins.
+
+    Attributes:
+        address: of the node.
+        name: the name that somebody gave the node, or "".
+        began: the time of day at which the node started. With the address, it tells one life of a node from the others.
+        module, program: the module and the name of the program's class.
+        source: the file of that module, or "".
+        parameters: those of the instance, without those of inner modules.
+        shapes: the collections, by name.
+        offset_s: the time of day minus the monotonic clock, when the file began.
+        step: the last tick before the file. The checkpoint has the tables as that tick left them.
+        given: the collections that had got rows from outside by then. That changes what rules send: see "Standing and transient" in
+            `docs/meaning.md`.
+        left_out: why the file has only times, and no rows. "" if it has rows.
+    """
+
+    address: str
+    name: str = ""
+    began: float
+    module: str
+    program: str
+    source: str
+    parameters: Mapping[str, Any]
+    shapes: Mapping[str, Shape]
+    offset_s: float = 0.0
+    step: int = 0
+    given: frozenset[str] = frozenset()
+    left_out: str = ""
+
+    @classmethod
+    def of(cls, program: Bloom, name: str = "") -> Header:
+        """That of a node which starts now."""
+        machine, kind = machine_of(program), type(program)
+        source = getattr(sys.modules.get(kind.__module__), "__file__", None)
+        return cls(
+            address=machine.me,
+            name=name,
+            began=time.time(),
+            module=kind.__module__,
+            program=kind.__qualname__,
+            source=os.path.abspath(source) if source else "",
+            parameters={name: value for name, value in machine.environment.parameters.items() if "." not in name},
+            shapes={
+                one.name: Shape(one.kind, one.schema.names, one.schema.key_indexes, one.schema.address)
+                for one in machine.program.collections
+            },
+        )
+
+    @property
+    def life(self) -> tuple[str, float]:
+        """The same in all files that one run of one node wrote."""
+        return self.address, self.began
+
+    def plain(self) -> dict[str, Any]:
+        """The header in Python's own types."""
+        return attrs.asdict(self, recurse=False) | {"shapes": {name: tuple(shape) for name, shape in self.shapes.items()}}
+
+    @classmethod
+    def from_plain(cls, plain: Mapping[str, Any]) -> Header:
+        """The reverse of `plain`. It ignores fields that a later version added."""
+        known = {name: value for name, value in plain.items() if name in attrs.fields_dict(cls)}
+        known["shapes"] = {name: Shape(*shape) for name, shape in plain["shapes"].items()}
+        return cls(**known)

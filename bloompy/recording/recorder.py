@@ -1,0 +1,187 @@
+"""What a node calls to have its life recorded. It only takes notes; four times a second, the writer encodes them all at once."""
+
+from __future__ import annotations
+
+import logging
+import os
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from time import monotonic, thread_time
+from typing import Any
+from zlib import crc32
+
+from bloompy.base.limits import Limits
+from bloompy.engine.tick import Batch, PlainRow, Tick
+from bloompy.interfaces import Clock, Timer
+from bloompy.program import Bloom, machine_of
+from bloompy.recording.garbage import COLLECTIONS
+from bloompy.recording.header import Header
+from bloompy.recording.notes import CAME, ENDED, FAILED, TICK, WAIT, WENT, Note, plain_changes
+from bloompy.recording.ring import Ring
+from bloompy.recording.writer import Writer
+
+EVERY_S, EVERY_TICKS = 0.25, 200
+"""Notes are written after so many seconds or ticks. A node that is killed loses those that were not."""
+
+_LOG = logging.getLogger("bloompy.node")
+
+
+class Recorder:
+    """Records one life of a node, from its first tick on. If anything goes wrong, it stops, and the node goes on.
+
+    Args:
+        program: the node's instance, with its address and its durable rows.
+        directory: where the files go. With None, into a temporary directory that `close` deletes.
+        limits: for the size of the files and the cost.
+        clock: calls the recorder back, in the node's thread and between ticks.
+        transport: the node's. If it has a `frame_no`, that is the number of the frame that it sent or received last.
+        name: of the node.
+    """
+
+    def __init__(
+        self, program: Bloom, directory: str | os.PathLike[str] | None, limits: Limits, clock: Clock, transport: Any = None, name: str = ""
+    ) -> None:
+        self._machine = machine = machine_of(program)
+        self._clock, self._port = clock, transport if hasattr(transport, "frame_no") else None
+        self._ring = Ring(directory, limits.recorded_bytes)
+        self._writer = Writer(machine, Header.of(program, name), self._ring, limits.recorded_share)
+        self._given = self._writer.given
+        self._keys = {one.name: one.schema.key_of for one in machine.program.collections if one.kind == "table"}
+        self._carried = sorted({rule.head for rule in machine.program.rules if rule.operator in ("<+", "<+-")} - set(self._keys))
+        self._traced = any(one.counts for one in machine.program.collections)
+        self._notes: list[Note] = []
+        self._since = monotonic()
+        self._look_at = 0  # the tick at which the next write has to be planned
+        self._timer: Timer | None = None
+        self._stopped = ""
+        COLLECTIONS.listen(self._collected)
+
+    @property
+    def directory(self) -> Path | None:
+        """Where the files are. A temporary directory exists once something was written."""
+        return self._ring.directory
+
+    def state(self) -> dict[str, Any]:
+        """Whether it is `on`, `why` not, and the last `gaps`: from when until when rows were left out, and why."""
+        why = self._stopped or self._writer.left_out
+        return {"on": not why, "why": why, "gaps": list(self._writer.gaps)}
+
+    # -- taking notes: every instruction here is paid for in each tick
+
+    def ticked(self, batch: Batch, tick: Tick, start: float) -> None:
+        """Note a tick that has just ended."""
+        if self._traced:
+            batch = self._machine.with_counts(batch)
+        keys, carried, events = self._keys, None, batch.events
+        for name in self._carried:
+            if rows := self._machine.evaluator.read(name):
+                carried = {**(carried or {}), name: (*rows.values(),)}
+        if tick.relations is None:
+            tables = self._tables_of(tick)
+        else:
+            tables = [(one.name, came, went and [*map(one.key, went)]) for one, came, went in tick.relations if one.name in keys]
+        changes = plain_changes(batch.changes) if batch.changes else None
+        self._notes.append(
+            (TICK, batch.step, start, monotonic(), thread_time(), batch.now, batch.rand, events, changes, tables, carried, tick.sent)
+        )
+        self._given.update(events)
+        if batch.step >= self._look_at:
+            self._plan(batch.step)
+
+    def came(self, peer: str, frame: bytes | None, letters: Iterable[tuple[str, list[PlainRow]]]) -> None:
+        """Note the rows that arrived in a frame, or without one from somebody in this process."""
+        number = 0 if frame is None else self._port.frame_no if self._port else ~crc32(frame)
+        self._notes.append((CAME, monotonic(), peer, number, [(channel, rows[0], len(rows)) for channel, rows in letters if rows]))
+
+    def went(self, time: float, peer: str, frame: bytes | None, channels: Iterable[str]) -> None:
+        """Note a frame that has just left. `time` is from before that, since the peer may have it before this call."""
+        number = 0 if frame is None else self._port.frame_no if self._port else ~crc32(frame)
+        self._notes.append((WENT, time, peer, number, (*channels,)))
+        if self._timer is None:
+            self._plan(self._machine.step)
+
+    def synced(self, start: float) -> None:
+        """Note a wait for the disk that has just ended."""
+        self._notes.append((WAIT, start, monotonic(), "disk"))
+
+    def failed(self, batch: Batch, error: BaseException, start: float) -> None:
+        """Note a tick that raised an error, and so has not happened."""
+        input_ = batch.now, batch.rand, batch.events, plain_changes(batch.changes)
+        self._notes.append((FAILED, batch.step, start, monotonic(), _text(error), *input_))
+        self._given.update(batch.events)
+
+    def _tables_of(self, tick: Tick) -> list[Any]:
+        changed = (name for name in self._keys if name in tick.inserted or name in tick.deleted)
+        return [(name, tick.inserted.get(name, ()), [*map(self._keys[name], tick.deleted.get(name, ()))]) for name in changed]
+
+    def _collected(self, start: float, end: float) -> None:
+        self._notes.append((WAIT, start, end, "garbage"))
+
+    # -- writing
+
+    def _plan(self, step: int) -> None:
+        if self._timer is None:
+            self._timer = self._clock.call_at(self._clock.now() + EVERY_S, self.flush)
+        else:
+            self._clock.call_soon(self.flush)  # not now: the messages of the tick leave first
+        self._look_at = step + EVERY_TICKS
+
+    def flush(self) -> None:
+        """Write the notes so far. Call it between ticks."""
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer, self._look_at = None, 0
+        self._attempt(self._write)
+        self._write_checkpoint()
+
+    def _write(self) -> None:
+        notes, self._notes = self._notes, []
+        since, self._since = self._since, monotonic()
+        if notes:
+            self._writer.write(notes, since, self._since)
+        self._writer.turn(self._since)
+
+    def _write_checkpoint(self) -> None:
+        if self._attempt(self._writer.write_piece):
+            self._clock.call_soon(self._write_checkpoint)
+
+    def complete(self) -> None:
+        """Write the notes so far, and all that is left of a checkpoint: then a reader finds the last tick. Call it between ticks."""
+        self.flush()
+        while self._attempt(self._writer.write_piece):
+            pass
+
+    def _attempt(self, work: Callable[[], bool | None]) -> bool | None:
+        if self._stopped:
+            self._notes = []
+            return None
+        try:
+            return work()
+        except Exception as error:  # a full disk, or a value that cannot be written: neither may end the node
+            self._stopped = f"it could not write: {_text(error)}"
+            _LOG.warning("%s no longer records: %s", self._machine.me, _text(error))
+            return None
+
+    def close(self, error: BaseException | None = None) -> None:
+        """Write the rest, and stop. A temporary directory stays only if an error ended the node."""
+        COLLECTIONS.forget(self._collected)
+        if self._timer is not None:
+            self._timer.cancel()
+        if error is not None or not self._ring.temporary:
+            self._notes.append((ENDED, monotonic(), "" if error is None else _text(error)))
+            self._attempt(self._write_last)
+        self._stopped = self._stopped or "the node has stopped"
+        self._ring.close()
+        if error is None:
+            self._ring.delete_if_temporary()
+        elif self.directory is not None:
+            _LOG.error("%s has recorded its last minutes in %s", self._machine.me, self.directory)
+
+    def _write_last(self) -> None:
+        self._writer.write(self._notes, self._since, monotonic())
+        while self._writer.write_piece():
+            pass
+
+
+def _text(error: BaseException) -> str:
+    return f"{type(error).__name__}: {error}"[:2_000]

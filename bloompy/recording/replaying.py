@@ -1,0 +1,134 @@
+"""Runs the ticks of a window again."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from attrs import evolve, frozen
+
+from bloompy.engine.codegen import Codegen
+from bloompy.engine.machine import Machine
+from bloompy.engine.provenance.replay import Replay
+from bloompy.engine.tick import Batch, Tick
+from bloompy.errors import UsageError
+from bloompy.program import Bloom, machine_of
+from bloompy.recording.header import Header
+from bloompy.recording.records import Rows, Ticked
+from bloompy.recording.values import Foreign
+from bloompy.recording.window import Window
+from bloompy.schema import PlainRow
+
+
+def instance_of(cls: type[Bloom], header: Header) -> Bloom:
+    """An instance with the address and the parameters of a recorded node.
+
+    It keeps the default of a parameter whose value could not be recorded, such as a function. The class's own `__init__` does not run:
+    nobody knows its arguments, and rules read only parameters.
+    """
+    known = cls.program_ir.parameters
+    program = object.__new__(cls)
+    Bloom.__init__(program, header.address, **{name: one for name, one in header.parameters.items() if name in known and _is_whole(one)})
+    return program
+
+
+def _is_whole(value: Any) -> bool:
+    return all(map(_is_whole, value)) if isinstance(value, tuple | frozenset) else not isinstance(value, Foreign)
+
+
+def start_of(window: Window, machine: Machine) -> tuple[dict[str, list[PlainRow]], Batch | None]:
+    """The tables from which a replay starts, and the input for `Codegen.resume`. That is None if the window has the node's first tick.
+
+    Raises:
+        UsageError: the window has no rows.
+    """
+    header = window.header
+    if header.left_out or not window.ticks:
+        raise UsageError(f"{header.name or header.address} did not record its rows then: {header.left_out or 'there was no tick'}")
+    tables = window.tables_after(header.step + 1) if header.step else window.tables
+    rows = _fitted(machine, {name: list(table.values()) for name, table in tables.items() if table})
+    if not header.step:
+        return rows, None
+    first = window.ticks[0]
+    events = _fitted(machine, {**dict.fromkeys(header.given, ()), **first.batch.events, **first.carried})
+    return rows, Batch(first.step, first.batch.now, first.batch.rand, {}, {name: tuple(rows) for name, rows in events.items()})
+
+
+def _fitted(machine: Machine, found: Rows) -> dict[str, list[PlainRow]]:
+    """The rows of the collections that the program has. Values of lattices get the lattice of their column again."""
+    schemas = machine.program.schemas
+    known = ((name, schemas[name], rows) for name, rows in found.items() if name in schemas)
+    return {name: [schema.lifted(name, row) for row in rows] if schema.lattices else list(rows) for name, schema, rows in known}
+
+
+def replay_of(window: Window, program: Bloom) -> Replay:
+    """The past of a window, for provers. Ticks keep their numbers. Raises UsageError if the window has no rows."""
+    machine = machine_of(program)
+    tables, first = start_of(window, machine)
+    batches = [tick.batch for tick in window.ticks]
+    if first is None:
+        return Replay(machine.program, machine.environment, tables, batches)
+    return Replay(machine.program, machine.environment, tables, [first, *batches[1:]], resumed=True)
+
+
+@frozen
+class Difference:
+    """What a tick did otherwise than it was recorded.
+
+    Attributes:
+        tick: the recorded tick.
+        more: the rows that it sends or has in a table only now, by collection.
+        fewer: those that it sent or had only then.
+        error: what it raises now, if anything.
+    """
+
+    tick: Ticked
+    more: Rows
+    fewer: Rows
+    error: Exception | None = None
+
+
+def first_difference(window: Window, program: Bloom) -> Difference | None:
+    """Run a window again, and compare the messages and tables of each tick. Raises UsageError if the window has no rows."""
+    machine = machine_of(program)
+    tables, first = start_of(window, machine)
+    evaluator = Codegen(machine.program, evolve(machine.environment, debug=False, profile=False))
+    evaluator.on_violation = lambda violation: None  # these ticks happened, so the node only logged it
+    evaluator.restore(tables)
+    names = {one.name for one in machine.program.collections if one.kind == "table"}
+    for recorded in window.ticks:
+        try:
+            if first is not None and recorded is window.ticks[0]:
+                evaluator.resume(first)
+            elif (found := _compared(recorded, evaluator.tick(recorded.batch), names)) is not None:
+                return found
+        except Exception as error:
+            return Difference(recorded, {}, {}, error)
+    return None
+
+
+def _compared(recorded: Ticked, tick: Tick, tables: set[str]) -> Difference | None:
+    came, went = ({name: rows for name, rows in told.items() if name in tables} for told in (tick.inserted, tick.deleted))
+    more = _merged(_only(tick.sent, recorded.sent), _only(came, recorded.came), _only(recorded.went, went))
+    fewer = _merged(_only(recorded.sent, tick.sent), _only(recorded.came, came), _only(went, recorded.went))
+    return Difference(recorded, more, fewer) if more or fewer else None
+
+
+def _only(mine: Rows, theirs: Rows) -> Iterator[tuple[str, PlainRow]]:
+    for name, rows in mine.items():
+        if rows != (others := theirs.get(name, ())):
+            known = set(others)
+            yield from ((name, row) for row in rows if row not in known and not _has_equal_text(row, others))
+
+
+def _has_equal_text(row: PlainRow, rows: Sequence[PlainRow]) -> bool:
+    """NaN is not equal to itself."""
+    return "nan" in repr(row) and repr(row) in map(repr, rows)
+
+
+def _merged(*parts: Iterator[tuple[str, PlainRow]]) -> Mapping[str, list[PlainRow]]:
+    found: dict[str, list[PlainRow]] = {}
+    for part in parts:
+        for name, row in part:
+            found.setdefault(name, []).append(row)
+    return found

@@ -1,0 +1,97 @@
+"""A stretch of one life of a node, with the tables at its start: all that it takes to run it again."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, TypeAlias
+
+from attrs import Factory, astuple, define, evolve
+
+from bloompy.engine.tick import Batch
+from bloompy.recording.header import Header
+from bloompy.recording.notes import changes_of, plain_changes
+from bloompy.recording.records import Failure, Frame, Ticked, Wait
+from bloompy.schema import Key, PlainRow
+
+Tables: TypeAlias = dict[str, dict[Key, PlainRow]]
+"""By table, its rows by key."""
+
+
+@define
+class Window:
+    """Ticks that follow each other, and what else happened meanwhile. Times are seconds since 1970, by the node's own clock.
+
+    Attributes:
+        header: who recorded it. Its `step` is the tick before the first one here, and `given` is as of then. If `left_out` gives a
+            reason, the window has times only.
+        tables: as they were before the first tick.
+        ticks, received, sent, waits, failures: each in the order of time.
+        ended: if the node stopped in this window: when, and by which error ("" for none). A node that was killed could not say so.
+    """
+
+    header: Header
+    tables: Tables
+    ticks: list[Ticked] = Factory(list)
+    received: list[Frame] = Factory(list)
+    sent: list[Frame] = Factory(list)
+    waits: list[Wait] = Factory(list)
+    failures: list[Failure] = Factory(list)
+    ended: tuple[float, str] | None = None
+
+    def tick(self, step: int) -> Ticked:
+        """The tick with this number. Raises IndexError if it is not in the window."""
+        if step <= self.header.step:
+            raise IndexError(step)
+        return self.ticks[step - self.header.step - 1]
+
+    def tables_after(self, step: int) -> Tables:
+        """The tables as a tick left them. No rule runs for that."""
+        tables = {name: dict(rows) for name, rows in self.tables.items()}
+        for tick in self.ticks[: max(0, step - self.header.step)]:
+            for name, rows in tick.went.items():
+                for key in map(self.header.shapes[name].key_of, rows):
+                    del tables[name][key]
+            for name, rows in tick.came.items():
+                tables[name].update(zip(map(self.header.shapes[name].key_of, rows), rows, strict=True))
+        return tables
+
+    def part(self, first: int, last: int) -> Window:
+        """A window with only these ticks, and without frames and waits."""
+        before = max(0, first - self.header.step - 1)
+        given = self.header.given.union(*(tick.batch.events for tick in self.ticks[:before]))
+        header = evolve(self.header, step=self.header.step + before, given=given)
+        return Window(header, self.tables_after(header.step), self.ticks[before : max(0, last - self.header.step)])
+
+    def plain(self) -> dict[str, Any]:
+        """The window in Python's own types, for `values.dumps`. Files of incidents contain this form, so it may only grow."""
+        return {
+            "header": self.header.plain(),
+            "tables": {name: list(rows.values()) for name, rows in self.tables.items()},
+            "ticks": [(_plain(one.batch), *astuple(one, recurse=False)[1:]) for one in self.ticks],
+            "failures": [(_plain(one.batch), *astuple(one, recurse=False)[1:]) for one in self.failures],
+            **{name: [astuple(one, recurse=False) for one in getattr(self, name)] for name in ("received", "sent", "waits")},
+            "ended": self.ended,
+        }
+
+    @classmethod
+    def from_plain(cls, plain: Mapping[str, Any]) -> Window:
+        """The reverse of `plain`."""
+        header = Header.from_plain(plain["header"])
+        return cls(
+            header,
+            {name: {header.shapes[name].key_of(row): row for row in rows} for name, rows in plain["tables"].items()},
+            [Ticked(_batch(*batch), *rest) for batch, *rest in plain["ticks"]],
+            [Frame(*one) for one in plain["received"]],
+            [Frame(*one) for one in plain["sent"]],
+            [Wait(*one) for one in plain["waits"]],
+            [Failure(_batch(*batch), *rest) for batch, *rest in plain["failures"]],
+            plain["ended"],
+        )
+
+
+def _plain(batch: Batch) -> tuple[Any, ...]:
+    return batch.step, batch.now, batch.rand, dict(batch.events), plain_changes(batch.changes)
+
+
+def _batch(step: int, now: float, rand: float, events: Any, changes: Any) -> Batch:
+    return Batch(step, now, rand, changes_of(changes), events)

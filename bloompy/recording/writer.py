@@ -1,0 +1,142 @@
+"""Turns notes and checkpoints into the blocks of files, and decides when a file is full and when rows have to be left out."""
+
+from __future__ import annotations
+
+import time
+from collections import deque
+from collections.abc import Iterator
+
+from attrs import evolve
+
+from bloompy.engine.machine import Machine
+from bloompy.recording.blocks import MAGIC, Kind, block
+from bloompy.recording.header import Header
+from bloompy.recording.notes import Note, without_rows
+from bloompy.recording.ring import Ring
+from bloompy.recording.values import TooLarge, dumps
+from bloompy.schema import PlainRow
+
+FILES = 8
+PIECE_ROWS = 2_000
+"""So many rows of a checkpoint are written between two ticks."""
+SHARE_S = 10.0
+"""The time over which the cost of encoding is measured."""
+BUSY_S, CROWDED_S = 30.0, 600.0
+"""For how long rows are left out when the node is too busy, and when its tables are too large."""
+
+BUSY, LARGE_TICK, LARGE_TABLES = "too busy", "too many rows at once", "its tables need more than a third of recorded_bytes"
+
+
+class Writer:
+    """Writes the recording of one life of a node. Call it only between ticks. All methods may raise OSError.
+
+    Args:
+        machine: of the node.
+        header: of its first file.
+        ring: where the files go.
+        share: of a core, the most that encoding may take.
+
+    Attributes:
+        given: the collections that have got rows from outside. The recorder adds to it.
+        left_out: why rows are left out now, or "".
+        gaps: the last times without rows: from when, until when (None while it lasts), and why.
+    """
+
+    def __init__(self, machine: Machine, header: Header, ring: Ring, share: float) -> None:
+        self._machine, self._header, self._ring, self._share = machine, header, ring, share
+        self._tables = [one.name for one in machine.program.collections if one.kind == "table"]
+        self.given: set[str] = set()
+        self.gaps: deque[tuple[float, float | None, str]] = deque(maxlen=20)
+        self.left_out = ""
+        self._until = self._spent_s = self._checkpoint_s = 0.0
+        self._measured_since = time.monotonic()
+        self._step = machine.step  # the last tick that was written
+        self._next: Header | None = None  # of the file that the next block begins
+        self._pieces: Iterator[tuple[str, list[PlainRow]]] | None = None
+        self._checkpoint_bytes = 0
+        self._plan_file()
+
+    def write(self, notes: list[Note], since: float, until: float) -> None:
+        """Append the notes of some time, which end with the node's last tick."""
+        start, step = time.thread_time(), self._machine.step
+        try:
+            content = dumps([*map(without_rows, notes)]) if self.left_out else dumps(notes, self._file_bytes)
+        except TooLarge:
+            self._leave_out(LARGE_TICK, self._checkpoint_s / self._share, since)
+            content = dumps([*map(without_rows, notes)])
+        self._append(block(Kind.NOTES, content, step, since, until))
+        self._step, self._spent_s = step, self._spent_s + time.thread_time() - start
+
+    def turn(self, now: float) -> None:
+        """Begin a new file if it is time. All notes must have been written."""
+        if now >= self._measured_since + SHARE_S:
+            busy = self._spent_s > self._share * (now - self._measured_since)
+            self._measured_since, self._spent_s = now, 0.0
+            if busy and not self.left_out:
+                self._leave_out(BUSY, max(BUSY_S, self._checkpoint_s / self._share), now)
+        if self.left_out and now >= self._until:
+            self.gaps[-1] = self.gaps[-1][0], time.time(), self.left_out
+            self.left_out = ""
+            self._plan_file()
+        elif self._pieces is None and self._next is None and self._ring.size >= self._full_bytes:
+            self._plan_file()
+
+    def write_piece(self) -> bool:
+        """Write the next rows of the checkpoint. Returns whether there are more."""
+        if self._pieces is None:
+            return False
+        start = time.thread_time()
+        try:
+            self._append(b"".join(self._next_blocks(self._pieces)))
+        except TooLarge:
+            self._leave_out(LARGE_TABLES, CROWDED_S, time.monotonic())
+        self._checkpoint_s += time.thread_time() - start
+        return self._pieces is not None
+
+    def _next_blocks(self, pieces: Iterator[tuple[str, list[PlainRow]]]) -> Iterator[bytes]:
+        rows = 0
+        for piece in pieces:
+            content = dumps(piece, self._ring.most_bytes // 3 - self._checkpoint_bytes)
+            self._checkpoint_bytes += len(content)
+            yield block(Kind.ROWS, content)
+            if (rows := rows + len(piece[1])) >= PIECE_ROWS:
+                return
+        self._pieces = None
+        yield block(Kind.COMPLETE)
+
+    @property
+    def _file_bytes(self) -> int:
+        return self._ring.most_bytes // FILES
+
+    @property
+    def _full_bytes(self) -> int:
+        """A file with a large checkpoint gets longer: else the node would write little else."""
+        return min(max(self._file_bytes, 2 * self._checkpoint_bytes), self._ring.most_bytes // 2)
+
+    def _leave_out(self, why: str, for_s: float, since: float) -> None:
+        self.left_out, self._until = why, time.monotonic() + for_s
+        self.gaps.append((since + time.time() - time.monotonic(), None, why))
+        self._plan_file()
+
+    def _plan_file(self) -> None:
+        """What is written next goes into a new file. The tables are taken now, as lists of their rows, and encoded later."""
+        start, offset_s = time.thread_time(), time.time() - time.monotonic()
+        self._next = evolve(self._header, offset_s=offset_s, step=self._step, given=frozenset(self.given), left_out=self.left_out)
+        self._pieces, self._checkpoint_bytes = None, 0
+        if not self.left_out:
+            self._pieces = _pieces({name: list(self._machine.evaluator.read(name).values()) for name in self._tables})
+            self._checkpoint_s = time.thread_time() - start
+
+    def _append(self, data: bytes) -> None:
+        if self._next is not None:
+            self._ring.begin()
+            self._ring.write(MAGIC + block(Kind.HEADER, dumps(self._next.plain())))
+            self._next = None
+        self._ring.write(data)
+
+
+def _pieces(tables: dict[str, list[PlainRow]]) -> Iterator[tuple[str, list[PlainRow]]]:
+    for name in list(tables):
+        rows = tables.pop(name)
+        for at in range(0, len(rows), PIECE_ROWS):
+            yield name, rows[at : at + PIECE_ROWS]

@@ -1,0 +1,125 @@
+"""Real nodes record: beside their store, with frames that both ends number alike, also when they fail or are killed."""
+
+from __future__ import annotations
+
+import shutil
+import threading
+from contextlib import suppress
+from pathlib import Path
+
+import click
+import pytest
+from click.testing import CliRunner
+
+from bloompy import Bloom, Node, channel, interface, invariant, rule, table
+from bloompy.base.limits import Limits
+from bloompy.errors import BloomError, InvariantViolation
+from bloompy.recording.replaying import instance_of
+from bloompy.recording.tape import Tape
+from bloompy.tools.options import settings_option
+from bloompy.tools.servers import wait_for
+from bloompy_paxos.cluster import LocalCluster
+from bloompy_paxos.kvs import ReplicatedKeyValueStore
+from tests.recording.recorded import check_replays
+
+
+class Echo(Bloom):
+    go = interface.input("peer: str, n: int")
+    ping = channel("@peer: str, sender: str, n: int")
+    pong = channel("@peer: str, n: int")
+    heard = table("n: int", durable=True)
+
+    @rule
+    def rules(self):
+        self.ping <~ ((one.peer, self.me, one.n) for one in self.go)
+        self.pong <~ ((one.sender, one.n) for one in self.ping)
+        self.heard <= ((one.n,) for one in self.pong)
+
+
+def test_both_ends_give_a_frame_the_same_number(tmp_path: Path) -> None:
+    with Node(Echo(), "127.0.0.1:0", store=tmp_path / "a.db") as a, Node(Echo(), "127.0.0.1:0", store=tmp_path / "b.db") as b:
+        for round_ in range(3):
+            a.program.go.insert(*((b.address, 10 * round_ + n) for n in range(3)))
+            wait_for(lambda round_=round_: len(a.program.heard) == 3 * round_ + 3, "the answers")
+        wait_for(lambda: Tape(tmp_path / "a.db.recording").windows(), "the timer of the recorder")
+    (mine,), (theirs,) = (Tape(tmp_path / f"{name}.db.recording").windows() for name in "ab")
+    for sender, receiver in ((mine, theirs), (theirs, mine)):
+        assert [(one.number, one.rows) for one in sender.sent] == [(one.number, one.rows) for one in receiver.received]
+        assert len({one.number for one in sender.sent if one.number > 0}) == 3
+        assert {one.peer for one in receiver.received} == {sender.header.address}
+        for sent, came in zip(sender.sent, receiver.received, strict=True):
+            assert sender.tick(sent.step).end <= sent.time
+            assert came.time <= receiver.tick(came.step).start
+    assert sum(wait.what == "disk" for wait in mine.waits) == 3
+
+
+def test_the_rows_of_a_frame_may_take_several_ticks(tmp_path: Path) -> None:
+    with Node(Echo(), "127.0.0.1:0") as a, Node(Echo(), "127.0.0.1:0", recording=tmp_path, limits=Limits(tick_rows=2)) as b:
+        a.program.go.insert(*((b.address, n) for n in range(5)))
+        wait_for(lambda: len(a.program.heard) == 5, "the answers")
+    assert [sorted(row[2] for row in one.rows["ping"]) for one in Tape(tmp_path).windows()[0].received] == [[0, 1, 2, 3, 4]]
+
+
+def test_a_temporary_directory_goes_with_its_node() -> None:
+    with Node(Echo()) as node:
+        wait_for(lambda: node.recorder.directory, "the first file")
+    assert not node.recorder.directory.exists()
+
+
+class Doomed(Bloom):
+    count = table("-> n: int")
+
+    @rule
+    def rules(self):
+        self.count <+- ((one.n + 1,) for one in self.count)
+
+    @invariant
+    def small(self):
+        (one for one in self.count if one.n > 2)
+
+
+def test_a_node_that_an_error_ends_keeps_its_recording() -> None:
+    program = Doomed()
+    program.count.insert((0,))
+    with pytest.raises(InvariantViolation), Node(program) as node:
+        wait_for(lambda: node.state != "running", "its end")
+    (window,) = Tape(node.recorder.directory).windows()
+    shutil.rmtree(node.recorder.directory)
+    assert [tick.came for tick in window.ticks] == [{"count": [(n,)]} for n in range(3)]
+    assert "small" in window.failures[0].error
+    assert "small" in window.ended[1]
+
+
+def test_the_recording_can_be_switched_off(tmp_path: Path) -> None:
+    @click.command()
+    @settings_option("")
+    def serve(settings: dict[str, int]) -> None:
+        with Node(Echo(**settings), store=tmp_path / "a.db") as node:
+            print(node.recorder and node.recorder._ring.most_bytes)
+
+    assert CliRunner().invoke(serve, ["--set", "record=0"]).output == "None\n"
+    assert not (tmp_path / "a.db.recording").exists()
+    assert CliRunner().invoke(serve, ["--set", "recorded_bytes=200000"]).output == "200000\n"
+    assert CliRunner().invoke(serve, []).output == "64000000\n"
+    assert "at least 100000" in CliRunner().invoke(serve, ["--set", "recorded_bytes=64MB"]).output
+
+
+def test_a_leader_that_is_killed_while_it_writes(tmp_path: Path) -> None:
+    with LocalCluster(1, tmp_path, processes=True) as cluster, cluster.client(timeout_s=2) as client:
+
+        def put() -> None:
+            with suppress(BloomError):
+                for number in range(10**6):
+                    client.put("key", number)
+
+        thread = threading.Thread(target=put)
+        thread.start()
+        wait_for(lambda: any(tmp_path.rglob("*.recording")), "the first file")
+        tape = Tape(next(tmp_path.rglob("*.recording")))
+        wait_for(lambda: any(file.notes and file.notes[-1].step > 300 for file in tape.files()), "some ticks")
+        cluster.kill(cluster.addresses[0])
+        thread.join()
+    (window,) = tape.windows()
+    assert window.ended is None
+    assert any(tick.came.get("kvs.store") for tick in window.ticks)
+    assert check_replays(window, instance_of(ReplicatedKeyValueStore, window.header), 2) > 300
