@@ -5,11 +5,13 @@ from __future__ import annotations
 
 import asyncio
 import os
+import re
 import shutil
 import statistics
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 from contextlib import ExitStack, closing
 
 from benchmarks.measure import Figure, WrongResult, command
@@ -18,9 +20,9 @@ from bloompy.ui.cluster.site import cluster_site
 from bloompy.web.background import BackgroundServer
 from bloompy.web.server import WebServer
 
-_THERE = """() => new Promise((done) => { const look = () => (document.querySelectorAll(".river").length && document.querySelector("table")
+_THERE = """() => new Promise((done) => { const look = () => (document.querySelectorAll(".river").length
   ? done() : requestAnimationFrame(look)); look(); })"""
-_ANEW = "async () => { await view.load(false); show(); }"
+_ANEW = "async () => { await view.load(true); show(); }"
 
 
 class Worker(Bloom):
@@ -38,6 +40,8 @@ class Worker(Bloom):
 
 class Master(Worker):
     """Hears them, and holds many rows, of which some change all the time."""
+
+    __known__ = {"Worker": "worker"}
 
     worker = table("address: str -> no: int")
     held = table("chunk: int -> node: str, length: int, state: str")
@@ -111,8 +115,15 @@ class _Page:
         self._playwright.stop()
 
 
+def _shares(for_s: float, *clocks: Callable[[], float]) -> list[float]:
+    """Wait, and return the share of a core that each of some clocks of CPU time has counted meanwhile."""
+    before = [clock() for clock in clocks]
+    time.sleep(for_s)
+    return [(clock() - earlier) / for_s for clock, earlier in zip(clocks, before, strict=True)]
+
+
 def figures(small: bool = False) -> list[Figure]:
-    nodes, rows, watched_s, times = (4, 1_000, 0.1, 1) if small else (100, 100_000, 10.0, 15)
+    nodes, rows, watched_s, times = (4, 1_000, 0.1, 1) if small else (100, 100_000, 15.0, 15)
     with ExitStack() as stack:
         master = stack.enter_context(closing(_Process("master", rows)))
         address = master.line()
@@ -124,36 +135,34 @@ def figures(small: bool = False) -> list[Figure]:
         shown = stack.enter_context(closing(_Page(server.url)))
         page, first = shown.page, []
         for _ in range(times):
-            before = shown.cpu_s()
+            before = time.process_time()  # the browser counts its own time anew for each document
             page.reload()
             page.evaluate(_THERE)
             first.append(shown.cpu_s() - before)
+        gathering, watched = _shares(watched_s, time.process_time, master.cpu_s)
+        page.get_by_role("button", name=re.compile(f", {address}$")).click()
         page.locator("button.act", has_text="held").click()
         page.locator("caption", has_text=f"of {rows:,} rows").wait_for()
-        before = master.cpu_s()
-        time.sleep(watched_s)  # here and below: what is measured is the CPU time that is used meanwhile
-        watched = master.cpu_s() - before
+        (selected,) = _shares(watched_s, master.cpu_s)
         page.evaluate("about.live = false")  # it asks no more by itself
         time.sleep(watched_s / 10)
-        start, before = time.monotonic(), shown.cpu_s()
-        time.sleep(watched_s / 3)
-        gathering = (shown.cpu_s() - before) / (time.monotonic() - start)  # what this process does all the time
+        (meanwhile,) = _shares(watched_s / 3, shown.cpu_s)
         start, before = time.monotonic(), shown.cpu_s()
         for _ in range(times):
             page.evaluate(_ANEW)
-        anew = (shown.cpu_s() - before - gathering * (time.monotonic() - start)) / times
-        if page.locator(".river").count() < 2:
-            raise WrongResult("the page shows no nodes")
+        anew = (shown.cpu_s() - before - meanwhile * (time.monotonic() - start)) / times
+        if page.locator(".river").count() < 2 or page.locator(".aside b").first.text_content() != str(nodes):
+            raise WrongResult(f"the page does not show {nodes} servers that are up")
         page.goto("about:blank")
-        time.sleep(0 if small else 11)  # until nobody asks any more
-        before = master.cpu_s()
-        time.sleep(watched_s)
-        alone = master.cpu_s() - before
+        site.close()
+        time.sleep(0 if small else 11)  # until the node no longer notes what changes
+        (alone,) = _shares(watched_s, master.cpu_s)
     return [
         Figure(f"first paint, {nodes} nodes, {rows:,} rows", statistics.median(first), "s of CPU", 1.0),
         Figure("drawn anew", 1000 * anew, "ms of CPU", 100.0),
-        Figure("to gather from all nodes", 100 * gathering, "% of a core"),
-        Figure("of a node's time, to be watched", max(0.0, 100 * (watched - alone) / watched_s), "%", 2.0),
+        Figure("to gather from all nodes and serve the open page", 100 * gathering, "% of a core", 5.0),
+        Figure("of the time of the node that knows all others, while the page is open", max(0.0, 100 * (watched - alone)), "%", 0.6),
+        Figure("the same, while its tables are shown", max(0.0, 100 * (selected - alone)), "%", 2.0),
     ]
 
 

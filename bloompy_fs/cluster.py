@@ -74,6 +74,7 @@ class LocalCluster(LocalServers):
         super().__init__(self.namenodes, self.datanodes, directory=directory, processes=processes)
         self.secret, self.namenode = random_secrets.token_hex(16), ""
         self._plan: Plan | None = None
+        self._shown: dict[str, str] = {}  # the names of several NameNodes on the cluster's page, by address
         self._shape = namenodes, partitions
         self._count, self._heartbeat_s = datanodes, heartbeat_s
         self._parameters = {**QUICK, **parameters}
@@ -178,7 +179,8 @@ class LocalCluster(LocalServers):
 
             return namenode_server(address, store, self.secret, members=members, join=join, **self._parameters)
 
-        self.namenodes[address] = self._launch(make, ["namenode", "--listen", address, "--store", str(store), *options], store.stem)
+        shown = self._shown.setdefault(address, f"namenode{len(self._shown) + 1}") if self._plan else ""
+        self.namenodes[address] = self._launch(make, ["namenode", "--listen", address, "--store", str(store), *options], store.stem, shown)
 
     def add_namenode(self) -> str:
         """Start one more NameNode, add it to the others, and return its address. This needs a cluster that began with several."""

@@ -66,15 +66,16 @@ class LocalServers(ABC):
         self.directory = Path(self._given or self._stack.enter_context(temporary_directory(prefix)))
         private_directory(self.directory)
 
-    def _launch(self, make: Callable[[], Any], arguments: list[str], name: str) -> Server:
+    def _launch(self, make: Callable[[], Any], arguments: list[str], name: str, shown: str = "") -> Server:
         """Start a server, and do not wait until it listens.
 
         Args:
             make: it, for a thread.
             arguments: of the command that serves it, for a process.
-            name: of its log, in the directory, and of a process on the cluster's page.
+            name: of its log, in the directory.
+            shown: the name of a process on the cluster's page, if that is another.
         """
-        shown = f"{self.prefix}-{name}"[-LONGEST_NAME:].strip() if self.prefix else name
+        shown = f"{self.prefix}-{shown or name}"[-LONGEST_NAME:].strip() if self.prefix else shown or name
         return self._process([*arguments, f"--name={shown}"], name) if self._processes else ThreadServer(make)
 
     def _process(self, arguments: list[str], name: str) -> ProcessServer:

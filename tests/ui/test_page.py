@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+import threading
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from copy import deepcopy
 from importlib.resources import files
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -24,8 +28,9 @@ from bloompy.web.server import WebServer
 from tests.sim.lineage.programs.routes import joined
 from tests.sim.programs import Broadcast
 from tests.ui.browser import Page, browser, expect
-from tests.ui.cluster import Porter, running
+from tests.ui.cluster import Clerk, Porter, running
 from tests.ui.run.orders import LAMP, lost, ordering
+from tests.ui.stage import START, Stage, shop
 
 
 @pytest.fixture(scope="module")
@@ -282,13 +287,113 @@ SCROLLED = """() => {
 }"""
 
 
-def test_rules_are_listed_by_their_rows_where_they_are_not_timed(page: Page) -> None:
-    with running(clerks=2, porters=0) as nodes, BackgroundServer(WebServer(site := cluster_site([nodes[0].address], None))) as server:
-        page.goto(server.url)
+def test_a_simulated_cluster_has_rivers_and_leaves_out_the_figures_that_it_has_not(page: Page) -> None:
+    sim = Simulation(seed=1)
+    for name, other in ("ab", "ba"):
+        node = sim.add(Clerk, name)
+        node.boss.insert(("a",))
+        node.other.insert((other,))
+    sim.run(until=0.5)
+    sim["b"].crash()
+    sim.run(until=1)
+    with show(sim) as shown:
+        page.goto(f"{shown.url}#nodes")
+        expect(page.locator("h1")).to_have_text("✕ b is down for 0.5 s")
+        expect(page.locator(".present .label")).to_have_text(["ticks/s", "messages"])
+        expect(page.locator(".rivers .cross")).to_have_count(1)
         page.locator(".head").first.click()
-        expect(page.locator(".meter").first).to_contain_text(re.compile(r"Clerk\.telling → \w+\d+ rows?"))
-        page.goto("about:blank")
-        site.close()
+        expect(page.get_by_text("by new rows")).to_be_visible()  # its rules are not timed
+        page.keyboard.press("Home")
+        expect(page.locator("h1")).to_have_text("All is well")
+
+
+class Staged:
+    """Scripted servers as the source of the page, with `stories` of the test's own."""
+
+    def __init__(self, stage: Stage) -> None:
+        self.stage, self.lock = stage, threading.Lock()
+        self.stories: list[dict[str, Any]] = []
+
+    def answer(self, question: str, given: Mapping[str, str]) -> Any:
+        with self.lock:
+            roll, now = self.stage.roll, self.stage.now
+            if question == "all":
+                return deepcopy({**roll.history.told(int(given["after"]), now), "silent": [], "missing": roll.missing(now)})
+            if question == "links":
+                return roll.history.links(int(given["moment"]))
+            return self.stories if question == "stories" else {"holds": None, "error": "It has no tables."}
+
+    @contextmanager
+    def opened(self, page: Page) -> Iterator[None]:
+        with BackgroundServer(WebServer(Site("", "live", True, {"nodes": self}))) as server:
+            page.goto(server.url)
+            yield
+            page.goto("about:blank")
+
+
+EVIL = "<img src=x>"
+
+
+def test_the_page_says_what_is_wrong_and_goes_to_what_happened(page: Page) -> None:
+    stage = shop("a:1", "a:2")
+    staged, boss, headline = Staged(stage), stage.servers["boss:1"], page.locator("h1")
+    usual = [0.1, 0.05, 2**20, 10, [0.002, 0.004], {"s": 0.004, "text": "stat /quick"}]
+    boss |= {"each": usual, "frames": {"a:1": 3}, "recording": {"on": True, "why": "", "gaps": [[START + 1, START + 3, "too busy"]]}}
+    stage.servers["a:2"] |= {"each": [0.01, 0, None, 0, [], None], "recording": {"on": False, "why": EVIL, "gaps": []}}
+    stage.run(6)
+    with staged.opened(page):
+        expect(headline).to_have_text("All is well")
+        expect(page.locator(".aside b")).to_have_text(["3", "20", "4.0 ms"])
+        expect(page.locator(".present")).to_contain_text("30 %")
+        gap = re.compile(r"^boss is not recorded from \d\d:\d\d:41 to \d\d:\d\d:43: too busy\.$")
+        expect(page.locator(".remark")).to_have_text(["a-till1 does not record: an older bloompy.", f"a-till2 does not record: {EVIL}.", gap])
+        with staged.lock:
+            boss["each"] = [*usual[:4], [1.5], {"s": 1.5, "text": f"stat {EVIL}"}]
+            stage.run(0.5)
+            boss["each"] = usual
+            stage.run(2)
+        expect(headline).to_have_text("All servers are up, some requests are slow")
+        expect(page.locator(".request").first).to_contain_text(f"stat {EVIL}boss1.5 s")
+        with staged.lock:
+            stage.kill("a:1")
+            story = {"id": "1", "at": stage.now, "until": None, "open": True, "mark": "down", "wrong": True, "text": EVIL}
+            staged.stories = [story | {"title": "a-till1 went down", "lacks": [[stage.now + 1, None, "33 chunks have one copy left"]]}]
+            stage.run(3)
+        expect(headline).to_have_text("✕ a-till1 is down for 3 s: 33 chunks have one copy left")
+        with staged.lock:
+            stage.kill("boss:1")
+        expect(headline).to_have_text("✕ Nobody leads the Boss nodes")
+
+        # A story takes the picture to its moment and back. The keyboard stays where it is.
+        page.locator(".story").press("Enter")
+        expect(headline).to_have_text("✕ a-till1 is down for 1 s")
+        expect(page.locator(".story")).to_be_focused()
+        page.locator(".request").first.click()
+        expect(page.locator(".aside b")).to_have_text(["3", "20", "1.5 s"])
+        page.keyboard.press("ArrowRight")
+        expect(page.locator(".present .ask")).to_have_text(["6"])  # messages a second, to the first till
+        page.keyboard.press("Escape")
+        page.keyboard.press("Escape")
+        expect(page.locator("#when")).to_contain_text("now")
+        assert page.locator("img").count() == 0
+
+
+def test_of_many_servers_those_that_matter_have_columns_on_any_screen(page: Page) -> None:
+    stage = shop(*(f"a:{port}" for port in range(99)))
+    stage.servers["a:70"]["each"] = [0.5, 0, None, 0, [], None]
+    stage.kill("a:50")
+    stage.run(5)
+    with Staged(stage).opened(page):
+        names = [stage.roll.history.members[address].name for address in ("boss:1", "a:50", "a:70")]
+        expect(page.locator(".head")).to_have_text([*names, "97 more"])
+        page.set_viewport_size({"width": 390, "height": 800})
+        try:
+            expect(page.locator(".head")).to_have_count(4)
+            page.locator(".head.shared").click()
+            expect(page.locator(".head")).to_have_count(100)
+            assert page.evaluate("document.documentElement.scrollWidth") == 390
+        finally:
+            page.set_viewport_size({"width": 1440, "height": 900})
 
 
 def test_a_cluster_is_seen_from_one_of_its_nodes(page: Page) -> None:

@@ -2,68 +2,16 @@
 
 from __future__ import annotations
 
-import json
 from collections import Counter
-from typing import Any
 
 import pytest
 
 from bloompy.errors import UsageError
-from bloompy.ui.cluster.history import KEPT, Member
+from bloompy.ui.cluster.history import KEPT
 from bloompy.ui.cluster.names import new_name
-from bloompy.ui.cluster.roll import FORGOTTEN_S, Roll
+from bloompy.ui.cluster.roll import FORGOTTEN_S
 from bloompy.ui.cluster.who import read_who
-
-START = 1_000_000.0
-
-
-class Stage:
-    """A roll, and the `servers` that answer it: by address, what they say beside the usual."""
-
-    def __init__(self, *named: str) -> None:
-        self.roll, self.now = Roll(named, lambda address: ""), START
-        self.servers: dict[str, dict[str, Any]] = {}
-        self.asked = Counter[str]()
-
-    def start(self, address: str, kind: str = "Till", **said: Any) -> None:
-        self.servers[address] = {"address": address, "kind": kind, "began": self.now, **said}
-
-    def kill(self, address: str) -> None:
-        del self.servers[address]
-        self.roll.hung_up(address, self.now)
-
-    def run(self, seconds: float) -> None:
-        for _ in range(round(2 * seconds)):
-            self.now += 0.5
-            for address in self.roll.round(self.now):
-                self.asked[address] += 1
-                if address in self.servers:
-                    self.answer(address)
-
-    def answer(self, address: str, late_s: float = 0.0) -> None:
-        said = self.servers[address]
-        now = self.now - late_s - said.get("behind_s", 0)
-        last = int(2 * now) - 1
-        numbers = range(max(self.roll.contacts[address].after, last - 8) + 1, last + 1)
-        halves = [[number, 1, said.get("frames", {}), 0, said.get("leader") == address] for number in numbers]
-        self.roll.heard(address, read_who(json.dumps({"now": now, "halves": halves, **said}).encode()), self.now)
-
-    @property
-    def members(self) -> dict[str, Member]:
-        return {one.name: one for one in self.roll.history.members.values()}
-
-    def downs(self) -> dict[str, Any]:
-        return {name: [[time and time - START for time in down] for down in one.downs] for name, one in self.members.items() if one.downs}
-
-
-def shop(*tills: str) -> Stage:
-    """A boss that knows some tills, after five seconds."""
-    stage = Stage("boss:1")
-    stage.start("boss:1", "Boss", name="boss", leader="boss:1", knows=[[one, "Till", None] for one in tills])
-    for one in tills:
-        stage.start(one, identity=f"disk of {one}")
-    stage.run(5)
-    return stage
+from tests.ui.stage import START, Stage, shop
 
 
 def test_names_are_those_given_or_host_and_kind_with_a_number() -> None:
@@ -122,7 +70,7 @@ def test_the_page_knows_since_when_the_leader_counts_a_server_as_gone() -> None:
     stage.servers["boss:1"]["knows"] = [["a:1", "Till", START + 4]]
     stage.run(2)
     assert stage.members["a-till1"].gone == ("boss", START + 7.5)
-    assert stage.roll.history.servers(stage.now)["a:1"] == {"name": "a-till1", "down_s": 4}
+    assert stage.roll.history.servers(stage.now)["a:1"] == {"name": "a-till1", "down_s": 4, "mute": False}
     stage.servers["boss:1"]["knows"] = [["a:1", "Till", None]]
     stage.run(1)
     assert stage.members["a-till1"].gone is None
@@ -133,6 +81,7 @@ def test_a_server_that_stood_still_was_silent_and_not_down() -> None:
     stopped = stage.servers.pop("a:1")
     stage.run(6)
     assert stage.downs() == {"a-till1": [[5, None]]}
+    assert [(one["downs"], one["silences"]) for one in stage.roll.history.told(0, stage.now)["nodes"]][1] == ([], [[START + 5, None]])
     stage.servers["a:1"] = stopped
     stage.answer("a:1")
     assert (stage.downs(), stage.members["a-till1"].silences) == ({}, [[START + 5, START + 11]])

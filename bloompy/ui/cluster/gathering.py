@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import errno
 import json
-import os
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import count
@@ -18,7 +16,7 @@ from bloompy.runtime.peer import Peer
 from bloompy.runtime.questions import ANSWER, ASK, MESSAGES
 from bloompy.transports.addresses import own_address
 from bloompy.transports.tcp import TcpTransport
-from bloompy.ui.cluster.roll import PATIENCE, Roll
+from bloompy.ui.cluster.roll import PATIENCE, REFUSED, Roll
 from bloompy.ui.cluster.who import read_who
 
 _ANSWER_S, _WHY_S = 5.0, 120.0
@@ -27,7 +25,6 @@ _LOOKED_AT_S = 75.0
 """The rounds go on for so long after the last question of a page. A browser lets a hidden page ask only once a minute."""
 _AFTER_S = 0.03
 """A round begins so long after a half second has ended, so that the servers can tell of it."""
-_REFUSED = os.strerror(errno.ECONNREFUSED)
 _OLDER = "it is there, but does not answer questions. Does it run an older bloompy?"
 
 
@@ -134,7 +131,7 @@ class Gathering:
 
     def _why_silent(self, address: str) -> str:
         trouble, contact = self._transport.trouble(address), self._roll.contacts[address]
-        if trouble == _REFUSED:
+        if trouble == REFUSED:
             return f"{trouble}. Is it running, and is this its port?"
         return trouble or contact.refusal or (_OLDER if contact.missed else "")
 

@@ -63,6 +63,7 @@ class Member:
         trouble: why it cannot be reached, if that is known.
         gone: if another server counts it as gone: the name of that server, and since when (None: since before anybody looked).
         downs, leads: when it was down, and when it led, in seconds.
+        mute: it is down now only because it does not answer; nobody saw its process end.
         silences: when it did not answer, though it turned out that its process had not ended. Until then they are in `downs`.
         until: the last moment that it has told of.
         moments: by number, in the order in which they last changed.
@@ -83,6 +84,7 @@ class Member:
     gone: tuple[str, float | None] | None = None
     downs: list[Stretch] = field(factory=list)
     leads: list[Stretch] = field(factory=list)
+    mute: bool = False
     silences: list[Stretch] = field(factory=list)
     until: int = 0
     moments: dict[int, Moment] = field(factory=dict, repr=False)
@@ -101,6 +103,7 @@ class Member:
         """It answered for the last time, or crashed."""
         if self.up:
             self.downs.append([time, None])
+            self.mute = False
             self.says(False, time)
 
     def comes_up(self, time: float) -> None:
@@ -243,8 +246,8 @@ class History:
         return [one.address for one in self.members.values() if _was(one.downs, time) and self.at(one.address) is one]
 
     def servers(self, now: float) -> dict[str, dict[str, Any]]:
-        """By address, what all views say of a server at a time: its `name`, and for how long it is down (`down_s`; None if it is up)."""
-        return {address: {"name": one.name, "down_s": _down_s(one, now)} for address, one in self._by_address.items()}
+        """By address, what all views say of a server at a time: its `name`, for how long it is down (`down_s`, or None), and `mute`."""
+        return {address: {"name": one.name, "down_s": _down_s(one, now), "mute": one.mute} for address, one in self._by_address.items()}
 
     def viewed(self, view: str, time: float = math.inf) -> list[str]:
         """The addresses of the servers that can show a view at a time: those that lead then, or whose program has no leaders."""
@@ -260,7 +263,9 @@ def _told(one: Member, after: int) -> dict[str, Any]:
     news = takewhile(lambda item: item[1].revision > after, reversed(one.moments.items()))
     about = {"id": one.id, "name": one.name, "address": one.address, "kind": one.kind, "elects": one.has_leader, "measures": one.measures}
     state = {"trouble": one.trouble, "gone": one.gone, "recording": one.recording, "until": one.until}
-    return {**about, **state, "downs": one.downs, "leads": one.leads, "silences": one.silences, "moments": [_row(*item) for item in news]}
+    ended = len(one.downs) - (one.mute and not one.up)
+    stretches = {"downs": one.downs[:ended], "silences": one.silences + one.downs[ended:], "leads": one.leads}
+    return {**about, **state, **stretches, "moments": [_row(*item) for item in news]}
 
 
 def _row(number: int, one: Moment) -> tuple[Any, ...]:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import errno
 import math
+import os
 from collections.abc import Callable, Iterable
 from itertools import count
 
@@ -17,6 +19,8 @@ PATIENCE = 4
 """A server that leaves a question open for so many rounds is down. Unlike seconds, rounds stop while this process stands still."""
 FORGOTTEN_S = 600.0
 """A server that is down for so long loses its column."""
+REFUSED = os.strerror(errno.ECONNREFUSED)
+"""The trouble with an address at which nobody listens."""
 
 _EAGER, _OTHERS = 16, 25
 """How many servers a round asks: of those that lead or know others, and of the rest."""
@@ -172,6 +176,7 @@ class Roll:
         contact.lost, contact.asked, contact.due = contact.lost or now, None, self._round
         if not self._was_away(now) and now - self._awake > _AWAY_S:
             one.goes_down(now)
+            one.mute = False
 
     def _missed(self, address: str, contact: Contact) -> None:
         contact.asked, contact.missed = None, contact.missed + 1
@@ -180,6 +185,7 @@ class Roll:
         if (one := self._current(address)) is not None:
             one.goes_down(self._last_sign(contact) if contact.heard else contact.since)
             one.trouble = self._trouble(address) or one.trouble
+            one.mute = not contact.lost and one.trouble != REFUSED
         elif not (address in self._kept and self._trouble(address)):
             contact.due = self._round + min(2**contact.missed, _RAREST_STRANGER)
 

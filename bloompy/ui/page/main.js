@@ -104,7 +104,7 @@ function theme(next) {
   else set(asked || document.documentElement.dataset.theme || (matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light"));
 }
 
-const KEYS = [["↑ ↓", "previous or next moment"], ["Home End", "first or last moment"], ["← →", "node to the left or right"], ["Tab Enter", "choose a row, and see why it is there"], ["F", "go to the failure"], ["T", "light or dark"], ["?", "show these keys"]];
+const KEYS = [["↑ ↓", "previous or next moment"], ["Home End", "first or last moment"], ["← →", "node to the left or right"], ["Tab Enter", "choose a row, and see why it is there"], ["F", "go to the failure"], ["Esc", "in Nodes: all servers, then the present"], ["T", "light or dark"], ["?", "show these keys"]];
 const keys = h("dialog", {}, h("h3", {}, "Keys"), h("table", {}, h("tr", { id: "digits" }), KEYS.map(([key, what]) => h("tr", {}, h("td", {}, key.split(" ").map((one) => h("kbd", {}, one))), h("td", {}, what)))),
   h("form", { method: "dialog" }, h("button", { class: "act" }, "Close")));
 

@@ -6,7 +6,7 @@ const BY_NAME = new Intl.Collator("en", { numeric: true });
 /** The servers by kind of program: kinds that have a leader first, then the few before the many. */
 function kinds() {
   const found = new Map();
-  for (const one of servers()) { const name = one.kind ? `${one.kind}s` : "no answer yet"; if (!found.has(name)) found.set(name, []); found.get(name).push(one); }
+  for (const one of servers()) { const name = one.kind ? `${one.kind}${one.kind.endsWith("s") ? " nodes" : "s"}` : "no answer yet"; if (!found.has(name)) found.set(name, []); found.get(name).push(one); }
   const all = [...found].map(([name, members]) => ({ name, members: members.sort((a, b) => BY_NAME.compare(a.name, b.name)), elects: members.some((one) => one.elects) }));
   return all.sort((a, b) => b.elects - a.elects || a.members.length - b.members.length || BY_NAME.compare(a.name, b.name));
 }

@@ -7,7 +7,7 @@ const addressOf = (id) => told.nodes.get(id)?.address;
 
 function serverPanel(one) {
   const t = when(), down = within(one.downs, t), lead = leads(one, t);
-  const state = down ? `down since ${clock(down[0])}` : within(one.silences, t) ? "did not answer" : lead ? `leads since ${clock(lead[0])}` : "up";
+  const state = down ? `down since ${clock(down[0])}` : away(one, t) ? `no answer since ${clock(away(one, t)[0])}` : lead ? `leads since ${clock(lead[0])}` : "up";
   return [h("div", { class: "who" }, h("h2", {}, one.name), h("span", {}, state), h("span", { class: "acts" }, h("button", { class: "act", "data-key": "all", title: "All servers (Esc)", onclick: () => NODES.choose("") }, "All servers"))),
     h("div", { class: "part" }, facts(one), remarks(one).map((text) => h("p", { class: "none remark" }, text))),
     away(one, t) ? h("div", { class: "part none" }, "Choose an earlier time to see what it did.") : holdings(one), slowestRequests([one])];

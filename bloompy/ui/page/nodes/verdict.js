@@ -17,7 +17,7 @@ function findings() {
   return {
     t, all, slow, down: all.filter((one) => away(one, t)), leaders: all.filter((one) => leads(one, t)),
     headless: kinds().filter(({ elects, members }) => elects && !members.some((one) => leads(one, t))),
-    short: stories.filter((one) => one.mark === "short" && one.at <= t && (one.open || t < one.until)),
+    short: within(stories.flatMap((one) => one.lacks || []), t)?.[2],
     cutOff: now ? all.filter((one) => one.gone && !away(one, t)) : [], silent: now ? told.silent : [], missing: now ? told.missing : [],
   };
 }
@@ -28,11 +28,11 @@ function downText({ down, t }) {
 }
 
 function headline(found) {
-  const { t, down, headless, short, cutOff, silent, missing, slow } = found, lacks = short.length ? `: ${short[0].title}` : "";
+  const { t, down, headless, short, cutOff, silent, missing, slow } = found, lacks = short ? `: ${plain(short)}` : "";
   if (within(told.unseen, t)) return "Nobody looked at this time";
   if (headless.length) return [wrong("✕ Nobody leads"), ` the ${listed(headless.map((one) => one.name))}`];
   if (down.length) return [wrong(`✕ ${downText(found)}`), down.length === 1 ? ` for ${sinceThen(away(down[0], t)[0])}` : "", lacks];
-  if (short.length) return wrong(short[0].title);
+  if (short) return wrong(plain(short));
   if (cutOff.length) return wrong(countedAsGone(cutOff[0]));
   if (silent.length) return wrong(`${listed(silent.map(([address]) => address))} ${silent.length > 1 ? "do" : "does"} not answer`);
   if (slow?.s >= SLOW_S) return [missing.length ? "" : "All servers are up, ", wrong(`${missing.length ? "Some" : "some"} requests are slow`)];
@@ -42,7 +42,7 @@ function headline(found) {
 /** The sentences below the headline. */
 function details(found) {
   const { t, all, down, leaders, headless, cutOff, silent, missing, slow } = found, last = stories.find((one) => one.wrong && !one.open && (one.until ?? one.at) <= t);
-  const each = (some) => some.slice(0, 3).map((one) => [strong(plain(one.name)), ` is down for ${sinceThen(away(one, t)[0])}. `]), gone = my.moment === null && down.length === 1 && down[0].gone;
+  const each = (some) => some.slice(0, 3).map((one) => [strong(plain(one.name)), ` ${within(one.downs, t) ? "is down" : "does not answer"} for ${sinceThen(away(one, t)[0])}. `]), gone = my.moment === null && down.length === 1 && down[0].gone;
   const trouble = [down.length > 1 || headless.length ? each(down) : null, gone ? `${countedAsGone(down[0])}. ` : null, cutOff.length ? [strong(namesOf(cutOff)), ` still ${cutOff.length > 1 ? "answer" : "answers"} this page. `] : null,
     silent.map(([address, why]) => (why ? [strong(address), `: ${why.replace(/[^.?]$/, "$&.")} `] : null)), missing.slice(0, 2).map(([address, kind, gone_s]) => `${kind} ${address} is down for ${lasting(gone_s)}. `),
     slow?.s >= SLOW_S ? [strong(clip(plain(slow.text), 60)), ` took ${took(slow.s)}. `] : null].flat(3).filter(Boolean);
