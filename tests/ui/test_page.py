@@ -345,7 +345,7 @@ def test_the_page_says_what_is_wrong_and_goes_to_what_happened(page: Page) -> No
         expect(headline).to_have_text("All is well")
         expect(page.locator(".aside b")).to_have_text(["3", "20", "4.0 ms"])
         expect(page.locator(".present")).to_contain_text("30 %")
-        gap = re.compile(r"^boss is not recorded from \d\d:\d\d:41 to \d\d:\d\d:43: too busy\.$")
+        gap = re.compile(r"^boss was not recorded from \d\d:\d\d:41 to \d\d:\d\d:43: too busy\.$")
         expect(page.locator(".remark")).to_have_text(["a-till1 does not record: an older bloompy.", f"a-till2 does not record: {EVIL}.", gap])
         with staged.lock:
             boss["each"] = [*usual[:4], [1.5], {"s": 1.5, "text": f"stat {EVIL}"}]

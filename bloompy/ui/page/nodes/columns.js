@@ -37,7 +37,7 @@ function arrange(room, from) {
     const single = members.filter((one) => !shown || shown.has(one) || my.opened.has(name)), rest = members.filter((one) => !single.includes(one));
     return { name, opened: shown && my.opened.has(name), columns: [...single.map((one) => ({ id: one.id, members: [one] })), ...(rest.length ? [{ id: `more:${name}`, shared: name, members: rest, beside: single.length }] : [])] };
   });
-  const columns = groups.flatMap((one) => one.columns), lane = Math.max(least, Math.min(132, free / columns.length)), x = new Map();
+  const columns = groups.flatMap((one) => one.columns), lane = Math.max(least, Math.min(160, free / columns.length)), x = new Map();
   let left = gutter + cloud;
   for (const group of groups) {
     left += gap; group.x = left + (lane * group.columns.length) / 2;
@@ -50,23 +50,22 @@ function arrange(room, from) {
 const cloudX = ({ gutter, cloud }, time) => gutter + 3 + (cloud - 9) * Math.max(0, Math.min(1, Math.log10(Math.max(time, 1e-6) / 0.001) / 3.5));
 const SCALE = [[0.001, "1 ms"], [0.03, "30 ms"], [1, "1 s"]];
 
-/** A name in so many letters: whole, without the kind that stands above it, or its end, where names tend to differ. */
-function fitted(one, letters) {
-  const name = plain(one.name), bare = name.replace(one.kind.toLowerCase(), "").replace(/^[-_.]/, "") || name;
-  return name.length <= letters ? name : bare.length <= letters ? bare : /:\d+$/.test(name) ? name.slice(name.lastIndexOf(":") + 1) : `…${bare.slice(1 - letters)}`;
-}
-
 function columnHeads(place) {
   const label = (text, x, more = "") => h("span", { class: `group${more}`, style: `left:${x}px` }, text);
   const requests = serving().length ? [label("requests", place.gutter + place.cloud / 2), SCALE.filter((_, i) => place.big || i !== 1).map(([time, text]) => label(text, cloudX(place, time), " scale"))] : null;
   const group = (one) => (one.opened ? h("button", { class: "group", "data-key": `group:${one.name}`, style: `left:${one.columns[0].x - 16}px`, title: "Show fewer", onclick: () => { my.opened.delete(one.name); show(); } }, `${one.name} ▸◂`)
-    : label(clip(one.name, Math.floor((place.lane * one.columns.length + 12) / 6.4)), one.x));
-  return h("div", { class: `heads grouped servers${place.groups.some((one) => one.opened) ? " opened" : ""}`, style: `width:${place.width}px` }, requests, place.groups.map(group), place.columns.map((one) => (one.shared ? sharedHead : ownHead)(one, place)));
+    : label(clip(one.name, Math.floor((place.lane * one.columns.length + 6) / 6.4)), one.x));
+  return h("div", { class: `heads grouped servers${place.groups.some((one) => one.opened) ? " opened" : ""}`, style: `width:${place.width}px` }, requests, place.groups.map(group), place.groups.map((one) => headsOf(one, place)));
 }
 
-function ownHead({ id, x, members: [one] }, { lane }) {
+function headsOf({ columns }, place) {
+  const own = columns.filter((one) => !one.shared), texts = fitted(own.map(({ members: [one] }) => [one.name, one.kind]), Math.floor((place.lane - 2) / LETTER));
+  return [own.map((one, i) => ownHead(one, texts[i])), columns.filter((one) => one.shared).map((one) => sharedHead(one, place))];
+}
+
+function ownHead({ id, x, members: [one] }, text) {
   const what = one.name === one.address ? one.name : `${one.name}, ${one.address}`;
-  return h("button", { "data-key": `head:${id}`, class: `head${away(one, when()) ? " down" : ""}`, style: `left:${x}px`, title: what, "aria-label": what, "aria-pressed": String(id === my.node), onclick: () => NODES.choose(id === my.node ? "" : id) }, fitted(one, Math.floor((lane - 2) / LETTER)));
+  return h("button", { "data-key": `head:${id}`, class: `head${away(one, when()) ? " down" : ""}`, style: `left:${x}px`, title: what, "aria-label": what, "aria-pressed": String(id === my.node), onclick: () => NODES.choose(id === my.node ? "" : id) }, text);
 }
 
 function sharedHead({ id, x, members, shared, beside }, { lane }) {

@@ -46,6 +46,6 @@ function unrecorded() {
     const why = one.recording ? !one.recording.on && (one.recording.why || "the recorder is off") : told.live && one.until && !one.measures && "an older bloompy";
     if (why) off.set(why, [...(off.get(why) || []), one]);
   }
-  const lines = [...[...off].map(([why, some]) => [strong(namesOf(some)), ` ${some.length > 1 ? "do" : "does"} not record: ${why}.`]), ...gaps.slice(0, 5).map(([one, gap]) => [strong(plain(one.name)), ` is ${gapText(gap)}.`])];
+  const lines = [...[...off].map(([why, some]) => [strong(namesOf(some)), ` ${some.length > 1 ? "do" : "does"} not record: ${why}.`]), ...gaps.slice(0, 5).map(([one, gap]) => [strong(plain(one.name)), ` ${gapText(gap)}.`])];
   return lines.length ? section("Not recorded", "", lines.map((line) => h("p", { class: "none remark" }, line))) : null;
 }

@@ -90,7 +90,7 @@ function signs(sheet, x, one) {
   const { y, from, to, last, lane } = sheet, ends = (until) => until <= to || (last === told.last && until < Infinity);
   const absent = (stretches, sign) => inSight(sheet, stretches).map(([since, until]) => [s("line", { class: "life off", x1: x, x2: x, y1: y(since), y2: y(until) }), since >= from ? sign(y(since)) : null, ends(until) ? s("circle", { class: "ring", cx: x, cy: y(until), r: 4 }) : null]);
   return [absent(one.downs, (at) => s("path", { class: "cross", d: `M${x - 6} ${at - 6}l12 12m0 -12l-12 12` })), absent(one.silences, (at) => s("path", { class: "pause", d: `M${x - 3} ${at - 6}v12m6 0v-12` })),
-    inSight(sheet, gapsOf(one)).map((gap) => s("path", { class: "unrecorded", d: `M${x + lane / 2 - 6} ${y(gap[0])}h4V${y(gap[1])}h-4` }, s("title", {}, `${one.name} is ${gapText(gap)}`)))];
+    inSight(sheet, gapsOf(one)).map((gap) => s("path", { class: "unrecorded", d: `M${x + Math.min(lane, 108) / 2 - 6} ${y(gap[0])}h4V${y(gap[1])}h-4` }, s("title", {}, `${one.name} ${gapText(gap)}`)))];
 }
 
 function legend() {

@@ -20,7 +20,7 @@ function facts(one) {
 
 function remarks(one) {
   const now = my.moment === null;
-  return [now && one.trouble && `${one.trouble}.`, now && one.gone && `${countedAsGone(one)}.`, one.recording?.on === false && one.recording.why && `It does not record: ${one.recording.why}.`, ...gapsOf(one).map((gap) => `It is ${gapText(gap)}.`)].filter(Boolean);
+  return [now && one.trouble && `${one.trouble}.`, now && one.gone && `${countedAsGone(one)}.`, one.recording?.on === false && one.recording.why && `It does not record: ${one.recording.why}.`, ...gapsOf(one).map((gap) => `It ${gapText(gap)}.`)].filter(Boolean);
 }
 
 /** The tables in the order in which they changed, which stays for some seconds: who wants to click on one must find it there. */

@@ -9,7 +9,7 @@ function listed(names, most = 3) {
 const namesOf = (some) => listed(some.map((one) => plain(one.name)).sort(BY_NAME.compare));
 const sinceThen = (time) => lasting(told.live ? Math.max(1, Math.round(when() - time)) : when() - time);
 const countedAsGone = ({ gone: [by, since], name }) => `${plain(by)} counts ${plain(name)} as gone${since ? ` since ${clock(since)}` : ""}`;
-const gapText = ([since, until, why]) => `not recorded ${until && until < Infinity ? `from ${clock(since)} to ${clock(until)}` : `since ${clock(since)}`}${why ? `: ${why}` : ""}`;
+const gapText = ([since, until, why]) => `${until && until < Infinity ? `was not recorded from ${clock(since)} to ${clock(until)}` : `is not recorded since ${clock(since)}`}${why ? `: ${why}` : ""}`;
 
 /** What is so at the selected time. */
 function findings() {
@@ -23,7 +23,7 @@ function findings() {
 }
 
 function downText({ down, t }) {
-  const verb = down.every((one) => !within(one.downs, t)) ? ["does not answer", "do not answer"] : ["is down", "are down"];
+  const verb = down.every((one) => within(one.downs, t)) ? ["is down", "are down"] : ["has not answered", "do not answer"];
   return `${down.length > 2 ? `${down.length} servers` : namesOf(down)} ${verb[+(down.length > 1)]}`;
 }
 
@@ -42,7 +42,7 @@ function headline(found) {
 /** The sentences below the headline. */
 function details(found) {
   const { t, all, down, leaders, headless, cutOff, silent, missing, slow } = found, last = stories.find((one) => one.wrong && !one.open && (one.until ?? one.at) <= t);
-  const each = (some) => some.slice(0, 3).map((one) => [strong(plain(one.name)), ` ${within(one.downs, t) ? "is down" : "does not answer"} for ${sinceThen(away(one, t)[0])}. `]), gone = my.moment === null && down.length === 1 && down[0].gone;
+  const each = (some) => some.slice(0, 3).map((one) => [strong(plain(one.name)), ` ${within(one.downs, t) ? "is down" : "has not answered"} for ${sinceThen(away(one, t)[0])}. `]), gone = my.moment === null && down.length === 1 && down[0].gone;
   const trouble = [down.length > 1 || headless.length ? each(down) : null, gone ? `${countedAsGone(down[0])}. ` : null, cutOff.length ? [strong(namesOf(cutOff)), ` still ${cutOff.length > 1 ? "answer" : "answers"} this page. `] : null,
     silent.map(([address, why]) => (why ? [strong(address), `: ${why.replace(/[^.?]$/, "$&.")} `] : null)), missing.slice(0, 2).map(([address, kind, gone_s]) => `${kind} ${address} is down for ${lasting(gone_s)}. `),
     slow?.s >= SLOW_S ? [strong(clip(plain(slow.text), 60)), ` took ${took(slow.s)}. `] : null].flat(3).filter(Boolean);
