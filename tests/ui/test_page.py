@@ -357,7 +357,8 @@ def test_the_page_says_what_is_wrong_and_goes_to_what_happened(page: Page) -> No
         with staged.lock:
             stage.kill("a:1")
             story = {"id": "1", "at": stage.now, "until": None, "open": True, "mark": "down", "wrong": True, "text": EVIL}
-            staged.stories = [story | {"title": "a-till1 went down", "lacks": [[stage.now + 1, None, "33 chunks have one copy left"]]}]
+            spell = {"at": stage.now + 1, "until": None, "open": True, "title": "33 chunks have one copy left"}
+            staged.stories = [story | {"title": "a-till1 went down", "spells": [spell]}]
             stage.run(3)
         expect(headline).to_have_text("✕ a-till1 is down for 3 s: 33 chunks have one copy left")
         with staged.lock:

@@ -17,7 +17,7 @@ function findings() {
   return {
     t, all, slow, down: all.filter((one) => away(one, t)), leaders: all.filter((one) => leads(one, t)),
     headless: kinds().filter(({ elects, members }) => elects && !members.some((one) => leads(one, t))),
-    short: within(stories.flatMap((one) => one.lacks || []), t)?.[2],
+    short: stories.flatMap((one) => one.spells || []).filter((one) => one.at <= t && (one.open || t < one.until)),
     cutOff: now ? all.filter((one) => one.gone && !away(one, t)) : [], silent: now ? told.silent : [], missing: now ? told.missing : [],
   };
 }
@@ -28,11 +28,11 @@ function downText({ down, t }) {
 }
 
 function headline(found) {
-  const { t, down, headless, short, cutOff, silent, missing, slow } = found, lacks = short ? `: ${plain(short)}` : "";
+  const { t, down, headless, short, cutOff, silent, missing, slow } = found, lacks = short.length ? `: ${short[0].title}` : "";
   if (within(told.unseen, t)) return "Nobody looked at this time";
   if (headless.length) return [wrong("✕ Nobody leads"), ` the ${listed(headless.map((one) => one.name))}`];
   if (down.length) return [wrong(`✕ ${downText(found)}`), down.length === 1 ? ` for ${sinceThen(away(down[0], t)[0])}` : "", lacks];
-  if (short) return wrong(plain(short));
+  if (short.length) return wrong(short[0].title);
   if (cutOff.length) return wrong(countedAsGone(cutOff[0]));
   if (silent.length) return wrong(`${listed(silent.map(([address]) => address))} ${silent.length > 1 ? "do" : "does"} not answer`);
   if (slow?.s >= SLOW_S) return [missing.length ? "" : "All servers are up, ", wrong(`${missing.length ? "Some" : "some"} requests are slow`)];
