@@ -15,6 +15,7 @@ from bloompy.runtime.instance import Read
 from bloompy.ui.given import number
 from bloompy_fs.seen.people import clients, writers
 from bloompy_fs.seen.reasons import why_short
+from bloompy_fs.seen.sizes import sizes
 from bloompy_fs.seen.tree import Tree
 from bloompy_fs.terms.paths import ROOT, name_of, parent_of
 
@@ -34,13 +35,13 @@ def files(read: Read, given: Mapping[str, str]) -> dict[str, Any]:
     Args:
         read: gives the rows of a collection by key.
         given: "brief" for the figures alone. "in": a directory; "from": how many rows come before the window; "file" and "chunk": what is
-            selected.
+            selected; "part": of which files the sizes are added up.
 
     Returns:
         figures and DataNodes; "writers" and "clients", as `people` tells them; "rows": files that are short first, then the others, or the
-        directories that they are in. A file is {path, fid, copies, chunks, few, none, shown}, where `shown` has [chunk, length, DataNodes
-        with a copy, DataNodes that get one] with DataNodes as indexes of `nodes`; a directory is {path, few}. "partly": there are more
-        short chunks than were counted for this.
+        directories that they are in. A file is {path, fid, size, copies, chunks, few, none, shown}, where `shown` has [chunk, length,
+        DataNodes with a copy, DataNodes that get one] with DataNodes as indexes of `nodes`; a directory is {path, few}. "partly":
+        there are more short chunks than were counted for this. "sizes": of the directory and those in it, as `sizes` tells them.
     """
     read = cache(read)  # of an earlier moment of a simulation each look costs
     found = _figures(read)
@@ -50,7 +51,7 @@ def files(read: Read, given: Mapping[str, str]) -> dict[str, Any]:
     describe = _Describe(read, tree, danger, {node["id"]: i for i, node in enumerate(found["nodes"])})
     place = given.get("in", "/")
     if not (at := tree.find(place)) or not at[1]:
-        place = "/"
+        place, at = "/", (ROOT, True)
     first = number(given, "from")
     window = _window(tree, danger, place, first)
     if first and not window.rows:  # files have gone meanwhile
@@ -59,6 +60,7 @@ def files(read: Read, given: Mapping[str, str]) -> dict[str, Any]:
     selected = tree.find(given["file"]) if given.get("file") else None
     found |= {"in": place, "from": first, "total": window.total, "rows": rows, "partly": found["short"] > LOOKED_AT}
     found["file"] = describe.file(selected[0], given["file"]) if selected and not selected[1] else None
+    found["sizes"] = sizes(read, at[0], number(given, "part"), (name_of(path) for path, _, is_dir in window.rows if is_dir))
     found |= {"writers": writers(read, tree), "clients": clients(read, found["time"])}
     found["why"] = why_short(read, chunk) if (chunk := _asked(read, given, found)) is not None else None
     return found
@@ -192,6 +194,7 @@ class _Describe:
         return {
             "path": path,
             "fid": fid,
+            "size": self.read("fsize").get(fid, (fid, 0))[1],
             "copies": self.copies(fid, [chunks[fid, seq][2] for seq in shown]),
             "chunks": len(there),
             "few": self.danger.few[fid],

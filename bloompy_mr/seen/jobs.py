@@ -14,6 +14,7 @@ from bloompy.ui.given import number
 from bloompy.ui.reasons import rules_of
 from bloompy_mr.jobs.questions import ANSWERED, WAITING
 from bloompy_mr.rules.short_jobs import LateForShortJobs
+from bloompy_mr.seen.inputs import input_of
 from bloompy_mr.seen.unaided import saved_s
 
 WINDOW = 40
@@ -36,7 +37,8 @@ def jobs(read: Read, given: Mapping[str, str]) -> dict[str, Any]:
         "rules", by which a second attempt is begun; "of", how many attempts the job had; "steps", the jobs of the same run of a flow, with
         what they fill. An attempt is {job, task, n, kind, number, tracker, asked, start, end, state, error, second, progress, slow, early}:
         it was `asked` for before it had a slot to `start` in; `slow` has, for a second one, the number of the first, how far it was, and
-        the seconds that it needed; `early` from how many maps it answered, and when. "unaided" is as of `_unaided`.
+        the seconds that it needed; `early` from how many maps it answered, and when. "unaided" is as of `_unaided`,
+        and "input" as of `input_of`.
     """
     read = cache(read)  # of an earlier moment of a simulation each look costs
     listed = [_job(read, row) for row in islice(reversed(read("job").values()), WINDOW)]  # type: ignore[call-overload]  # they are dicts
@@ -47,6 +49,8 @@ def jobs(read: Read, given: Mapping[str, str]) -> dict[str, Any]:
     job = _job(read, row) if row else listed[0] if listed else None
     found |= {"job": job, "attempts": [], "trackers": {name: one[2] for name, one in read("tracker").items()}}
     if job is not None:
+        code = read("job_code").get(job["id"])
+        found["input"] = input_of(code[2]) if code else None
         found["steps"] = _steps(read, job["id"])
         early = _early(read, job["id"])
         attempts = [_attempt(read, one) | {"early": early.get(one[:3], [])} for one in _chosen(read, job)]

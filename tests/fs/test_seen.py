@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Mapping
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -12,8 +13,13 @@ import pytest
 from bloompy.errors import UsageError
 from bloompy.program import machine_of
 from bloompy.sim import Simulation
+from bloompy.ui.cluster.views import ProgramView
 from bloompy.ui.page import page
+from bloompy.ui.site import Site
+from bloompy.web.background import BackgroundServer
+from bloompy.web.server import WebServer
 from bloompy_fs.seen import files as seen
+from bloompy_fs.seen import sizes
 from bloompy_fs.seen.files import files
 from tests.ui.browser import Page, browser, expect
 
@@ -156,6 +162,42 @@ def test_the_page_shows_them_in_a_browser(cluster: Shown, shown: Page, tmp_path:
     expect(shown.locator(".who h2")).to_have_text("d0")
     shown.keyboard.press("ArrowRight")
     expect(shown.locator(".who")).to_contain_text("is down")
+
+
+@pytest.mark.parametrize(("part", "named"), [(100, 100), (1, 100), (3, 0)])
+def test_the_parts_add_up_to_the_sizes_of_directories(cluster: Shown, monkeypatch: pytest.MonkeyPatch, part: int, named: int) -> None:
+    monkeypatch.setattr(sizes, "PART", part)
+    monkeypatch.setattr(sizes, "NAMED", named)
+    monkeypatch.setattr(seen, "TOGETHER", 0)
+    for place, inner, chunks, below in (("/", "logs", 6, 5), ("/logs", "old", 5, 1)):
+        count = files(cluster.read, {"in": place})["sizes"]["parts"]
+        parts = [files(cluster.read, {"in": place, "part": str(number)})["sizes"] for number in (*range(count + 1), 10**17)]
+        assert count == -(-len(FILES) // part)
+        assert sum(one["total"] for one in parts) == chunks * CHUNK
+        assert {name for one in parts for name, _ in one["of"]} == {inner}
+        assert sum(size for one in parts for _, size in one["of"]) == below * CHUNK
+
+
+def test_the_page_adds_up_the_parts_and_shows_the_disks(cluster: Shown, shown: Page, monkeypatch: pytest.MonkeyPatch) -> None:
+    def view(name: str, question: str, given: Mapping[str, str]) -> Any:
+        answer = files(cluster.read, given)
+        answer["nodes"] = [one | {"used": 1 << 30, "free": 3 << 30} for one in answer["nodes"]]
+        return [{"node": "nn", "answer": answer}] if question == "now" else []
+
+    monkeypatch.setattr(sizes, "PART", 2)
+    source: Any = SimpleNamespace(view=view)
+    with BackgroundServer(WebServer(Site("t", "live", True, {"files": ProgramView(source, "files")}))) as server:
+        shown.goto(server.url)
+        text = {chunks: shown.evaluate("bytes", chunks * CHUNK) for chunks in (1, 3, 5, 6)}
+        expect(shown.locator(".row", has_text="/logs/a").locator(".size")).to_have_text(text[3])
+        expect(shown.locator(".aside div", has_text="size").locator("b")).to_have_text(text[6])
+        expect(shown.locator(".disk text")).to_have_text(["1 GB", "3 GB free"] * 3)
+        directory = shown.locator("table", has_text="directories").locator("tbody tr")
+        expect(directory).to_have_text(f"/logs{text[5]}")
+        directory.click()
+        expect(directory).to_have_text(f"/logs/old{text[1]}")
+        expect(shown.locator(".aside div", has_text="size of logs/").locator("b")).to_have_text(text[5])
+        shown.goto("about:blank")
 
 
 def test_a_datanode_that_is_back_is_up(cluster: Shown) -> None:

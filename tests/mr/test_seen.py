@@ -8,11 +8,14 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import pytest
 
 from bloompy.program import machine_of
 from bloompy.ui.page import page
+from bloompy_mr.jobs.jobfile import Settings
 from bloompy_mr.jobtracker import FcfsJobTracker, JobTracker
+from bloompy_mr.places.splits import Split
 from bloompy_mr.seen import jobs as seen
 from bloompy_mr.seen.jobs import jobs
 from bloompy_mr.simulation import SimulatedCluster, SimulatedJob, Simulator, simulate
@@ -86,9 +89,28 @@ def test_of_too_many_attempts_second_ones_are_told_with_their_first(read: Callab
     assert {(one["task"], one["n"]) for one in jobs(read, {})["attempts"]} == {(task, n) for task in twice for n in (0, 1)}
 
 
+@pytest.mark.parametrize(("paths", "path"), [
+    (["/a/notes", "/a/notes"], "/a/notes"), (["/a/log1", "/a/log2"], "/a/"), (["fs://n:1/ab/x", "fs://n:1/ac/x"], "fs://n:1/"),
+    (["fs://n:1/a", "fs://n:2/a"], ""), (["fs://n:1/a", "/a"], ""), (["", ""], None),
+])  # fmt: skip
+def test_the_input_of_a_job_is_named_by_what_its_files_have_in_common(read: Callable[[str], Any], paths: list[str], path: str | None) -> None:
+    settings = msgspec.json.encode(Settings((Split(paths[0], 0, 5, more=(Split(paths[1], 5, 7),)),), "/out", 1))
+    answer = jobs(lambda name: {1: (1, b"", settings, b"")} if name == "job_code" else read(name), {})
+    assert answer["input"] == (None if path is None else {"path": path, "files": len(set(paths)), "bytes": 12})
+
+
+HEADLINES: list[tuple[dict[str, Any], str]] = [
+    ({"end": 4.26}, " took 4.3 s"),
+    ({"end": 7_199.0}, " took 2 h 0 min"),
+    ({"end": 125.0, "status": "FAILED"}, " failed after 2 min 5 s"),
+    ({"end": 30.0, "status": "KILLED"}, " was killed after 30 s"),
+    ({"end": None, "status": "RUNNING", "done": 5}, ": 5 of 12 tasks done after 61 s"),
+]
+
+
 def test_the_page_shows_them_in_a_browser(read: Callable[[str], Any], tmp_path: Path) -> None:
     answer = jobs(read, {})
-    answer["job"]["name"] = "<b>a job"
+    answer["job"]["name"], answer["input"] = "<b>a job", {"path": "fs://nn:1/logs/", "files": 2, "bytes": 3 << 20}
     answer["steps"] = [{**answer["job"], "fills": ["<b>hits"]}, {**answer["job"], "id": 2, "status": "RUNNING", "end": None, "fills": ["top"]}]
     reduce = next(one for one in answer["attempts"] if one["kind"] == "reduce")
     reduce["early"] = [(4, reduce["start"] + 1), (6, reduce["start"] + 2)]
@@ -97,10 +119,15 @@ def test_the_page_shows_them_in_a_browser(read: Callable[[str], Any], tmp_path: 
     saved = tmp_path / "page.html"
     saved.write_text(page({"about": about, "jobs/now": [{"node": "jt", "answer": answer}]}))
     with browser() as shown:
+        for change, headline in HEADLINES:
+            other = {**answer, "job": {**answer["job"], "start": 0.0, **change}, "time": 61.0}
+            shown.set_content(page({"about": about, "jobs/now": [{"node": "jt", "answer": other}]}))
+            expect(shown.locator("h1")).to_have_text(f"<b>a job on logs/{headline}job 1")
+            shown.goto("about:blank")
         shown.goto(saved.as_uri())
-        expect(shown.locator("h1")).to_have_text(re.compile(r"Job 1 took \d+ s<b>a job"))
+        expect(shown.locator(".said p")).to_contain_text("8 maps and 4 reduces on 4 TaskTrackers. Input: 3 MB in 2 files below fs://nn:1/logs/.")
         expect(shown.locator(".said p")).to_contain_text(re.compile(r"t3 takes 6(\.\d)? times as long as the others\."))
-        expect(shown.locator(".said p")).to_contain_text(re.compile(r"it would have taken about \d+ s \(an estimate\)\. t3"))
+        expect(shown.locator(".said p")).to_contain_text(re.compile(r"it would have taken about \d+\smin\s\d+\ss \(an estimate\)\. t3"))
         expect(shown.locator("svg .bar.again[data-key]")).to_have_count(len(second))
         expect(shown.locator("svg .bar.beaten[data-key]")).to_have_count(len(second))
         expect(shown.locator(".jump")).to_have_count(len(second))
@@ -114,5 +141,5 @@ def test_the_page_shows_them_in_a_browser(read: Callable[[str], Any], tmp_path: 
         expect(shown.locator(".panel .rule")).to_have_count(2)
         # before it was begun there is no second attempt
         shown.keyboard.press("Home")
-        expect(shown.locator("h1")).to_contain_text("Job 1: 0 of 12 tasks done")
+        expect(shown.locator("h1")).to_contain_text("logs/: 0 of 12 tasks done after 0 s")
         expect(shown.locator(".jump")).to_have_count(0)

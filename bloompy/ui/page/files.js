@@ -1,7 +1,7 @@
 /* ---- files: where each chunk is, and which are short */
 
 VIEWS.files = (() => {
-  const MOMENTS = 120;
+  const MOMENTS = 120, DISKS = 52; // px for the row of disks
   const my = { in: undefined, from: undefined, file: undefined, chunk: undefined, node: "", whys: {} };
   let past = []; // moments, each {time, found}; of a live cluster those since the page was opened, of a simulation found as they are looked at
   let simulated, soon, apart_s = 1, shown = null, found = null; // `shown` is an earlier moment, null for now
@@ -10,7 +10,7 @@ VIEWS.files = (() => {
   /** One answer from those of all NameNodes: partitions have different files, and the same DataNodes. */
   function together(answers) {
     const told = answers.filter((one) => one.answer), leading = told.filter((one) => one.answer.leads), of = leading.length ? leading : told.slice(0, 1);
-    const all = { leads: leading.length > 0, safe: false, time: 0, files: 0, chunks: 0, short: 0, lost: 0, orphans: 0, copying: 0, needs: 0, total: 0, writing: 0, moving: 0, readonly: false, writers: [], clients: [], rows: [], nodes: [], at: of[0]?.node, whys: {} }, nodes = {}, rows = {}, silent = new Set(told.flatMap((one) => one.down || []));
+    const all = { leads: leading.length > 0, safe: false, time: 0, files: 0, chunks: 0, short: 0, lost: 0, orphans: 0, copying: 0, needs: 0, total: 0, writing: 0, moving: 0, readonly: false, writers: [], clients: [], rows: [], nodes: [], sizes: [], at: of[0]?.node, whys: {} }, nodes = {}, rows = {}, silent = new Set(told.flatMap((one) => one.down || []));
     for (const { node: name, answer } of of) {
       const ids = answer.nodes.map((one) => one.id), named = (file) => file && { ...file, at: name, shown: file.shown.map(([chunk, length, on, to]) => ({ chunk, length, on: on.map((i) => ids[i]), counted: on.filter((i) => !answer.nodes[i].leaves).length, to: to.map((i) => ids[i]) })) };
       for (const what of ["files", "chunks", "short", "lost", "orphans", "copying", "total", "writing", "moving"]) all[what] += answer[what] || 0;
@@ -19,6 +19,7 @@ VIEWS.files = (() => {
       all.writers.push(...(answer.writers || []));
       for (const one of answer.clients || []) { const same = all.clients.find((other) => other.by === one.by); if (!same) all.clients.push({ ...one }); else { same.clients = Math.max(same.clients, one.clients); same.ago_s = Math.min(same.ago_s, one.ago_s); } }
       for (const row of answer.rows || []) if (row.shown) rows[row.path] = named(row); else rows[row.path] = { ...row, few: row.few + (rows[row.path]?.few || 0) };
+      if (answer.sizes) all.sizes.push({ ...answer.sizes, of: new Map(answer.sizes.of) });
       if (answer.file) all.file = named(answer.file);
       if (answer.why) all.why = answer.why;
     }
@@ -39,6 +40,23 @@ VIEWS.files = (() => {
     past.push({ time: now.time, found: now });
   }
 
+  /* Sizes of directories: a NameNode with many files adds up a part of them for each answer (`bloompy_fs/seen/sizes.py`). */
+  let adding = { place: "", part: 0, parts: [], whole: null };
+
+  /** Ask what there is. The answer has the sizes of the last whole round through the parts, if there was one. */
+  async function look(more) {
+    const place = JSON.stringify([my.in, more.at]);
+    if (adding.place !== place) adding = { place, part: 0, parts: [], whole: null };
+    const own = adding, part = own.part, now = together(await ask("files/now", question({ ...more, part: part || undefined })));
+    if (part === own.part) { // else the answer to an earlier question has brought this part
+      own.parts.push(...now.sizes); own.part++;
+      if (now.sizes.every((one) => own.part >= one.parts)) Object.assign(own, { part: 0, parts: [], whole: own.parts.length ? own.parts : null });
+    }
+    return simulated && own.part ? look(more) : { ...now, sizes: own.whole };
+  }
+  const sum = (numbers) => numbers.reduce((a, b) => a + b, 0);
+  const sizeOf = (now, name) => (now.sizes?.every((one) => one.all || one.of.has(name)) ? sum(now.sizes.map((one) => one.of.get(name) || 0)) : undefined);
+
   const question = (more) => ({ in: my.in, from: my.from, file: my.file, chunk: my.chunk, ...more });
   const downIn = (one) => one.nodes.filter((node) => !node.up);
   async function moments() {
@@ -49,10 +67,10 @@ VIEWS.files = (() => {
     if (simulated) {
       const one = shown || past[past.length - 1], before = past.filter((other) => other.time < one.time && !downIn(other.found).length).pop();
       if (downIn(one.found).length && before && !before.seen) { before.seen = true; together(await ask("files/now", question({ at: before.time }))); }
-      const then = together(await ask("files/now", question({ at: shown ? one.time : undefined })));
+      const then = await look({ at: shown ? one.time : undefined });
       if (one !== (shown || past[past.length - 1])) return; // another moment was chosen meanwhile
       found = then;
-    } else { const now = together(await ask("files/now", question())); remember(now); found = now; }
+    } else { const now = await look({}); remember(now); found = now; }
     derive();
   }
 
@@ -89,20 +107,20 @@ VIEWS.files = (() => {
     const copying = now.copying ? `Copying ${count(now.copying, "replica")}.` : now.needs ? [`${now.needs > 1 ? `${now.needs} more DataNodes are` : "Another DataNode is"} needed for all replicas: `, h("code", {}, "bloompy fs datanode")] : "Copying starts soon.";
     const next = !now.leads ? "There is no leader, so nothing is copied." : now.readonly ? "" : now.safe ? "Copying starts when nearly all chunks are reported." : few ? [now.lost ? `${count(few, "other")} ${few === 1 ? "is" : "are"} under-replicated. ` : "", copying] : now.copying ? copying : now.lost ? "Restart a DataNode that has them." : down.length && now.chunks ? "Its chunks are on other DataNodes now." : "";
     return [h("div", {}, h("h1", {}, head), h("p", {}, down.length ? [several(down, "is down", "are down", (one) => (one.silent_s ? ` for ${lasting(one.silent_s)}` : "")), ". "] : !now.nodes.length ? "No DataNode has reported yet. " : silent.length ? "" : "All DataNodes are up. ", counted, leaving, frozen, newer, next)),
-      h("div", { class: "aside" }, figure("files", now.files.toLocaleString("en")), figure("chunks", all), now.writing ? figure("open", now.writing.toLocaleString("en")) : null, figure("missing", now.lost.toLocaleString("en"), now.lost))];
+      h("div", { class: "aside" }, figure("files", now.files.toLocaleString("en")), now.sizes?.length ? figure((now.in || "/") === "/" ? "size" : `size of ${clip(plain(now.in.slice(now.in.lastIndexOf("/") + 1)), 16)}/`, bytes(sum(now.sizes.map((one) => one.total)))) : null, figure("chunks", all), now.writing ? figure("open", now.writing.toLocaleString("en")) : null, figure("missing", now.lost.toLocaleString("en"), now.lost))];
   }
 
   function draw() {
     const now = here();
     if (!now.at) return [];
-    const stage = $("stage"), width = stage.clientWidth, room = wide() ? stage.clientHeight : 0, roomy = width > 760, left = roomy ? 184 : 142, right = roomy ? 92 : 66;
+    const stage = $("stage"), width = stage.clientWidth, room = wide() ? stage.clientHeight : 0, roomy = width > 700, left = roomy ? 184 : 142, right = roomy ? 156 : 72;
     if (!now.rows.length && !now.from && (now.in || "/") === "/") return h("div", { class: "part" }, h("pre", { class: "rule" }, "bloompy fs put notes.txt /notes.txt"));
     // Of many DataNodes those have columns that are selected, down, or have to do with the selected file; the others share one.
     const mine = selected(), concerned = new Set((mine?.shown || []).filter((one) => mine.shown.length < 5 || isShort(mine, one)).flatMap((one) => [...one.on, ...one.to]));
     const [nodes, rest] = columnsOf(now.nodes, (one) => !one.up || one.silent || one.id === my.node || concerned.has(one.id), Math.max(2, Math.floor((width - left - right) / 44)));
     const lanes = [...nodes, ...(rest.length ? [{ id: "", label: `${rest.length} more`, up: true }] : [])], lane = Math.min((width - left - right) / Math.max(1, lanes.length), rest.length ? 56 : 1e4), x = (i) => left + lane * (i + 0.5), others = new Set(rest.map((one) => one.id));
     const last = width - right - left - lane * nodes.length, center = (i) => (lanes[i].id ? x(i) : left + lane * nodes.length + last / 2);
-    const above = (now.in || "/") !== "/", list = now.rows, high = Math.max(28, Math.min(38, ((room || 560) - 48 - 44) / Math.max(1, list.length + above))), fits = Math.max(1, Math.floor((lane - 10) / 2.5));
+    const above = (now.in || "/") !== "/", list = now.rows, high = Math.max(28, Math.min(38, ((room || 560) - 48 - 44 - DISKS) / Math.max(1, list.length + above))), fits = Math.max(1, Math.floor((lane - 10) / 2.5));
     const most = Math.min(fits, Math.max(1, ...list.map((one) => one.shown?.length || 0))), pitch = Math.min(7, (lane - 12) / most), parts = [], letters = roomy ? 21 : 17;
     const line = (k, key, path, strong, note, bad, go, pressed, ...inner) => {
       const text = plain(path), top = k * high, mid = top + high / 2;
@@ -125,7 +143,9 @@ VIEWS.files = (() => {
       const together = rest.length ? (file.shown || []).flatMap((one) => one.on.filter((id) => others.has(id)).map(() => isShort(file, one))) : [], thin = Math.min(7, (last - 16) / Math.max(1, together.length));
       together.forEach((few, c) => thin > 1 && bars.push(s("rect", { class: `piece${few ? " few" : ""}`, x: left + lane * nodes.length + 8 + c * thin, y: mid - tall / 2, width: Math.max(0.8, thin - 1.5), height: tall })));
       const note = file.few ? `${(file.none || file.few).toLocaleString("en")}${now.partly && !file.shown ? "+" : ""} ${file.none ? "missing" : "too few"}` : file.shown && now.writers.some((one) => one.path === file.path) ? "open" : file.shown ? `${file.copies}×${file.chunks.toLocaleString("en")}` : "›";
-      line(k, `file:${file.path}`, file.path.slice(above ? now.in.length + 1 : 0) + (file.shown ? "" : "/"), file.few || !file.shown, note, file.few, () => pick(file), !my.node && file === mine, bars);
+      const size = file.shown ? file.size : sizeOf(now, file.path.slice(file.path.lastIndexOf("/") + 1)), sized = size === undefined ? "" : bytes(size);
+      if (roomy) bars.push(s("text", { class: "size", x: width - right + 60, y: mid + 4, "text-anchor": "end" }, sized));
+      line(k, `file:${file.path}`, file.path.slice(above ? now.in.length + 1 : 0) + (file.shown ? "" : "/"), file.few || !file.shown, roomy || file.few || note === "open" ? note : sized || note, file.few, () => pick(file), !my.node && file === mine, bars);
       parts.push(s("line", { x1: 0, x2: width, y1: (k + 1) * high, y2: (k + 1) * high, stroke: "var(--line)", "stroke-width": i + 1 < list.length && file.few && !list[i + 1].few ? 2 : 0.5 }));
     });
     const height = (list.length + above) * high + 1, from = now.from || 0, more = from + list.length < now.total, sample = (kind, text) => h("span", {}, s("svg", { width: 8, height: 16 }, s("rect", { class: `piece ${kind}`, x: 1, y: 1, width: 6, height: 14 })), text);
@@ -134,9 +154,28 @@ VIEWS.files = (() => {
     const step = (text, key, to) => h("button", { class: "act", "data-key": key, onclick: () => again({ from: to || undefined, file: undefined }) }, text);
     const racks = [...new Set(nodes.map((one) => one.rack))], groups = racks.length > 1 ? racks.map((rack) => { const inside = nodes.flatMap((one, i) => (one.rack === rack ? [i] : [])); return [clip(plain(rack), Math.max(3, Math.floor((lane * inside.length) / 7.5))), left + lane * (inside[0] + inside.length / 2)]; }) : [];
     return [heads(lanes.map((one, i) => [label(one), center(i)]), { groups, goes: (name) => byLabel[name].leaves, chosen: my.node && label(lanes.find((one) => one.id === my.node)), down: (name) => !byLabel[name].up || byLabel[name].silent, pick: (name) => choose(byLabel[name].id || rest[0].id) }),
+      s("svg", { width, height: DISKS, role: "group", "aria-label": "The disk of each DataNode" }, s("text", { class: "dim", x: roomy ? 24 : 12, y: 30 }, lane > 56 ? "disk: used, free" : "disk"),
+        nodes.map((one, i) => disk(one, x(i), lane)), s("line", { x1: 0, x2: width, y1: DISKS - 0.5, y2: DISKS - 0.5, stroke: "var(--line)" })),
       s("svg", { width, height, role: "group", "aria-label": "A row for each file, a column for each DataNode, a bar for each replica of a chunk" }, parts),
       h("div", { class: "key" }, from || more ? h("span", {}, from ? step("‹", "less", from - 40) : null, ` ${(from + 1).toLocaleString("en")}–${(from + list.length).toLocaleString("en")} of ${now.total.toLocaleString("en")} `, more ? step("›", "more", from + 40) : null) : null,
         sample("", "a replica"), sample("few", "a replica of an under-replicated chunk"), sample("coming", "being copied"), sample("gone", "on a DataNode that is down"))];
+  }
+
+  /** How full the disk of a DataNode is: a bar, and the figures where they fit. */
+  function disk(node, x, lane) {
+    if (!node.up) return null;
+    const w = Math.min(96, lane - 12), share = node.used / Math.max(1, node.used + node.free), text = (y, kind, words) => s("text", { class: kind, x, y, "text-anchor": "middle" }, words);
+    return s("g", { class: "disk" }, s("title", {}, `${node.label}: ${bytes(node.used)} used, ${bytes(node.free)} free`),
+      s("rect", { x: x - w / 2, y: 23, width: w, height: 6, rx: 3, fill: "var(--fill)" }), s("rect", { class: "piece", x: x - w / 2, y: 23, width: node.used ? Math.max(2, w * share) : 0, height: 6 }),
+      lane > 56 ? [text(17, "", bytes(node.used)), text(44, "dim", `${bytes(node.free)}${lane > 92 ? " free" : ""}`)] : null);
+  }
+  const disks = (now) => (now.nodes.length ? h("div", { class: "part" }, tableOf("DataNodes", ["", "used", "free"], now.nodes.map((one) => ({ cells: [one.label, one.silent ? "does not answer" : one.up ? bytes(one.used) : "is down", one.up && !one.silent ? bytes(one.free) : ""], id: one.id, bad: !one.up || one.silent })).sort((a, b) => b.bad - a.bad), { pick: choose })) : null);
+
+  /** The directories in the one that is shown, the largest first. */
+  function directories(now) {
+    const names = [...new Set((now.sizes || []).flatMap((one) => [...one.of.keys()]))], above = (now.in || "/").replace(/\/?$/, "/");
+    const all = now.sizes?.every((one) => one.all) ? names.map((name) => [name, sizeOf(now, name)]).sort((a, b) => b[1] - a[1]) : [];
+    return all.length ? h("div", { class: "part" }, tableOf("directories", ["path", "size"], all.slice(0, 8).map(([name, size]) => ({ cells: [plain(above + name), bytes(size)], id: above + name })), { pick: (path) => pick({ path }), total: all.length, note: "the largest first" })) : null;
   }
 
   /** Who is at work: below what is selected. */
@@ -156,7 +195,7 @@ VIEWS.files = (() => {
         h("div", { class: "part none" }, [node.id, node.address, node.rack && plain(node.rack), node.up && node.leaves && (node.left ? "can be stopped" : `being decommissioned, with ${count(node.needed, "chunk")} left to copy`)].filter(Boolean).join(", "))];
     }
     const file = selected(), short = file && chosen();
-    if (!file) return now.nodes.length ? h("div", { class: "part" }, tableOf("DataNodes", ["", "used", "free"], now.nodes.map((one) => ({ cells: [one.label, one.silent ? "does not answer" : one.up ? bytes(one.used) : "is down", one.up && !one.silent ? bytes(one.free) : ""], id: one.id, bad: !one.up || one.silent })).sort((a, b) => b.bad - a.bad), { pick: choose }), people(now)) : [];
+    if (!file) return [directories(now), disks(now), people(now)];
     const rows = file.shown.map((one) => {
       const few = isShort(file, one), state = one.length < 0 ? "being written" : !few ? "" : one.to.length ? `copying to ${names(one.to)}` : one.on.length ? "too few" : "missing";
       const lost = few && !one.on.length ? gone(now, file, one) : [];
@@ -164,9 +203,9 @@ VIEWS.files = (() => {
     }).sort((a, b) => (b.id !== null) - (a.id !== null));
     const writer = now.writers.find((one) => one.path === file.path), left = file.chunks - rows.length, note = [file.few ? `${file.few.toLocaleString("en")} of ${file.chunks.toLocaleString("en")} under-replicated` : count(file.chunks, "chunk"), left ? `${rows.length} shown` : ""].filter(Boolean).join(", ");
     const told = (short && my.whys[place(short)]?.facts && my.whys[place(short)]) || found.why, root = told?.facts[told.root], reason = short && (!shown || simulated) && root && root.r.includes(String(short.chunk)) ? told : null;
-    return [h("div", { class: "who" }, h("h2", { title: plain(file.path) }, clip(plain(file.path), 200)), h("span", {}, `${count(file.copies, "replica")} wanted${writer ? `, written by ${who(writer.by)}` : ""}`)),
+    return [h("div", { class: "who" }, h("h2", { title: plain(file.path) }, clip(plain(file.path), 200)), h("span", {}, `${file.size === undefined ? "" : `${bytes(file.size)}, `}${count(file.copies, "replica")} wanted${writer ? `, written by ${who(writer.by)}` : ""}`)),
       h("div", { class: "part" }, rows.length ? tableOf("chunks", ["chunk", "size", "on", ""], rows, { chosen: short?.chunk, pick: (id) => again({ file: file.path, chunk: id }), note }) : h("p", { class: "none" }, "It is empty.")),
-      reason ? h("div", { class: "part" }, h("h3", {}, "Why"), h("ul", { class: "why" }, why(reason, reason.root, { fold: 2 }))) : null, people(now)];
+      reason ? h("div", { class: "part" }, h("h3", {}, "Why"), h("ul", { class: "why" }, why(reason, reason.root, { fold: 2 }))) : null, directories(now), disks(now), people(now)];
   }
 
   function choose(id) { my.node = id; show(); }

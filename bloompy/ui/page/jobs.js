@@ -10,6 +10,11 @@ VIEWS.jobs = (() => {
   const now = () => (my.at === null ? end() : found.job.start + my.at * span()), begun = () => attempts.filter((one) => one.start <= now());
   /** Seconds since the job began. */
   const clock = (time) => { const s = Math.max(0, time - found.job.start); return `${span() < 20 ? s.toFixed(1) : Math.round(s).toLocaleString("en")} s`; };
+  /** The same for the headline, where nobody wants to read "4,000 s". */
+  function took(time) {
+    const s = Math.round(time - found.job.start), minutes = Math.round(s / 60);
+    return (s < 120 ? clock(time) : s < 3600 ? `${Math.floor(s / 60)} min ${s % 60} s` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`).replaceAll(" ", "\u00a0");
+  }
 
   async function load() {
     const answers = (await ask("jobs/now", { job: my.job })).filter((one) => one.answer);
@@ -54,20 +59,33 @@ VIEWS.jobs = (() => {
   /** In words what a job that has ended would have taken without its speculative attempts. */
   const unaided = (time) => (time === null ? "Its time without speculative attempts is unknown: an overtaken attempt reported no progress."
     : time - found.job.end < 0.02 * span() ? "Without speculative attempts it would have taken about as long (an estimate)."
-      : ["Without speculative attempts it would have taken about ", h("strong", {}, clock(time)), " (an estimate)."]);
+      : ["Without speculative attempts it would have taken about ", h("strong", {}, took(time)), " (an estimate)."]);
+
+  /** The job as its user knows it: its name, and the last name in the path of its input. */
+  function what() {
+    const { job, input } = found, last = input?.path.replace(/^\w+:\/\/[^/]*/, "").match(/[^/]+\/?$/)?.[0];
+    return `${clip(plain(job.name), 40) || "A job"}${input ? ` on ${last ? clip(plain(last), 40) : count(input.files, "file")}` : ""}`;
+  }
+
+  /** Its tasks, where they ran, and what they read. */
+  function work() {
+    const { job, input } = found, used = new Set(begun().filter(own).map((one) => one.tracker)).size, whole = found.of === attempts.filter(own).length;
+    const read = input && ` Input: ${bytes(input.bytes)}${input.files > 1 ? ` in ${count(input.files, "file")}` : ""}${input.path ? `${input.files > 1 ? " below" : " in"} ${plain(input.path.length > 80 ? `…${input.path.slice(-79)}` : input.path)}` : ""}.`;
+    return `${count(job.maps, "map")} and ${count(job.reduces, "reduce")}${used && whole ? ` on ${count(used, "TaskTracker")}` : ""}.${read || ""}`;
+  }
 
   function said() {
     const job = found.job;
     if (!job) return h("div", {}, h("h1", {}, found.lost ? h("em", {}, "The JobTracker does not answer") : "There are no jobs yet"));
-    const over = job.end && now() >= job.end, tasks = job.maps + job.reduces, title = `Job ${job.id}`, all = my.at === null ? job.done : attempts.filter((one) => own(one) && one.state === "SUCCEEDED" && one.end <= now()).length;
-    const head = !over ? `${title}: ${Math.min(all, tasks).toLocaleString("en")} of ${count(tasks, "task")} done` : job.status === "SUCCEEDED" ? `${title} took ${clock(job.end)}` : [h("em", {}, `${title} ${job.status === "FAILED" ? "failed" : "was killed"}`), ` after ${clock(job.end)}`];
+    const over = job.end && now() >= job.end, tasks = job.maps + job.reduces, title = what(), all = my.at === null ? job.done : attempts.filter((one) => own(one) && one.state === "SUCCEEDED" && one.end <= now()).length;
+    const head = !over ? `${title}: ${Math.min(all, tasks).toLocaleString("en")} of ${count(tasks, "task")} done after ${took(now())}` : job.status === "SUCCEEDED" ? `${title} took ${took(job.end)}` : [h("em", {}, `${title} ${job.status === "FAILED" ? "failed" : "was killed"}`), ` after ${took(job.end)}`];
     const extra = seconds2(), won = extra.filter((one) => one.state === "SUCCEEDED" && done(one)), slow = (found.slower || []).filter(([tracker, times]) => times >= 1.5 && extra.some((one) => first(one)?.tracker === tracker));
     // What LATE expected when it began the second one: the only thing that is known of a run that did not happen.
     const alone = won.filter((one) => one.slow && one.slow[2] !== null).sort((a, b) => b.start + b.slow[2] - a.start - a.slow[2])[0], saved = alone && alone.start + alone.slow[2] - alone.end;
     const why = over && job.status !== "SUCCEEDED" ? clip(job.error.trim().split("\n").pop(), 160) : [
       over && found.unaided ? unaided(found.unaided.end) : saved > 0.05 * span() ? ["Without its speculative attempt, ", name(alone), " would have run until about ", h("strong", {}, clock(alone.start + alone.slow[2])), `, not ${clock(alone.end)}`, "."] : null,
       slow.length ? " " : null, slow.map(([tracker, times], i) => `${i ? ", " : ""}${labels()[tracker]} takes ${times < 10 ? +times.toFixed(1) : Math.round(times)} times as long as the others`), slow.length ? "." : null].flat(9).filter(Boolean);
-    return [h("div", {}, h("h1", {}, head, h("small", {}, clip(plain(job.name), 40))), h("p", {}, why.length ? why : `${count(job.maps, "map")} and ${count(job.reduces, "reduce")} on ${count(Object.keys(found.trackers).length, "TaskTracker")}.`), steps()),
+    return [h("div", {}, h("h1", {}, head, h("small", {}, `job ${job.id}`)), h("p", {}, work(), why.length ? [" ", why] : null), steps()),
       h("div", { class: "aside" }, figure("tasks", tasks.toLocaleString("en")), figure("speculative", String(extra.length)), figure("finished first", String(won.length)))];
   }
 
