@@ -242,6 +242,17 @@ class Network:
         self.partitions.clear()
         Hold(self, self._links.values()).release()
 
+    def mend(self, node: str, peer: str) -> None:
+        """End the partitions between two nodes, in both directions. All other nodes stay apart as they were."""
+        now = self.agenda.now
+        for one in [one for one in self.partitions if one.cuts(node, peer, now) or one.cuts(peer, node, now)]:
+            first, second = ({node}, {peer}) if node in one.group else ({peer}, {node})
+            sides = ((one.group - first, one.other), (one.group & first, one.other - second))
+            rest = [evolve(one, start=now, group=group, other=other) for group, other in sides if group and other]
+            for known in (self.partitions, self.history):
+                known[known.index(one)] = evolve(one, end=now)
+                known += rest
+
     def calm(self) -> None:
         """From now on, nothing is drawn to go wrong, and all links are as they are by default."""
         self._faults, self._left, self._late, self._calm = Faults(), 0, frozenset(), True

@@ -23,6 +23,7 @@ from bloompy.ui.page import page
 from bloompy.ui.run.case import case_of
 from bloompy.ui.run.forks import Forks
 from bloompy.ui.run.hand import Handled, ProgramHand, SimulationHand
+from bloompy.ui.run.map import WithMap
 from bloompy.ui.run.view import RunView, saved_answers
 from bloompy.ui.site import Nothing, Site
 from bloompy.web.background import BackgroundServer
@@ -115,7 +116,8 @@ def site_of(run: Any, test: Test | None = None, without: Iterable[str] = (), tit
     shown = Handled(view, ProgramHand(run) if isinstance(run, Bloom) else SimulationHand(run)) if live else view
     sim, state = _simulation(run, test), "live" if live else "a run"
     if sim is not None:
-        return Site(case.title, state, live, ClusterViews(Simulated(sim), shown))
+        views = ClusterViews(Simulated(sim), shown)
+        return Site(case.title, state, live, WithMap(views, sim) if live else views)
     return Site(case.title, state, live, {"run": shown, **{name: Nothing(_ALONE) for name in ("nodes", "files", "jobs")}})
 
 

@@ -16,7 +16,6 @@ import pytest
 from bloompy import Bloom, Node, interface, rule, table
 from bloompy.notebook.questions import answer
 from bloompy.sim import Simulation
-from bloompy.tools.tour.protocols.network import network
 from bloompy.ui import save, show
 from bloompy.ui.cluster.site import cluster_site
 from bloompy.ui.entrance import PUBLIC, Entrance, with_key
@@ -29,6 +28,7 @@ from tests.sim.lineage.programs.routes import joined
 from tests.sim.programs import Broadcast
 from tests.ui.browser import Page, browser, expect
 from tests.ui.cluster import Clerk, Porter, running
+from tests.ui.run.networks import five_nodes
 from tests.ui.run.orders import LAMP, lost, ordering
 from tests.ui.stage import START, Stage, shop
 
@@ -221,9 +221,9 @@ def test_a_link_is_cut_and_the_rows_that_went_tell_why(page: Page) -> None:
 
 
 @pytest.mark.slow  # why a row expired takes seconds
-def test_orders_lead_to_the_end_of_the_run_as_the_tour_tells_one_to_give_them(page: Page) -> None:
-    with show(network) as shown:
-        page.goto(shown.url)
+def test_orders_lead_to_the_end_of_the_run(page: Page) -> None:
+    with show(five_nodes()) as shown:
+        page.goto(f"{shown.url}#run")
         expect(page.locator(".who")).to_contain_text("0.007 s")  # where the page opens: the routes were found then
         expect(page.locator("h3", has_text="In flight")).to_have_count(0)
         page.get_by_role("button", name="b", exact=True).first.click()
@@ -275,6 +275,71 @@ def test_the_cell_of_a_notebook_steps_its_run_by_hand(page: Page) -> None:
     cell.get_by_role("button", name="Deliver").first.click()
     cell.get_by_role("cell", name="hello").first.wait_for()
     assert [one.frame.destination for link in sim.network.links for one in link.held] == ["d"]
+
+
+# --- Map --------------------------------------------------------------------------------------------------------
+
+
+def test_the_tour_begins_with_a_map_on_which_links_are_cut_and_mended(page: Page) -> None:
+    sim = five_nodes()
+    head, below, used = page.locator("h1"), page.locator(".said p"), page.locator(".wire.used")
+    with show(sim) as shown:
+        page.goto(shown.url)
+        expect(page.locator("nav a")).to_have_text(["Map", "Run", "Nodes"])
+        expect(head).to_have_text("5 nodes know 20 routes")
+        expect(below).to_contain_text("a reaches e via b, c and d at cost 4.")
+        expect(used).to_have_count(4)
+
+        page.get_by_role("button", name="Cut the link between b and c").click()
+        expect(head).to_have_text("b–c is cut: 12 routes changed")
+        expect(below).to_contain_text("a reaches e via d at cost 6, not 4. The first route changed after 0.65 s")
+        expect(used).to_have_count(2)
+        expect(page.locator("ul.why .fact").first).to_have_text("route(a, e, d, 6)")
+        expect(page.locator("ul.why")).to_contain_text("link(a, d, 5)")
+        assert sim["a"].route["a", "e"].hop == "d"
+
+        # On the way there, a and b sent to each other.
+        for _ in range(4):
+            page.keyboard.press("ArrowUp")
+        expect(below).to_contain_text("a does not reach e: b sends back to a, in a loop.")
+
+        # The keyboard does the same, and stays on the link.
+        link = page.get_by_role("button", name="link between d and e")
+        link.press("Enter")
+        expect(head).to_have_text("d–e is cut: 8 routes disappeared")
+        expect(below).to_contain_text("a has no route to e.")
+        page.keyboard.press("Space")
+        expect(head).to_have_text("d–e is mended: 8 routes appeared")
+        expect(link).to_be_focused()
+        expect(page.locator(".wire.cut")).to_have_count(1)
+
+        page.get_by_role("button", name="Node c").click()
+        page.locator("tr[data-key='row:route:b']").click()
+        expect(below).to_contain_text("c reaches b via d and a at cost 7.")
+        page.get_by_role("button", name="See its messages").click()
+        expect(page.locator("nav a[aria-current]")).to_have_text("Run")
+        expect(page.locator("tr[aria-selected=true]")).to_have_attribute("title", "c, b, d, 7")
+        expect(page.locator(".msg.asked").first).to_be_attached()
+        page.goto("about:blank")
+
+
+def test_any_simulation_that_sends_messages_has_a_map(page: Page) -> None:
+    sim = Simulation()
+    for name in "abcd":
+        sim.add(Broadcast, name)
+    sim.settle()
+    with show(sim) as shown:
+        page.goto(shown.url)
+        expect(page.locator("nav a")).to_have_text(["Run", "Nodes"])
+        sim["a"].put.insert("hello")
+        sim.settle()
+        page.get_by_role("link", name="Map").click()
+        page.get_by_role("button", name="Cut the link between a and c").click()
+        expect(page.locator("h1")).to_have_text("a–c is cut")
+        sim["a"].put.insert("again")
+        sim.settle()
+        expect(page.locator("tr.bad")).to_have_attribute("title", "c, 2, 1, cut")
+        page.goto("about:blank")
 
 
 # --- Nodes ------------------------------------------------------------------------------------------------------

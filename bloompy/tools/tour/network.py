@@ -1,4 +1,4 @@
-"""The stop at which three rules become messages: a network to play with, on the page of runs."""
+"""The stop at which three rules become messages: a network to play with, on a map."""
 
 from __future__ import annotations
 
@@ -27,9 +27,9 @@ bloompy turns them into messages, and {count} rules for each node. To see these:
 
   bloompy explain --rules {path}:{program} {method}
 
-Now open the page below. Choose a node, and click a row of `route` to see the rules
-and messages behind it. Then choose b, cut its link to c, and press Run twice: the
-routes change, and the deleted rows tell you why. Ctrl-C ends the tour.
+The page below shows a map of the nodes. Click the link between b and c to cut it,
+and see the routes change. Click it again to mend it. Beside the map, each route
+tells you why it is there. Ctrl-C ends the tour.
 """
 
 

@@ -9,6 +9,7 @@ VIEWS.run = (() => {
   let opened = false; // every node has a column, however many there are
   let waiting = ""; // for a reason
   let place = []; // where a moment stands in the picture
+  let visited = null; // where another view wants the run to open
   const LANE = 84; // px that a column needs
 
   /* ---- what the picture needs */
@@ -396,9 +397,19 @@ VIEWS.run = (() => {
     };
   }
 
+  /** Open the run at a tick, with one of the rows that it changed. */
+  async function arrive({ event, collection, cells }) {
+    whole = run = await ask("run/story", { focus: event }); fork = ""; opened = false;
+    select(run.moments.findIndex((moment) => moment.k === "tick" && moment.e >= event)); // a tick has the number of the last message that it sent
+    fact = tables().find((table) => table.name === collection)?.rows.find((row) => `${row.cells}` === `${cells}`)?.id ?? fact;
+    show(); follow(); explain().then(() => $("panel").querySelector(".reason")?.scrollIntoView({ block: "nearest" }));
+  }
+
   return {
     title: "Run", ending,
+    visit(event, collection, cells) { visited = { event, collection, cells }; },
     async load(first) {
+      if (first && visited) { const place = visited; visited = null; return arrive(place); }
       const told = await ask("run/story", first || !whole ? {} : { since: whole.version });
       if (told.same || (!first && told.version === whole?.version)) return false; // the same answer may come twice: to an order, and to who only looks
       if (first || !whole) { whole = run = told; fork = ""; open(); } else if (!fork) grow(told);

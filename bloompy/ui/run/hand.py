@@ -78,6 +78,7 @@ class SimulationHand:
             "crash": lambda given: sim[given.get("node", "")].crash(),
             "restart": lambda given: sim[given.get("node", "")].restart(),
             "cut": lambda given: sim.partition(given.get("node", ""), given.get("peer")),
+            "mend": lambda given: self._mend(sim[given.get("node", "")].address, sim[given.get("peer", "")].address),
             "hold": self._held,
             "deliver": lambda given: self._held(given).release(),
             "drop": lambda given: self._held(given).drop(),
@@ -98,14 +99,23 @@ class SimulationHand:
         if work is None:
             raise UsageError(f"there is no order {order!r:.40}", hint=", ".join(self._orders))
         with self._sim.turn:
+            self.try_to(lambda: work(given))
+            if order == "deliver":
+                self.try_to(lambda: self._sim.run(for_s=0))  # the tick that takes it
+
+    def try_to(self, work: Callable[[], object]) -> None:
+        """Do something with the simulation. If the run fails meanwhile, that raises no error."""
+        with self._sim.turn:
             before = self._sim.failure
             try:
-                work(given)
-                if order == "deliver":
-                    self._sim.run(for_s=0)  # the tick that takes it
+                work()
             except Exception as error:
                 if self._sim.failure is before or self._sim.failure is not error:
                     raise
+
+    def _mend(self, node: str, peer: str) -> None:
+        self._sim.network.mend(node, peer)
+        self._sim.note_fault(f"the link between {node} and {peer} is mended")
 
     def _step(self) -> None:
         """Until a tick is done, or something went wrong with a message or a node."""

@@ -1,0 +1,109 @@
+"""The links and routes of a simulation over time, read from its trace.
+
+Programs declare nothing for this. Links are the rows of `wire` or `link` if these have a column `to`, and else the pairs of nodes that
+sent each other messages. Routes are the rows of `route` if it has the columns `to` and `hop`. A column `cost` is shown, too.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, deque
+from collections.abc import Iterator, Mapping
+from itertools import groupby
+from typing import Any
+
+from bloompy.engine.provenance.answers import cell_text
+from bloompy.engine.provenance.told import cells
+from bloompy.engine.tick import PlainRow
+from bloompy.ir.nodes import Program
+from bloompy.sim.events import Event
+from bloompy.ui.run.past import Past
+
+ROUTE, WIRE, LINK = "route", "wire", "link"
+MOMENTS = 80
+"""So many moments are told: the last ones."""
+
+_COLUMNS = {ROUTE: {"to", "hop"}, WIRE: {"to"}, LINK: {"to"}}
+
+
+def has(program: Program, collection: str) -> bool:
+    """Whether a program has routes, wires or links, with the columns that the map needs."""
+    return collection in program.schemas and _COLUMNS[collection] <= set(program.schemas[collection].names)
+
+
+def links(past: Past) -> list[dict[str, Any]]:
+    """Each link that there ever was: its two `ends`, its last `cost` or "", and how many messages were `sent` and `lost` on it."""
+    costs = {_pair(node, row["to"]): cell_text(row["cost"]) if "cost" in row else "" for node, row in _declared(past)}
+    pairs = {event.frame: _pair(event.node, event.peer) for event in past.events if event.kind == "send"}
+    sent, lost = Counter(pairs.values()), Counter(pairs.get(event.frame) for event in past.events if event.kind == "drop")
+    known = (ends for ends in costs or sent if ends[0] != ends[1] and all(end in past.programs for end in ends))
+    return [{"ends": ends, "cost": costs.get(ends, ""), "sent": sent[ends], "lost": lost[ends]} for ends in sorted(known)]
+
+
+def moments(past: Past, ends: list[tuple[str, str]], now: float) -> list[dict[str, Any]]:
+    """The network whenever a route changed or a fault began or ended, and `now`.
+
+    Returns:
+        for each moment its time "t"; "cut", the numbers of the links in `ends` that are cut; the nodes that are "down"; and "routes", by
+        node a list of {to, hop, cost, row, event}. "event" is the number of the tick that inserted the route. A route that was deleted
+        stays with "hop": None, and the tick that deleted it.
+    """
+    borders = {time for one in past.partitions for time in (one.start, one.end) if time is not None and time <= now}
+    events = {time: list(some) for time, some in groupby((one for one in past.events if _matters(past, one)), lambda one: one.time)}
+    state, found = _State(past), deque[dict[str, Any]](maxlen=MOMENTS)
+    for time in sorted({*events, *borders, now}):
+        for event in events.get(time, ()):
+            state.take(event)
+        cut = [i for i, (a, b) in enumerate(ends) if any(one.cuts(a, b, time) or one.cuts(b, a, time) for one in past.partitions)]
+        routes = {node: list(own.values()) for node, own in state.routes.items()}
+        found.append({"t": time, "cut": cut, "down": sorted(state.down), "routes": routes})
+    return list(found)
+
+
+class _State:
+    """The routes of all nodes, event by event."""
+
+    def __init__(self, past: Past) -> None:
+        self._past = past
+        self.routes: dict[str, dict[str, dict[str, Any]]] = {node: {} for node, one in past.programs.items() if has(one, ROUTE)}
+        self.down: set[str] = set()
+
+    def take(self, event: Event) -> None:
+        """Take in a tick, or the end or start of a node."""
+        if event.tick is not None:
+            self._change(event, event.tick.deleted.get(ROUTE, ()), hop=None)
+            self._change(event, event.tick.inserted.get(ROUTE, ()))
+        elif event.kind == "restart":
+            self.down.discard(event.node)
+            if event.node in self.routes:
+                self._change(event, self._past.restored(event.node, event.incarnation).get(ROUTE, ()))
+        else:
+            self.down.add(event.node)
+            self.routes.get(event.node, {}).clear()
+
+    def _change(self, event: Event, rows: Any, **gone: None) -> None:
+        for row in rows:
+            named = _named(self._past.programs[event.node], ROUTE, row)
+            route = {"to": str(named["to"]), "hop": str(named["hop"]), "cost": cell_text(named["cost"]) if "cost" in named else ""}
+            if route["to"] != event.node:
+                self.routes[event.node][str(named["to"])] = {**route, "row": cells(row), "event": event.no, **gone}
+
+
+def _matters(past: Past, event: Event) -> bool:
+    if event.tick is None:
+        return event.kind in ("crash", "stop", "restart")
+    return bool(event.tick.inserted.get(ROUTE) or event.tick.deleted.get(ROUTE)) and has(past.programs[event.node], ROUTE)
+
+
+def _declared(past: Past) -> Iterator[tuple[str, Mapping[str, Any]]]:
+    names = {node: next((name for name in (WIRE, LINK) if has(one, name)), "") for node, one in past.programs.items()}
+    for event in past.events:
+        if event.tick is not None and (name := names.get(event.node)):
+            yield from ((event.node, _named(past.programs[event.node], name, row)) for row in event.tick.inserted.get(name, ()))
+
+
+def _named(program: Program, collection: str, row: PlainRow) -> dict[str, Any]:
+    return dict(zip(program.schemas[collection].names, row, strict=True))
+
+
+def _pair(one: str, other: object) -> tuple[str, str]:
+    return min(one, str(other)), max(one, str(other))
