@@ -83,7 +83,8 @@ class MapView:
         with self._sim.turn:
             version, case = self._version(), case_of(self._sim, cluster=self._cluster)
         found = links(case.past)
-        told = {"nodes": list(case.past.programs), "links": found, "moments": moments(case.past, [one["ends"] for one in found], case.end_s)}
+        steps = moments(case.past, [one["ends"] for one in found], case.end_s)
+        told = {"nodes": list(case.past.programs), "links": found, "moments": steps}
         return {**told, "version": version, "pass_s": self._notice_s(), "failed": case.error is not None}
 
     def _why(self, given: Mapping[str, str]) -> dict[str, Any]:

@@ -55,6 +55,8 @@ def moments(past: Past, ends: list[tuple[str, str]], now: float) -> list[dict[st
             state.take(event)
         cut = [i for i, (a, b) in enumerate(ends) if any(one.cuts(a, b, time) or one.cuts(b, a, time) for one in past.partitions)]
         routes = {node: list(own.values()) for node, own in state.routes.items()}
+        if not found and (cut or state.down):  # the page names a fault by what differs from the moment before
+            found.append({"t": time, "cut": [], "down": [], "routes": routes})
         found.append({"t": time, "cut": cut, "down": sorted(state.down), "routes": routes})
     return list(found)
 
