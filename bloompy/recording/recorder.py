@@ -36,6 +36,9 @@ class Recorder:
         clock: calls the recorder back, in the node's thread and between ticks.
         transport: the node's. If it has a `frame_no`, that is the number of the frame that it sent or received last.
         name: of the node.
+
+    Attributes:
+        life: as `Header.life` of its files.
     """
 
     def __init__(
@@ -44,7 +47,9 @@ class Recorder:
         self._machine = machine = machine_of(program)
         self._clock, self._port = clock, transport if hasattr(transport, "frame_no") else None
         self._ring = Ring(directory, limits.recorded_bytes)
-        self._writer = Writer(machine, Header.of(program, name), self._ring, limits.recorded_share)
+        header = Header.of(program, name)
+        self.life = header.life
+        self._writer = Writer(machine, header, self._ring, limits.recorded_share)
         self._given = self._writer.given
         self._keys = {one.name: one.schema.key_of for one in machine.program.collections if one.kind == "table"}
         self._carried = sorted({rule.head for rule in machine.program.rules if rule.operator in ("<+", "<+-")} - set(self._keys))

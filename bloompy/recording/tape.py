@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import os
+import time
 from collections.abc import Iterator
 from itertools import pairwise
 from pathlib import Path
@@ -117,6 +118,14 @@ class Tape:
                 continue
         self._files = found
         return list(found.values())
+
+    def wait_for_checkpoint(self, most_s: float = 3.0) -> None:
+        """Wait while a running node writes the checkpoint with which its last stretch begins: until then, nobody can read that stretch."""
+        ends = time.monotonic() + most_s
+        while time.monotonic() < ends and not all(
+            any(one.complete or one.header.left_out for one in files) for files in self.stretches()[-1:]
+        ):
+            time.sleep(0.02)
 
     def stretches(self) -> list[list[File]]:
         """The files in groups without a gap. A new group begins with each life of the node, and where rows are left out or come back."""

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from bloompy.engine.tick import Batch, Tick
 from bloompy.errors import UsageError
+from bloompy.explainer.explainer import Explainer
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.recorder import Recorder
 from bloompy.runtime.counters import Counters
@@ -61,11 +62,13 @@ class Looking:
 
     Args:
         program: it.
-        counters, watch, recorder: of the node.
+        counters, watch, recorder, explainer: of the node.
     """
 
-    def __init__(self, program: Bloom, counters: Counters, watch: Watch, recorder: Recorder | None = None) -> None:
-        self._recorder = recorder
+    def __init__(
+        self, program: Bloom, counters: Counters, watch: Watch, recorder: Recorder | None = None, explainer: Explainer | None = None
+    ) -> None:
+        self._recorder, self._explainer = recorder, explainer
         self._program, self._counters, self._machine = program, counters, machine_of(program)
         self._recent: Recent | None = None
         self._reasons: Reasons | None = None
@@ -79,7 +82,7 @@ class Looking:
         """The answer as JSON, or what makes it in another thread.
 
         Args:
-            question: "who", "stories", "tables", "find", "why", "counts", or "view".
+            question: "who", "stories", "tables", "find", "why", "window", "counts", or "view".
             given: what it is about; see `_who` and those below it.
 
         Raises:
@@ -100,6 +103,8 @@ class Looking:
                 return self._find(given)
             case "why":
                 return self._why(given)
+            case "window":
+                return self._pass_on(question, given)
         raise UsageError(f"a node cannot answer the question {question!r:.80}", hint="the node may run an older version of bloompy")
 
     # -- the questions
@@ -147,6 +152,13 @@ class Looking:
 
             self._reasons = Reasons(self._machine)
         return partial(self._reasons.told, name, key, FOLLOWED)
+
+    def _pass_on(self, question: str, given: Mapping[str, str]) -> Callable[[], bytes]:
+        """Have the explainer answer from the recording."""
+        if self._recorder is None or self._explainer is None:
+            hint = "start it without `--set record=0` or `Limits(recorded_bytes=0)`"
+            raise UsageError(f"{self._machine.me} does not record its past", hint=hint)
+        return self._explainer.pass_on(self._recorder, question, given)
 
     def _view(self, given: Mapping[str, str]) -> Any:
         """What a function that the program names in `__views__` makes of its rows. `view` says which; all else is for the function."""

@@ -17,6 +17,7 @@ import anyio.abc
 from bloompy.base.display import counted
 from bloompy.base.limits import Limits
 from bloompy.errors import InvariantViolation, NodeStopped, UsageError
+from bloompy.explainer.explainer import Explainer
 from bloompy.interfaces import Store, Transport
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.recorder import Recorder
@@ -110,6 +111,8 @@ class Node(Generic[P]):
         self._on_hang_up: Callable[[str], object] = lambda address: None
         self._recording = recording or _beside(self._store)
         self._recorder: Recorder | None = None
+        self._explainer: Explainer | None = None
+        self._needs_explainer = bool(self._limits.recorded_bytes) and (listen is not None or transport is not None)
         self._codec = FrameCodec(self._machine.program, int(self._limits.frame_rows))
         self._on_invariant = on_invariant
         self._loop: asyncio.AbstractEventLoop | None = None
@@ -200,7 +203,12 @@ class Node(Generic[P]):
     def __enter__(self) -> Self:
         """As `async with`, in a thread of its own."""
         self._check_unused()
-        self._thread = LoopThread(self, f"bloompy node {self.program.me}")
+        self._begin_explainer()  # before there is a second thread
+        try:
+            self._thread = LoopThread(self, f"bloompy node {self.program.me}")
+        except BaseException:
+            self._end_explainer()
+            raise
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
@@ -220,7 +228,12 @@ class Node(Generic[P]):
         Raises:
             UsageError: in another thread, or if an event loop is already running, as in a notebook.
         """
-        run_until_signal(self, started)  # type: ignore[arg-type]  # it enters as itself
+        self._check_unused()
+        self._begin_explainer(serves=True)
+        try:
+            run_until_signal(self, started)  # type: ignore[arg-type]  # it enters as itself
+        finally:
+            self._end_explainer()
 
     def on_hang_up(self, callback: Callable[[str], object]) -> None:
         """Call back with the address of a peer when its connection to this node ends, usually because its process did.
@@ -357,8 +370,18 @@ class Node(Generic[P]):
         self._used, self._ident = True, threading.get_ident()
         self._ended = anyio.Event()
 
+    def _begin_explainer(self, serves: bool = False) -> None:
+        if self._needs_explainer and self._explainer is None:
+            self._explainer = Explainer(self.program, serves)
+
+    def _end_explainer(self) -> None:
+        explainer, self._explainer = self._explainer, None
+        if explainer is not None:
+            explainer.close()
+
     async def _open(self) -> None:
         machine = self._machine
+        self._begin_explainer()
         self._address = await self._transport.open()
         if self._address and machine.me == _UNNAMED:
             machine.move(self._address)
@@ -370,7 +393,7 @@ class Node(Generic[P]):
             self._recorder = Recorder(self.program, self._recording, limits, clock, self._transport, self.about.name)
         self._driver = Driver(machine, self._codec, clock, self._transport, self._store, limits, self.counters, self._fail, self._recorder)
         machine.on_stage = self._staged
-        looking = Looking(self.program, self.counters, self._begin_watch(self._driver), self._recorder)
+        looking = Looking(self.program, self.counters, self._begin_watch(self._driver), self._recorder, self._explainer)
         await self._transport.start(Asked(self._driver, self._transport, lambda: FrameCodec(QUESTIONS, _QUESTIONS), looking.answer))
         for name in reads_lines(machine.program):
             start_reading(lambda line, name=name: self._typed(name, line))  # type: ignore[misc]
@@ -414,6 +437,7 @@ class Node(Generic[P]):
             self._driver.calls.close(NodeStopped("the node was stopped"))
             self._driver.askers.close(NodeStopped("the node was stopped"))
         self._machine.on_stage = None
+        self._end_explainer()
         if self._recorder is not None:
             self._recorder.close(self._error)
         try:

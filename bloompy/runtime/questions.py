@@ -80,6 +80,8 @@ class Asked:
             found = self._codec.decode(frame, lambda reason, error: self.refuse(peer, reason, error))
             for _, rows in found:
                 for _, client, number, question, given in rows:
+                    if question == "window" and "parcel" not in _texts(given):
+                        _LOG.info("%s asks for the recording of this node: %.200s", peer, _texts(given))
                     self._tell(client, number, answered(lambda question=question, given=given: self._answer(question, _texts(given))))  # type: ignore[misc]
         except Exception as error:  # as of any other message: nothing that a peer can send may end the node
             self.refuse(peer, "malformed", error)
@@ -113,10 +115,15 @@ def answered(answer: Callable[[], T]) -> T | bytes:
     try:
         return answer()
     except BloomError as error:
-        return as_json({"error": error.message, "hint": error.hint})
+        return as_error(error)
     except Exception as error:  # a view's function may be a user's: the node goes on
         _LOG.exception("a question about this node failed")
         return as_json({"error": f"{type(error).__name__}: {error}"})
+
+
+def as_error(error: BloomError) -> bytes:
+    """The answer that says what was wrong."""
+    return as_json({"error": error.message, "hint": error.hint})
 
 
 def as_json(value: Any) -> bytes:

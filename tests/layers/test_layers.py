@@ -43,7 +43,7 @@ LAYERS = [
     ["bloompy.stages.catalog", "bloompy.stages.__init__"],  # stages in rules are programs themselves
     ["bloompy.interfaces"],
     ["bloompy.recording"],
-    ["bloompy.transports", "bloompy.stores", "bloompy.runtime"],
+    ["bloompy.transports", "bloompy.stores", "bloompy.runtime", "bloompy.explainer"],
     ["bloompy.web"],
     ["bloompy"],  # the public names
     ["bloompy.sim", "bloompy.testing", "bloompy.std", "bloompy.pictures", "bloompy.ui", "bloompy.notebook"],

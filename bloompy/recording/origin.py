@@ -1,0 +1,48 @@
+"""How another process gets the class of a program: by its name, or from the classes, params and stages that a function joined."""
+
+from __future__ import annotations
+
+import sys
+import types
+from functools import reduce
+from importlib import import_module
+from typing import Any, TypeAlias
+
+from bloompy.declarations import Param, param
+from bloompy.program import Bloom
+
+Origin: TypeAlias = tuple[Any, ...]
+"""A module and a name. For a joined class, also the origins of its bases, the defaults of its own params, and the names of its stages."""
+
+
+def origin_of(cls: type[Bloom]) -> Origin | None:
+    """None if only running a function again gives the class: it has collections, rules or other attributes of its own."""
+    if has_name(cls):
+        return cls.__module__, cls.__qualname__
+    own = {name: value for name, value in vars(cls).items() if not name.startswith("__") and name not in _OF_ALL}
+    bases = [(one.__module__, one.__qualname__) if has_name(one) else origin_of(one) for one in cls.__bases__]
+    stages = [one for one in cls._stages if not any(one in getattr(base, "_stages", ()) for base in cls.__bases__)]
+    if None in bases or not all(isinstance(one, Param) for one in own.values()) or not all(map(has_name, stages)):
+        return None
+    defaults = tuple((name, one.default) for name, one in own.items())
+    return cls.__module__, cls.__qualname__, tuple(bases), defaults, tuple((one.__module__, one.__qualname__) for one in stages)
+
+
+def class_from(origin: Origin) -> Any:
+    """The class of an origin. It imports modules, which runs their code and may raise anything."""
+    module, name, *parts = origin
+    if not parts:
+        return reduce(getattr, name.split("."), import_module(module))
+    bases, defaults, stages = parts
+    body = {"__module__": module, "__qualname__": name, **{one: param(default) for one, default in defaults}}
+    options = {"stages": [class_from(one) for one in stages]}
+    return types.new_class(name.rpartition(".")[2], tuple(map(class_from, bases)), options, lambda space: space.update(body))
+
+
+def has_name(thing: Any) -> bool:
+    """Whether a class or function is what its module has under its name."""
+    module, name = sys.modules.get(getattr(thing, "__module__", "")), getattr(thing, "__qualname__", "")
+    return reduce(lambda owner, part: getattr(owner, part, None), name.split("."), module) is thing
+
+
+_OF_ALL = frozenset({*vars(Bloom), *Bloom.__annotations__})
