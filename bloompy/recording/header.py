@@ -10,7 +10,9 @@ from typing import Any, NamedTuple
 
 import attrs
 
+from bloompy.base.version import version
 from bloompy.program import Bloom, machine_of
+from bloompy.recording.sources import Source, sources_of
 from bloompy.schema import Key, PlainRow
 
 
@@ -46,6 +48,9 @@ class Header:
         source: the file of that module, or "".
         parameters: those of the instance, without those of inner modules.
         shapes: the collections, by name.
+        rules: those of the program. A reader shows them and compares them with its own, and never runs them.
+        version: of bloompy, or "".
+        declared: what the class says in `__kind__`, `__leader__` and `__leading__`, by these names without the underscores.
         offset_s: the time of day minus the monotonic clock, when the file began.
         step: the last tick before the file. The checkpoint has the tables as that tick left them.
         given: the collections that had got rows from outside by then. That changes what rules send: see "Standing and transient" in
@@ -61,6 +66,9 @@ class Header:
     source: str
     parameters: Mapping[str, Any]
     shapes: Mapping[str, Shape]
+    rules: tuple[Source, ...] = attrs.field(default=(), repr=False)
+    version: str = ""
+    declared: Mapping[str, str] = attrs.Factory(dict)
     offset_s: float = 0.0
     step: int = 0
     given: frozenset[str] = frozenset()
@@ -83,6 +91,9 @@ class Header:
                 one.name: Shape(one.kind, one.schema.names, one.schema.key_indexes, one.schema.address)
                 for one in machine.program.collections
             },
+            rules=sources_of(machine.program),
+            version=version(),
+            declared={name: said for name in ("kind", "leader", "leading") if isinstance(said := getattr(kind, f"__{name}__", None), str)},
         )
 
     @property
@@ -92,11 +103,13 @@ class Header:
 
     def plain(self) -> dict[str, Any]:
         """The header in Python's own types."""
-        return attrs.asdict(self, recurse=False) | {"shapes": {name: tuple(shape) for name, shape in self.shapes.items()}}
+        shapes = {name: tuple(shape) for name, shape in self.shapes.items()}
+        return attrs.asdict(self, recurse=False) | {"shapes": shapes, "rules": [*map(tuple, self.rules)]}
 
     @classmethod
     def from_plain(cls, plain: Mapping[str, Any]) -> Header:
         """The reverse of `plain`. It ignores fields that a later version added."""
         known = {name: value for name, value in plain.items() if name in attrs.fields_dict(cls)}
         known["shapes"] = {name: Shape(*shape) for name, shape in plain["shapes"].items()}
+        known["rules"] = tuple(Source(*rule) for rule in plain.get("rules", ()))
         return cls(**known)

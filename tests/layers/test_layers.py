@@ -43,10 +43,12 @@ LAYERS = [
     ["bloompy.stages.catalog", "bloompy.stages.__init__"],  # stages in rules are programs themselves
     ["bloompy.interfaces"],
     ["bloompy.recording"],
+    [f"bloompy.incidents.{name}" for name in ("__init__", "incident", "programs")],  # nodes save incidents; the rest draws them
+    ["bloompy.transports", "bloompy.stores", "bloompy.runtime"],
     ["bloompy.transports", "bloompy.stores", "bloompy.runtime", "bloompy.explainer"],
     ["bloompy.web"],
     ["bloompy"],  # the public names
-    ["bloompy.sim", "bloompy.testing", "bloompy.std", "bloompy.pictures", "bloompy.ui", "bloompy.notebook"],
+    ["bloompy.sim", "bloompy.testing", "bloompy.std", "bloompy.pictures", "bloompy.ui", "bloompy.notebook", "bloompy.incidents"],
     ["bloompy.monitoring"],
     ["bloompy.tools", "bloompy.__main__"],
     ["bloompy_paxos"],

@@ -1,0 +1,20 @@
+"""Some seconds of a real cluster, as a file: it opens as a Run page on any machine.
+
+Begin with `incident.py`, what the file holds, and `programs.py`, which finds the rules to run it with.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from bloompy.incidents.incident import Incident as Incident
+
+__all__ = ["Incident"]
+
+
+def __getattr__(name: str) -> object:
+    """Loaded when they are first asked for: a node that saves an incident needs nothing of simulations."""
+    from bloompy.base.lazy import found_in
+
+    return found_in(__name__, name)
