@@ -44,7 +44,6 @@ LAYERS = [
     ["bloompy.interfaces"],
     ["bloompy.recording"],
     [f"bloompy.incidents.{name}" for name in ("__init__", "incident", "programs")],  # nodes save incidents; the rest draws them
-    ["bloompy.transports", "bloompy.stores", "bloompy.runtime"],
     ["bloompy.transports", "bloompy.stores", "bloompy.runtime", "bloompy.explainer"],
     ["bloompy.web"],
     ["bloompy"],  # the public names
