@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from types import SimpleNamespace
@@ -182,7 +183,7 @@ def test_the_page_adds_up_the_parts_and_shows_the_disks(cluster: Shown, shown: P
     def view(name: str, question: str, given: Mapping[str, str]) -> Any:
         answer = files(cluster.read, given)
         answer["nodes"] = [one | {"used": 1 << 30, "free": 3 << 30} for one in answer["nodes"]]
-        return [{"node": "nn", "answer": answer}] if question == "now" else []
+        return [{"node": "nn", "answer": answer, "servers": {"d1": {"name": "datanode7"}}}] if question == "now" else []
 
     monkeypatch.setattr(sizes, "PART", 2)
     source: Any = SimpleNamespace(view=view)
@@ -192,6 +193,8 @@ def test_the_page_adds_up_the_parts_and_shows_the_disks(cluster: Shown, shown: P
         expect(shown.locator(".row", has_text="/logs/a").locator(".size")).to_have_text(text[3])
         expect(shown.locator(".aside div", has_text="size").locator("b")).to_have_text(text[6])
         expect(shown.locator(".disk text")).to_have_text(["1 GB", "3 GB free"] * 3)
+        expect(shown.locator(".head.down")).to_have_text("datanode7")  # as the view Nodes calls it
+        expect(shown.locator(".said p")).to_contain_text(re.compile("^datanode7 is down"))
         directory = shown.locator("table", has_text="directories").locator("tbody tr")
         expect(directory).to_have_text(f"/logs{text[5]}")
         directory.click()

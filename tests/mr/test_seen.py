@@ -117,7 +117,7 @@ def test_the_page_shows_them_in_a_browser(read: Callable[[str], Any], tmp_path: 
     second = [one for one in answer["attempts"] if one["second"]]
     about = {"title": "t", "state": "saved", "live": False, "views": {"jobs": True}}
     saved = tmp_path / "page.html"
-    saved.write_text(page({"about": about, "jobs/now": [{"node": "jt", "answer": answer}]}))
+    saved.write_text(page({"about": about, "jobs/now": [{"node": "jt", "answer": answer, "servers": {"t1": {"name": "tall"}}}]}))
     with browser() as shown:
         for change, headline in HEADLINES:
             other = {**answer, "job": {**answer["job"], "start": 0.0, **change}, "time": 61.0}
@@ -130,6 +130,7 @@ def test_the_page_shows_them_in_a_browser(read: Callable[[str], Any], tmp_path: 
         expect(shown.locator(".said p")).to_contain_text(re.compile(r"it would have taken about \d+\smin\s\d+\ss \(an estimate\)\. t3"))
         expect(shown.locator("svg .bar.again[data-key]")).to_have_count(len(second))
         expect(shown.locator("svg .bar.beaten[data-key]")).to_have_count(len(second))
+        expect(shown.locator(".head")).to_have_text(["tall", "t2", "t3", "t4"])  # as the view Nodes calls them
         expect(shown.locator(".jump")).to_have_count(len(second))
         expect(shown.locator(".steps button")).to_have_text([re.compile(r"^1 <b>hits\d+ "), re.compile(r"^2 top\d+ %$")])
         expect(shown.locator("svg .answer title")).to_have_text([re.compile(rf"^from {maps} of 8 maps at \d") for maps in (4, 6)])

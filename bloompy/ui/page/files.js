@@ -24,8 +24,9 @@ VIEWS.files = (() => {
       if (answer.why) all.why = answer.why;
     }
     const inOrder = (a, b) => a.localeCompare(b, "en", { numeric: true });
-    all.nodes = Object.values(nodes).sort((a, b) => inOrder(a.rack || "", b.rack || "") || inOrder(a.address, b.address));
-    const labels = shortNames(all.nodes.map((one) => one.address)); for (const one of all.nodes) { one.label = labels.get(one.address); one.silent = one.up && silent.has(one.address); } // the NameNode notices later
+    all.nodes = Object.values(nodes);
+    const labels = serverNames(all.nodes.map((one) => one.address), told[0]?.servers); for (const one of all.nodes) { one.label = labels.get(one.address); one.silent = one.up && silent.has(one.address); } // the NameNode notices later
+    all.nodes.sort((a, b) => inOrder(a.rack || "", b.rack || "") || inOrder(a.label, b.label));
     all.rows = Object.values(rows);
     if (of.length > 1) all.rows.sort((a, b) => (b.none || 0) - (a.none || 0) || !a.shown - !b.shown || b.few - a.few || (a.path < b.path ? -1 : 1));
     for (const file of [...all.rows, all.file]) for (const one of file?.shown || []) if (one.on.length) { const held = was.get(one.chunk) || new Set(); one.on.forEach((node) => held.add(node)); was.set(one.chunk, held); }
@@ -93,12 +94,13 @@ VIEWS.files = (() => {
   const pick = (row) => again(row.shown ? { file: row.path, chunk: undefined, node: "" } : { in: row.path, from: undefined, file: undefined, chunk: undefined, node: "" });
   const gone = (now, file, one) => (isShort(file, one) ? [...(was.get(one.chunk) || [])].filter((id) => !one.on.includes(id) && now.nodes.some((node) => node.id === id && !node.up)) : []);
 
+  const called = (node) => (/datanode/i.test(node.label) ? node.label : `DataNode ${node.label}`);
   function said() {
     const now = here(), down = downIn(now), silent = now.nodes.filter((one) => one.silent), all = now.chunks.toLocaleString("en"), few = now.short - now.lost;
-    const several = (nodes, one, many, more = () => "") => (nodes.length > 3 ? [h("strong", {}, `${nodes.length} DataNodes ${many}`)] : nodes.flatMap((node, i) => [i ? ", " : "", h("strong", {}, `DataNode ${node.label} ${one}`), more(node)]));
+    const several = (nodes, one, many, more = () => "") => (nodes.length > 3 ? [h("strong", {}, `${nodes.length} DataNodes ${many}`)] : nodes.flatMap((node, i) => [i ? ", " : "", h("strong", {}, `${called(node)} ${one}`), more(node)]));
     if (!now.at) return h("div", {}, h("h1", {}, h("em", {}, "No NameNode answers")));
     const head = now.lost && !now.safe ? [h("em", {}, `${now.lost.toLocaleString("en")} of ${all} chunks`), now.lost === 1 ? " is missing" : " are missing"] : now.short && !now.safe ? [h("em", {}, `${now.short.toLocaleString("en")} of ${all} chunks`), now.short === 1 ? " is under-replicated" : " are under-replicated"]
-      : now.safe ? "DataNodes are reporting their chunks" : now.readonly ? "The file system is read-only" : silent.length ? h("em", {}, silent.length > 1 ? `${silent.length} DataNodes do not answer` : `DataNode ${silent[0].label} does not answer`) : now.chunks ? "All chunks have enough replicas" : "There are no files yet";
+      : now.safe ? "DataNodes are reporting their chunks" : now.readonly ? "The file system is read-only" : silent.length ? h("em", {}, silent.length > 1 ? `${silent.length} DataNodes do not answer` : `${called(silent[0])} does not answer`) : now.chunks ? "All chunks have enough replicas" : "There are no files yet";
     const counted = silent.length ? [now.short || now.safe || silent.length > 1 ? [several(silent, "does not answer", "do not answer"), ". "] : "", `The NameNode still counts ${silent.length > 1 ? "their" : "its"} replicas. `] : "";
     const going = now.nodes.filter((one) => one.up && one.leaves && !one.left), left = now.nodes.filter((one) => one.up && one.left), needed = going.reduce((sum, one) => sum + one.needed, 0);
     const leaving = [going.length ? [several(going, "is being decommissioned", "are being decommissioned"), needed ? `, with ${count(needed, "replica")} left to copy. ` : ". "] : "", left.length ? [several(left, "can be stopped", "can be stopped"), ": other DataNodes have the chunks. "] : "", now.moving ? `Moving ${count(now.moving, "chunk")} to another disk. ` : ""];
@@ -150,7 +152,8 @@ VIEWS.files = (() => {
     });
     const height = (list.length + above) * high + 1, from = now.from || 0, more = from + list.length < now.total, sample = (kind, text) => h("span", {}, s("svg", { width: 8, height: 16 }, s("rect", { class: `piece ${kind}`, x: 1, y: 1, width: 6, height: 14 })), text);
     lanes.forEach((_, i) => parts.unshift(s("line", { x1: left + lane * i, x2: left + lane * i, y1: 0, y2: height - 1, stroke: "var(--line)" })));
-    const byLabel = Object.fromEntries(lanes.map((one) => [clip(one.label, Math.max(3, Math.floor((one.id ? lane : last) / 8.2))), one])), label = (one) => Object.keys(byLabel).find((name) => byLabel[name] === one);
+    const texts = fitted(nodes.map((one) => [one.label, "DataNode"]), Math.max(3, Math.floor(lane / 8.2)));
+    const byLabel = Object.fromEntries(lanes.map((one, i) => [texts[i] ?? clip(one.label, Math.max(3, Math.floor(last / 8.2))), one])), label = (one) => Object.keys(byLabel).find((name) => byLabel[name] === one);
     const step = (text, key, to) => h("button", { class: "act", "data-key": key, onclick: () => again({ from: to || undefined, file: undefined }) }, text);
     const racks = [...new Set(nodes.map((one) => one.rack))], groups = racks.length > 1 ? racks.map((rack) => { const inside = nodes.flatMap((one, i) => (one.rack === rack ? [i] : [])); return [clip(plain(rack), Math.max(3, Math.floor((lane * inside.length) / 7.5))), left + lane * (inside[0] + inside.length / 2)]; }) : [];
     return [heads(lanes.map((one, i) => [label(one), center(i)]), { groups, goes: (name) => byLabel[name].leaves, chosen: my.node && label(lanes.find((one) => one.id === my.node)), down: (name) => !byLabel[name].up || byLabel[name].silent, pick: (name) => choose(byLabel[name].id || rest[0].id) }),
@@ -186,7 +189,7 @@ VIEWS.files = (() => {
   }
 
   function panel() {
-    const now = here(), node = now.nodes.find((one) => one.id === my.node), names = (ids) => ids.map((id) => now.nodes.find((one) => one.id === id)?.label || id).sort().join(" ");
+    const now = here(), node = now.nodes.find((one) => one.id === my.node), names = (ids) => ids.map((id) => now.nodes.find((one) => one.id === id)?.label || id).sort().join(", ");
     if (node) {
       const rows = now.rows.filter((one) => one.shown).map((file) => ({ file, here: file.shown.filter((one) => one.on.includes(node.id)) })).filter((one) => one.here.length);
       return [h("div", { class: "who" }, h("h2", {}, node.label), h("span", {}, node.silent ? "does not answer" : node.up ? `${bytes(node.used)} used, ${bytes(node.free)} free` : "is down")),

@@ -18,7 +18,7 @@ VIEWS.jobs = (() => {
 
   async function load() {
     const answers = (await ask("jobs/now", { job: my.job })).filter((one) => one.answer);
-    found = answers[0] ? { ...answers[0].answer, at: answers[0].node } : { jobs: [], lost: true };
+    found = answers[0] ? { ...answers[0].answer, at: answers[0].node, servers: answers[0].servers } : { jobs: [], lost: true };
     attempts = found.attempts || [];
     which();
     if (!found.job || SAVED) return;
@@ -93,7 +93,7 @@ VIEWS.jobs = (() => {
   const answer = ([maps, at]) => `from ${maps.toLocaleString("en")} of ${count(found.job.maps, "map")} at ${clock(at)}`;
   const first = (one) => one.slow && attempts.find((other) => other.job === one.job && other.task === one.task && other.n === one.slow[0]);
   const trackers = () => [...new Set([...Object.keys(found.trackers || {}), ...attempts.map((one) => one.tracker)])].sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
-  const labels = () => Object.fromEntries(shortNames(trackers()));
+  const labels = () => Object.fromEntries(serverNames(trackers(), found.servers));
 
   function draw() {
     if (!found.job) return found.lost ? [] : h("div", { class: "part" }, h("pre", { class: "rule" }, "bloompy mr run wordcount --input notes.txt --output counts"));
@@ -113,7 +113,7 @@ VIEWS.jobs = (() => {
       const beaten = done(one) && one.state !== "SUCCEEDED", text = w > 52 ? name(one).replace("reduce", "red.") : 7.3 * (1 + String(one.number).length) < w + 2 ? one.kind[0] + one.number : "";
       Object.assign(place[key], { x, w });
       bars.push(s("g", { class: `bar${beaten ? " beaten" : one.second ? " again" : own(one) ? "" : " other"}`, "data-key": `bar:${key}`, role: "button", tabindex: one.second || beaten ? 0 : -1, "aria-pressed": String(!my.node && one === selected()), onclick: () => choose2(one), onkeydown: (event) => { if (event.key === "Enter") choose2(one); } },
-        s("title", {}, `${name(one)} of job ${one.job}, attempt ${one.n} on ${one.tracker}: ${clock(one.start)} to ${done(one) ? `${clock(one.end)}, ${one.state.toLowerCase()}` : "now"}`), s("rect", { x, y: top + 1, width: Math.max(1, w), height: tall, rx: Math.min(3, w / 4) })));
+        s("title", {}, `${name(one)} of job ${one.job}, attempt ${one.n} on ${label[one.tracker]}: ${clock(one.start)} to ${done(one) ? `${clock(one.end)}, ${one.state.toLowerCase()}` : "now"}`), s("rect", { x, y: top + 1, width: Math.max(1, w), height: tall, rx: Math.min(3, w / 4) })));
       for (const [maps, at] of one.early || []) {
         if (at > time) continue;
         bars.push(s("path", { class: "answer", d: `M${x} ${y(at)}h${w}` }, s("title", {}, answer([maps, at]))));
@@ -133,7 +133,8 @@ VIEWS.jobs = (() => {
     }
     const hatch = s("defs", {}, s("pattern", { id: "hatch", width: 7, height: 7, patternUnits: "userSpaceOnUse", patternTransform: "rotate(45)" }, s("rect", { width: 7, height: 7, fill: "var(--wrong-soft)" }), s("rect", { width: 1.5, height: 7, fill: "var(--wrong)", opacity: 0.45 })));
     parts.push(s("line", { x1: GUTTER - 8, x2: width, y1: y(time), y2: y(time), stroke: "var(--ask)", "stroke-width": 2 }), s("text", { class: "ask", x: GUTTER - 16, y: y(time) + 4, "text-anchor": "end", "font-weight": 700 }, clock(time)));
-    const shown = Object.fromEntries(names.map((one) => [clip(label[one], Math.max(3, Math.floor(lane / 8.2))), one])), head = (one) => Object.keys(shown).find((key) => shown[key] === one), hidden = (found.of || 0) - attempts.filter(own).length;
+    const short = fitted(names.map((one) => [label[one], "TaskTracker"]), Math.max(3, Math.floor(lane / 8.2)));
+    const shown = Object.fromEntries(names.map((one, i) => [short[i], one])), head = (one) => Object.keys(shown).find((key) => shown[key] === one), hidden = (found.of || 0) - attempts.filter(own).length;
     const sample = ([kind, text]) => h("span", {}, s("svg", { width: 16, height: 16 }, s("g", { class: `bar ${kind}` }, s("rect", { x: 1, y: 1, width: 14, height: 14, rx: 3 }))), text);
     return [heads([...names.map((one, i) => [head(one), middle(i)]), ...(rest.length ? [[`${rest.length} more`, middle(names.length)]] : [])], { chosen: my.node && head(my.node), down: (one) => one in shown && !(shown[one] in found.trackers), pick: (one) => choose(shown[one] || rest[0]) }),
       s("svg", { width, height: y(start + span()) + 16, role: "group", "aria-label": "A column for each TaskTracker, with its attempts over time" }, hatch, parts, bars, over, texts),

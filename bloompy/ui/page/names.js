@@ -11,6 +11,9 @@ function shortNames(ids) {
   return new Map(parts.map(([id, host, port]) => [id, hosts.length === 1 ? port : hosts.length === ids.length ? short(host) : `${short(host)}:${port}`]));
 }
 
+/** By address the name that the view Nodes has for a server, else a short form of the address. `servers` come with the answers of views. */
+const serverNames = (addresses, servers = {}) => new Map([...shortNames(addresses)].map(([address, short]) => [address, plain(servers[address]?.name || short)]));
+
 /** The names of servers, given as [name, kind], in so many letters: whole if all fit; else without their kind; else their ends, where names tend to differ. */
 function fitted(servers, letters) {
   const names = servers.map(([name]) => plain(name)), isAddress = (name) => /:\d+$/.test(name);
