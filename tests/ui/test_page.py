@@ -449,9 +449,13 @@ def test_of_many_servers_those_that_matter_have_columns_on_any_screen(page: Page
     stage.servers["a:70"]["each"] = [0.5, 0, None, 0, [], None]
     stage.kill("a:50")
     stage.run(5)
+    stage.roll.history.moment(stage.members["a-till1"], int(2 * START) - 100)  # it remembers more than the leader
     with Staged(stage).opened(page):
         names = [stage.roll.history.members[address].name for address in ("boss:1", "a:50", "a:70")]
         expect(page.locator(".head")).to_have_text([*names, "97 more"])
+        page.keyboard.press("Home")
+        expect(page.locator("h1")).to_have_text("Not every server remembers this time")
+        page.keyboard.press("End")
         page.set_viewport_size({"width": 390, "height": 800})
         try:
             expect(page.locator(".head")).to_have_count(4)

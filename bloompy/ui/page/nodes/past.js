@@ -2,6 +2,7 @@
 
 const [TICKS, FRAMES, CPU, DISK, MEMORY, DATA, REQUESTS, TOOK, SLOWEST] = [1, 2, 3, 4, 5, 6, 7, 8, 9]; // places in the row of a moment
 const SLOW_S = 1, RECENT_S = 10, BUSY = 0.9;
+const TURNS = 14; // a server that runs tells of itself at least once in so many moments
 /** What is selected. Without a `moment` the page follows the present; `item` is the key of a story or a request. */
 const my = { moment: null, top: null, item: null, stories: 12, opened: new Set(), node: "", table: "", rule: null, row: null, why: null, many: false, rows: false, find: "", found: null };
 let told = null, links = [], stories = [];
@@ -49,7 +50,7 @@ const gapsOf = (one) => (one.recording?.gaps || []).filter(([, to]) => !to || to
 const value = (one, n, what) => one.moments.get(n)?.[what] || 0;
 /** So much a second, in the `back_s` seconds up to a moment. In a large cluster a server may not have told of the last ones yet. */
 function rate(one, what, n = moment(), back_s = 2) {
-  const last = Math.min(n, one.until), length = told.live ? Math.max(1, Math.min(back_s / told.moment_s, last - one.born + 1)) : 1;
+  const last = n - one.until > TURNS ? n : Math.min(n, one.until), length = told.live ? Math.max(1, Math.min(back_s / told.moment_s, last - one.born + 1)) : 1;
   let sum = 0;
   for (let i = 0; i < length; i++) sum += value(one, last - i, what);
   return sum / (length * told.moment_s);
@@ -57,7 +58,7 @@ function rate(one, what, n = moment(), back_s = 2) {
 const busyShare = (one) => Math.min(1, rate(one, CPU) + rate(one, DISK));
 /** The last size that it told before the selected moment, or null. */
 function size(one, what) {
-  for (let n = Math.min(moment() + 1, one.until), i = 0; i < 14; i++) { const found = one.moments.get(n - i)?.[what]; if (found !== null && found !== undefined) return found; }
+  for (let n = Math.min(moment() + 1, one.until), i = 0; i < TURNS; i++) { const found = one.moments.get(n - i)?.[what]; if (found !== null && found !== undefined) return found; }
   return null;
 }
 /** The slowest request of each moment, slowest first; each with its `server` and `moment`. */

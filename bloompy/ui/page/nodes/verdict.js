@@ -22,6 +22,9 @@ function findings() {
   };
 }
 
+/** Whether the leader of this time may be a server that has told nothing of it. */
+const isUnknown = ({ t, headless }) => my.moment !== null && headless.some(({ members }) => members.some((one) => one.born > moment() && !away(one, t)));
+
 function downText({ down, t }) {
   const verb = down.every((one) => within(one.downs, t)) ? ["is down", "are down"] : ["has not answered", "do not answer"];
   return `${down.length > 2 ? `${down.length} servers` : namesOf(down)} ${verb[+(down.length > 1)]}`;
@@ -30,6 +33,7 @@ function downText({ down, t }) {
 function headline(found) {
   const { t, down, headless, short, cutOff, silent, missing, slow } = found, lacks = short.length ? `: ${short[0].title}` : "";
   if (within(told.unseen, t)) return "Nobody looked at this time";
+  if (isUnknown(found)) return "Not every server remembers this time";
   if (headless.length) return [wrong("✕ Nobody leads"), ` the ${listed(headless.map((one) => one.name))}`];
   if (down.length) return [wrong(`✕ ${downText(found)}`), down.length === 1 ? ` for ${sinceThen(away(down[0], t)[0])}` : "", lacks];
   if (short.length) return wrong(short[0].title);
@@ -47,7 +51,7 @@ function details(found) {
     silent.map(([address, why]) => (why ? [strong(address), `: ${why.replace(/[^.?]$/, "$&.")} `] : null)), missing.slice(0, 2).map(([address, kind, gone_s]) => `${kind} ${address} is down for ${lasting(gone_s)}. `),
     slow?.s >= SLOW_S ? [strong(clip(plain(slow.text), 60)), ` took ${took(slow.s)}. `] : null].flat(3).filter(Boolean);
   const leading = leaders.length ? [strong(namesOf(leaders)), leaders.length > 1 ? " lead. " : " leads. "] : down.length ? (down.length < all.length && !headless.length ? "The others are up. " : "") : all.length > 1 ? `${all.length > 2 ? `All ${all.length}` : "Both"} servers are up. ` : [strong(namesOf(all)), " is up. "];
-  return within(told.unseen, t) ? "Servers remember only their last three minutes." : [trouble, leading, last && !trouble.length && !down.length ? `${sinceThen(last.at)} ago: ${last.title}.` : null];
+  return within(told.unseen, t) || isUnknown(found) ? "A server remembers its last three minutes, and nothing from before it started." : [trouble, leading, last && !trouble.length && !down.length ? `${sinceThen(last.at)} ago: ${last.title}.` : null];
 }
 
 function figures({ all, down, slow }) {
