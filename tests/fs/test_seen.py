@@ -142,11 +142,13 @@ def test_the_page_shows_them_in_a_browser(cluster: Shown, shown: Page, tmp_path:
     second |= {"in": "/", "rows": [{**row, "path": f"/other{row['path']}"} for row in second["rows"]]}
     about = {"title": "t", "state": "saved", "live": False, "views": {"files": True}}
     saved = tmp_path / "page.html"
-    saved.write_text(page({"about": about, "files/now": [{"node": "n1", "answer": first, "down": ["d0", "d1"]}, {"node": "n2", "answer": second}]}))
+    servers = {"d0": {"name": "d0", "down_s": 3, "mute": True}, "d1": {"name": "d1", "down_s": 77, "mute": False}}  # as Nodes has them
+    answers = [{"node": "n1", "answer": first, "down": ["d0", "d1"], "servers": servers}, {"node": "n2", "answer": second}]
+    saved.write_text(page({"about": about, "files/now": answers}))
     shown.goto(saved.as_uri())
     expect(shown.locator("h1")).to_contain_text(f"of {2 * first['chunks']} chunks")
-    expect(shown.locator(".said p")).to_contain_text("d1 is down")
-    expect(shown.locator(".said p")).to_contain_text("d0 does not answer. The NameNode still counts its replicas")  # it has yet to notice
+    expect(shown.locator(".said p")).to_contain_text("d1 is down for 77 s")
+    expect(shown.locator(".said p")).to_contain_text("d0 has not answered. The NameNode still counts its replicas")  # it has yet to notice
     expect(shown.locator(".head.down")).to_have_text(["d0", "d1"])
     expect(shown.locator(".row")).to_have_count(5)
     coming = sum(len(to) for row in [*first["rows"], *second["rows"]] for *_, to in row["shown"])

@@ -105,10 +105,10 @@ class Simulated:
     # -- at some time
 
     def _seen(self, name: str, time: float, given: Mapping[str, str]) -> list[dict[str, Any]]:
-        found, down = [], self._read().down(time)
+        found, known = [], {"down": self._read().down(time), "servers": self._read().servers(time)}
         for one in self._read().viewed(name, time):
             read, _, _ = self._then(one, time)
-            found.append({"node": one, "answer": view(type(self._program(one)), read, {**given, "view": name}), "down": down})
+            found.append({"node": one, "answer": view(type(self._program(one)), read, {**given, "view": name}), **known})
         return found
 
     def _time(self, given: Mapping[str, str]) -> float:

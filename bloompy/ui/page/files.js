@@ -7,6 +7,12 @@ VIEWS.files = (() => {
   let simulated, soon, apart_s = 1, shown = null, found = null; // `shown` is an earlier moment, null for now
   const was = new Map(); // by chunk, the DataNodes that have been seen to hold it
 
+  /** In which way a DataNode is away, and for how long. The view Nodes says the same, from the same `server`; without one, the NameNode's word counts. */
+  function absence(node, server) {
+    if (server && server.down_s !== null) return { state: server.mute ? "has not answered" : "is down", down_s: server.down_s };
+    return { state: server ? "has not reported to the NameNode" : "is down", down_s: node.silent_s };
+  }
+
   /** One answer from those of all NameNodes: partitions have different files, and the same DataNodes. */
   function together(answers) {
     const told = answers.filter((one) => one.answer), leading = told.filter((one) => one.answer.leads), of = leading.length ? leading : told.slice(0, 1);
@@ -25,7 +31,7 @@ VIEWS.files = (() => {
     }
     const inOrder = (a, b) => a.localeCompare(b, "en", { numeric: true });
     all.nodes = Object.values(nodes);
-    const labels = serverNames(all.nodes.map((one) => one.address), told[0]?.servers); for (const one of all.nodes) { one.label = labels.get(one.address); one.silent = one.up && silent.has(one.address); } // the NameNode notices later
+    const labels = serverNames(all.nodes.map((one) => one.address), told[0]?.servers); for (const one of all.nodes) { one.label = labels.get(one.address); one.silent = one.up && silent.has(one.address); Object.assign(one, absence(one, told[0]?.servers?.[one.address])); } // the NameNode notices later
     all.nodes.sort((a, b) => inOrder(a.rack || "", b.rack || "") || inOrder(a.label, b.label));
     all.rows = Object.values(rows);
     if (of.length > 1) all.rows.sort((a, b) => (b.none || 0) - (a.none || 0) || !a.shown - !b.shown || b.few - a.few || (a.path < b.path ? -1 : 1));
@@ -97,18 +103,18 @@ VIEWS.files = (() => {
   const called = (node) => (/datanode/i.test(node.label) ? node.label : `DataNode ${node.label}`);
   function said() {
     const now = here(), down = downIn(now), silent = now.nodes.filter((one) => one.silent), all = now.chunks.toLocaleString("en"), few = now.short - now.lost;
-    const several = (nodes, one, many, more = () => "") => (nodes.length > 3 ? [h("strong", {}, `${nodes.length} DataNodes ${many}`)] : nodes.flatMap((node, i) => [i ? ", " : "", h("strong", {}, `${called(node)} ${one}`), more(node)]));
+    const several = (nodes, one, many, more = () => "") => (nodes.length > 3 ? [h("strong", {}, `${nodes.length} DataNodes ${many}`)] : nodes.flatMap((node, i) => [i ? ", " : "", h("strong", {}, `${called(node)} ${one || node.state}`), more(node)]));
     if (!now.at) return h("div", {}, h("h1", {}, h("em", {}, "No NameNode answers")));
     const head = now.lost && !now.safe ? [h("em", {}, `${now.lost.toLocaleString("en")} of ${all} chunks`), now.lost === 1 ? " is missing" : " are missing"] : now.short && !now.safe ? [h("em", {}, `${now.short.toLocaleString("en")} of ${all} chunks`), now.short === 1 ? " is under-replicated" : " are under-replicated"]
-      : now.safe ? "DataNodes are reporting their chunks" : now.readonly ? "The file system is read-only" : silent.length ? h("em", {}, silent.length > 1 ? `${silent.length} DataNodes do not answer` : `${called(silent[0])} does not answer`) : now.chunks ? "All chunks have enough replicas" : "There are no files yet";
-    const counted = silent.length ? [now.short || now.safe || silent.length > 1 ? [several(silent, "does not answer", "do not answer"), ". "] : "", `The NameNode still counts ${silent.length > 1 ? "their" : "its"} replicas. `] : "";
+      : now.safe ? "DataNodes are reporting their chunks" : now.readonly ? "The file system is read-only" : silent.length ? h("em", {}, silent.length > 1 ? `${silent.length} DataNodes do not answer` : `${called(silent[0])} ${silent[0].state}`) : now.chunks ? "All chunks have enough replicas" : "There are no files yet";
+    const counted = silent.length ? [now.short || now.safe || silent.length > 1 ? [several(silent, "", "do not answer"), ". "] : "", `The NameNode still counts ${silent.length > 1 ? "their" : "its"} replicas. `] : "";
     const going = now.nodes.filter((one) => one.up && one.leaves && !one.left), left = now.nodes.filter((one) => one.up && one.left), needed = going.reduce((sum, one) => sum + one.needed, 0);
     const leaving = [going.length ? [several(going, "is being decommissioned", "are being decommissioned"), needed ? `, with ${count(needed, "replica")} left to copy. ` : ". "] : "", left.length ? [several(left, "can be stopped", "can be stopped"), ": other DataNodes have the chunks. "] : "", now.moving ? `Moving ${count(now.moving, "chunk")} to another disk. ` : ""];
     const frozen = now.readonly ? ["Somebody switched on safe mode, so no names change, and no chunks are copied or deleted. To end it: ", h("code", {}, "bloompy fs safemode leave"), ". "] : "";
     const newer = now.orphans ? [`${count(now.orphans, "chunk")} ${now.orphans === 1 ? "is" : "are"} newer than the store of the NameNode. Restore a newer store, or run `, h("code", {}, "bloompy fs orphans --delete"), ". "] : "";
     const copying = now.copying ? `Copying ${count(now.copying, "replica")}.` : now.needs ? [`${now.needs > 1 ? `${now.needs} more DataNodes are` : "Another DataNode is"} needed for all replicas: `, h("code", {}, "bloompy fs datanode")] : "Copying starts soon.";
     const next = !now.leads ? "There is no leader, so nothing is copied." : now.readonly ? "" : now.safe ? "Copying starts when nearly all chunks are reported." : few ? [now.lost ? `${count(few, "other")} ${few === 1 ? "is" : "are"} under-replicated. ` : "", copying] : now.copying ? copying : now.lost ? "Restart a DataNode that has them." : down.length && now.chunks ? "Its chunks are on other DataNodes now." : "";
-    return [h("div", {}, h("h1", {}, head), h("p", {}, down.length ? [several(down, "is down", "are down", (one) => (one.silent_s ? ` for ${lasting(one.silent_s)}` : "")), ". "] : !now.nodes.length ? "No DataNode has reported yet. " : silent.length ? "" : "All DataNodes are up. ", counted, leaving, frozen, newer, next)),
+    return [h("div", {}, h("h1", {}, head), h("p", {}, down.length ? [several(down, "", "are down", (one) => (one.down_s ? ` for ${lasting(one.down_s)}` : "")), ". "] : !now.nodes.length ? "No DataNode has reported yet. " : silent.length ? "" : "All DataNodes are up. ", counted, leaving, frozen, newer, next)),
       h("div", { class: "aside" }, figure("files", now.files.toLocaleString("en")), now.sizes?.length ? figure((now.in || "/") === "/" ? "size" : `size of ${clip(plain(now.in.slice(now.in.lastIndexOf("/") + 1)), 16)}/`, bytes(sum(now.sizes.map((one) => one.total)))) : null, figure("chunks", all), now.writing ? figure("open", now.writing.toLocaleString("en")) : null, figure("missing", now.lost.toLocaleString("en"), now.lost))];
   }
 
@@ -172,7 +178,7 @@ VIEWS.files = (() => {
       s("rect", { x: x - w / 2, y: 23, width: w, height: 6, rx: 3, fill: "var(--fill)" }), s("rect", { class: "piece", x: x - w / 2, y: 23, width: node.used ? Math.max(2, w * share) : 0, height: 6 }),
       lane > 56 ? [text(17, "", bytes(node.used)), text(44, "dim", `${bytes(node.free)}${lane > 92 ? " free" : ""}`)] : null);
   }
-  const disks = (now) => (now.nodes.length ? h("div", { class: "part" }, tableOf("DataNodes", ["", "used", "free"], now.nodes.map((one) => ({ cells: [one.label, one.silent ? "does not answer" : one.up ? bytes(one.used) : "is down", one.up && !one.silent ? bytes(one.free) : ""], id: one.id, bad: !one.up || one.silent })).sort((a, b) => b.bad - a.bad), { pick: choose })) : null);
+  const disks = (now) => (now.nodes.length ? h("div", { class: "part" }, tableOf("DataNodes", ["", "used", "free"], now.nodes.map((one) => ({ cells: [one.label, one.up && !one.silent ? bytes(one.used) : one.state, one.up && !one.silent ? bytes(one.free) : ""], id: one.id, bad: !one.up || one.silent })).sort((a, b) => b.bad - a.bad), { pick: choose })) : null);
 
   /** The directories in the one that is shown, the largest first. */
   function directories(now) {
@@ -192,7 +198,7 @@ VIEWS.files = (() => {
     const now = here(), node = now.nodes.find((one) => one.id === my.node), names = (ids) => ids.map((id) => now.nodes.find((one) => one.id === id)?.label || id).sort().join(", ");
     if (node) {
       const rows = now.rows.filter((one) => one.shown).map((file) => ({ file, here: file.shown.filter((one) => one.on.includes(node.id)) })).filter((one) => one.here.length);
-      return [h("div", { class: "who" }, h("h2", {}, node.label), h("span", {}, node.silent ? "does not answer" : node.up ? `${bytes(node.used)} used, ${bytes(node.free)} free` : "is down")),
+      return [h("div", { class: "who" }, h("h2", {}, node.label), h("span", {}, node.up && !node.silent ? `${bytes(node.used)} used, ${bytes(node.free)} free` : node.state)),
         h("div", { class: "part" }, rows.length ? tableOf("files", ["path", "chunks here", "under-replicated"], rows.map(({ file, here: own }) => ({ cells: [plain(file.path), String(own.length), String(own.filter((one) => isShort(file, one)).length || "")], id: file.path })), { pick: (id) => again({ file: id, chunk: undefined, node: "" }), note: "of those shown" })
           : h("p", { class: "none" }, node.up ? "None of these files has a replica here." : `Its last heartbeat was ${lasting(node.silent_s)} ago, so its replicas no longer count.`)),
         h("div", { class: "part none" }, [node.id, node.address, node.rack && plain(node.rack), node.up && node.leaves && (node.left ? "can be stopped" : `being decommissioned, with ${count(node.needed, "chunk")} left to copy`)].filter(Boolean).join(", "))];
