@@ -9,8 +9,8 @@ A note is a dict with a `kind`, a number `no`, and the times `at` and `until` by
 | rows | a collection in `__stories__` had rows | `collection`, `text`, `rank` (its place there), `rows` (now), `most`, `ended` |
 | still | its event loop did not run | `cpu_s`, `disk_s`: what the process used meanwhile |
 | slow | requests took a second or more | `slowest`, as `Timed.told` gives it |
-| hung up | a node that the program knows closed its connection | `address`, `identity`, `of` (its kind) |
-| missed | a node was in a collection of `__silent__` | the same, and `seen`: when it was heard last |
+| hung up | a node that the program knows closed its connection | `address`, `identity`, `of` (its kind), `led` |
+| missed | a node was in a collection of `__silent__` | `address`, `identity`, `of`, `seen`: when it was heard last |
 
 `ended` is False if the node could not see the end: it ceased to lead, or `__unsure__` got rows.
 """

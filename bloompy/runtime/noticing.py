@@ -71,6 +71,11 @@ class Noticing:
         """Whether the program declares anything to notice in its ticks."""
         return self._elects or bool(self._stories)
 
+    @property
+    def leader(self) -> str:
+        """Whom the program takes for the leader; "" for nobody."""
+        return leader_in(self._read(self._leader)) if self._leader else ""
+
     def look(self, at: float, now: float) -> None:
         """Note who leads, and which stories have rows.
 
@@ -88,7 +93,7 @@ class Noticing:
                 self._diary.change(note, until=at, ended=knows, **({"rows": 0} if knows else {}))
 
     def _note_reign(self, at: float) -> bool:
-        leads = bool(self._read(self._leading)) if self._leading else leader_in(self._read(str(self._leader))) == self._me
+        leads = bool(self._read(self._leading)) if self._leading else self.leader == self._me
         if leads and self._reign is None:
             self._reign = self._diary.add("leads", at, None)
         elif not leads and self._reign is not None:

@@ -113,9 +113,10 @@ class Watch:
 
     def hung_up(self, address: str) -> None:
         """A peer has closed its connection. Clients do so all the time, so only nodes that the program knows get a note."""
-        if self._machine.step and (one := self._known().get(address)) is not None:
-            now = self._machine.clock()
-            self.diary.add("hung up", now, now, address=address, identity=one.identity, of=one.kind)
+        with suppress(BloomError):  # as in `beat`
+            if self._machine.step and (one := self._known().get(address)) is not None:
+                now, led = self._machine.clock(), self._noticing.leader == address
+                self.diary.add("hung up", now, now, address=address, identity=one.identity, of=one.kind, led=led)
 
     def _find_known(self) -> dict[str, Other]:
         machine = self._machine
