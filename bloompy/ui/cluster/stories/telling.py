@@ -36,6 +36,8 @@ class Story:
         title: what happened, without a full stop.
         sentences: what else is known.
         nodes: the ids of the servers in it, first the one that it is about.
+        wrong: whether it is bad news.
+        spells: the times in it in which collections of `__stories__` had rows.
     """
 
     id: str
@@ -46,6 +48,7 @@ class Story:
     sentences: list[str] = field(factory=list)
     nodes: list[str] = field(factory=list)
     wrong: bool = True
+    spells: list[Spell] = field(factory=list)
 
     def add(self, server: Server, *sentences: str) -> None:
         """Say more, which has to do with a server."""
@@ -56,7 +59,8 @@ class Story:
         """As the page gets it."""
         when = {"at": self.at, "until": self.until, "open": self.until is None}
         words = {"title": self.title, "text": " ".join(f"{one}." for one in self.sentences)}
-        return {"id": self.id, "mark": self.mark, "wrong": self.wrong, **when, **words, "nodes": self.nodes}
+        spells = [{"at": one.at, "until": one.until, "open": one.until is None, "title": one.sentences()[0]} for one in self.spells]
+        return {"id": self.id, "mark": self.mark, "wrong": self.wrong, **when, **words, "nodes": self.nodes, "spells": spells}
 
 
 def stories_of(servers: list[Server], refused: Container[str], now: float) -> list[Story]:
@@ -87,7 +91,8 @@ class _Telling:
         """A server is back if it is known to have been down. Others that start together share a story."""
         back = {outage.back: outage for outage in self._stories if outage.back is not None}
         groups: list[list[tuple[Server, Life]]] = []
-        for server, life in sorted(((server, life) for server in self._servers for life in server.lives), key=lambda one: one[1].began):
+        lives = [(server, life) for server in self._servers for life in server.lives]
+        for server, life in sorted(lives, key=lambda one: one[1].began):
             if life in back:
                 yield _of_return(back[life], life)
             elif groups and life.began - groups[-1][0][1].began < _ONE_START_S:
@@ -118,12 +123,13 @@ class _Telling:
             if (outage := self._cause(spell)) is None:
                 end = _end_of(spell, f"That lasted {lasting((spell.until or 0.0) - spell.at)}")
                 key = f"short {server.id} {life.own_began}#{spell.notes[0]['no']}"
-                yield Story(key, "short", spell.at, spell.until, first, [*rest, *end], [server.id])
+                yield Story(key, "short", spell.at, spell.until, first, [*rest, *end], [server.id], spells=[spell])
                 continue
             began = {"down": "it went down", "still": "it stopped"}.get(outage.how) if outage.timed else None
             over = f"That was over {lasting((spell.until or 0.0) - outage.at)} after {began or 'it last answered'}"
             story = self._stories[outage]
             story.add(server, *sentences, *_end_of(spell, over))
+            story.spells.append(spell)
             story.until = None if story.until is None or spell.until is None else max(story.until, spell.until)
 
     def _cause(self, spell: Spell) -> Outage | None:
