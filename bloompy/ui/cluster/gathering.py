@@ -17,7 +17,8 @@ from bloompy.runtime.questions import ANSWER, ASK, MESSAGES
 from bloompy.transports.addresses import own_address
 from bloompy.transports.tcp import TcpTransport
 from bloompy.ui.cluster.roll import PATIENCE, REFUSED, Roll
-from bloompy.ui.cluster.who import read_who
+from bloompy.ui.cluster.stories import Heard, Teller
+from bloompy.ui.cluster.who import Who, read_who
 
 _ANSWER_S, _WHY_S = 5.0, 120.0
 """For a derivation a node runs its past again."""
@@ -44,14 +45,14 @@ class Gathering:
         self.named = tuple(dict.fromkeys(addresses))
         self._roll = Roll(self.named, lambda address: self._transport.trouble(address))  # noqa: PLW0108 - there is no transport yet
         self.history = self._roll.history
-        self._secret = secret
+        self._secret, self._teller = secret, Teller()
         self._numbers = count(-1, -1)  # the roll has the positive ones
         self._timer: asyncio.TimerHandle | None = None
         self._looked = 0.0
 
     async def __aenter__(self) -> Self:
         self._transport = TcpTransport(own_address(self.named), secret=self._secret)
-        self._transport.on_hang_up = lambda address: self._roll.hung_up(address, time.time())
+        self._transport.on_hang_up = self._hung_up
         self._peer = Peer(MESSAGES, self._transport)
         self._peer.listen(ANSWER, self._answered)
         await self._peer.__aenter__()
@@ -71,6 +72,11 @@ class Gathering:
         self._look()
         now = time.time()
         return {**self.history.told(after, now), "silent": self._silent(), "missing": self._roll.missing(now)}
+
+    async def stories(self) -> list[dict[str, Any]]:
+        """What happened; see `Teller.told`."""
+        self._look()
+        return self._teller.told(time.time())
 
     async def links(self, moment: int) -> list[tuple[str, str, float]]:
         """As of `History`."""
@@ -150,12 +156,21 @@ class Gathering:
         pause_s = HALF_S - (now - _AFTER_S) % HALF_S
         self._timer = asyncio.get_running_loop().call_later(pause_s if pause_s > HALF_S / 2 else pause_s + HALF_S, self._round)
         self._ask_who(self._roll.round(now))
+        silent = (address for address, one in self._roll.contacts.items() if one.missed or one.lost)
+        self._teller.round(now, {address: self._transport.trouble(address) == REFUSED for address in silent})
+
+    def _hung_up(self, address: str) -> None:
+        self._roll.hung_up(address, time.time())
+        self._teller.hung_up(address, time.time())
 
     def _ask_who(self, addresses: Iterable[str]) -> None:
         me, contacts = self._peer.address, self._roll.contacts
-        rows = [(one, me, contacts[one].number, "who", (("after", str(contacts[one].after)),)) for one in addresses]
+        rows = [(one, me, contacts[one].number, "who", self._known_of(one)) for one in addresses]
         if rows:
             self._peer.send(ASK, *rows)
+
+    def _known_of(self, address: str) -> tuple[tuple[str, str], ...]:
+        return ("after", str(self._roll.contacts[address].after)), ("stories", str(self._teller.version(address)))
 
     def _answered(self, row: Any) -> None:
         roll = self._roll
@@ -168,8 +183,15 @@ class Gathering:
             roll.refused(address, error.message)
             return
         roll.heard(address, who, time.time())
+        self._tell(address, who)
         if len(roll.contacts) > known:
             self._ask_who(roll.newcomers())
+
+    def _tell(self, address: str, who: Who) -> None:
+        if who.address == address and (one := self.history.at(address)) is not None:
+            fellows = frozenset(other.address for other in who.knows if other.kind == who.kind)
+            said = Heard(one.id, one.name, address, who.kind, who.identity, who.began, who.now, fellows, who.stories)
+            self._teller.heard(said, time.time())
 
 
 class Live(Blocking[Gathering]):
@@ -186,6 +208,10 @@ class Live(Blocking[Gathering]):
     def answers(self) -> bool:
         """As of `Gathering`."""
         return self._run(self._client.answers)
+
+    def stories(self) -> list[dict[str, Any]]:
+        """As of `Gathering`."""
+        return self._run(self._client.stories)
 
     def links(self, moment: int) -> list[tuple[str, str, float]]:
         """As of `Gathering`."""

@@ -49,6 +49,10 @@ class Simulated:
         """What all nodes did. It always tells the whole run, since the moments get longer as that goes on."""
         return {**self._read().told(0, self._sim.now), "silent": [], "missing": []}
 
+    def stories(self) -> list[dict[str, Any]]:
+        """None: simulated nodes keep no notes. The view Run tells what happened."""
+        return []
+
     def links(self, moment: int) -> list[tuple[str, str, float]]:
         """Who sent how many frames a second to whom."""
         return self._read().links(moment)

@@ -18,6 +18,9 @@ class Source(Protocol):
     def links(self, moment: int) -> list[tuple[str, str, float]]:
         """Who sent how many frames a second to whom; see `History.links`."""
 
+    def stories(self) -> list[dict[str, Any]]:
+        """What happened, newest first; see `Teller.told`."""
+
     def ask(self, node: str, question: str, given: Mapping[str, str]) -> Any:
         """The answer of a node, as `bloompy.runtime.looking` gives it."""
 
@@ -33,7 +36,7 @@ class NodesView:
 
     It answers "all" (`after` a revision), "links" (at a `moment`), "node" (a `node` at a `moment`, with a window of a `table`), "find" (the
     rows of a `table` of a `node` that have a `text`), and "why" (of the row of a `collection` that has a `key`, at a `node`). A `node` is
-    an address.
+    an address. "stories" is the list of what happened.
     """
 
     def __init__(self, source: Source) -> None:
@@ -43,6 +46,8 @@ class NodesView:
         """Such as ("all", {"after": "0"})."""
         if question == "all":
             return self._source.overview(number(given, "after"))
+        if question == "stories":
+            return self._source.stories()
         if question == "links":
             return self._source.links(number(given, "moment"))
         node, rest = given.get("node", ""), {name: value for name, value in given.items() if name != "node"}

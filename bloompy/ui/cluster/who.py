@@ -60,6 +60,7 @@ class Who(Struct):
     data_bytes: int | None = None
     recording: dict[str, Any] | None = None
     figures: list[Figures] | None = None
+    stories: dict[str, Any] | None = None
 
 
 _DECODER = msgspec.json.Decoder(Who)

@@ -74,7 +74,7 @@ def _timed(log: Log, op: str, path: str) -> Iterator[None]:
 
 
 def put(fs: Client, number: int) -> None:
-    fs.put(bytes(20_000), f"/{number}.log", replication=2, overwrite=True)
+    fs.put(bytes(20_000), f"/{number}.log", replication=2, replace=True)
 
 
 def work(namenodes: str, log: Log, over: threading.Event) -> None:

@@ -26,7 +26,7 @@ class Life:
         notes: those of its diary, by number.
         lost: when its connection to the page ended after `heard`, if the page saw that in time.
         silent: since when it leaves the page's questions open, if it does.
-        refused: since `heard`, nobody listened at its address.
+        refused: since `heard`, nobody listened at its address, or another process did.
         silences: from when until when it did not answer, before it did again.
         delays: how much later than by its own clock its last answers arrived.
     """

@@ -66,6 +66,8 @@ class Teller:
         life = next((one for one in server.lives[-2:] if (one.address, one.own_began) == (said.address, said.began)), None)
         is_whole = life is not None or not self.version(said.address)  # else the version that was asked for is of another process
         if life is None:
+            if (before := self._at.get(said.address)) is not None:
+                before.refused = True  # two processes cannot have one address
             life = self._at[said.address] = Life(said.address, said.began)
             server.lives[:] = [*server.lives[-_LIVES:], life]
             self._told = None
