@@ -60,7 +60,7 @@ class Claims:
 
     def __init__(self, truth: Truth, story: Story, now: float) -> None:
         self.truth, self.story, self.now, self.at = truth, story, now, story["at"]
-        self.server = ""
+        self.server, self.still_s = "", 0.0
         self.told: set[Any] = set()
 
     def verdicts(self) -> Iterator[tuple[str, bool | None]]:
@@ -74,12 +74,12 @@ class Claims:
         self.server = next((one.server for one in reversed(self.truth.processes) if who.endswith(f" at {one.address}")), who)
         return self.server
 
-    def _led(self, leader: str | None) -> bool:
-        """It is no lie to leave out that it led, but the first page must not."""
+    def _led(self, leader: str | None) -> bool | None:
+        """It is no lie to leave out that it led; `missing` looks for that."""
         leaders = self.truth.leaders(self.at, ANSWERED_S if "last answered" in self.story["text"] else NEAR_S)
         if leader:
             self.told.add(("led", self.server, round(self.at)))
-        return not leader or self.server in leaders or self.truth.is_unrest(self.at)
+        return not leader or self.server in leaders or (None if self.truth.is_unrest(self.at) else False)
 
     # -- processes
 
@@ -88,7 +88,7 @@ class Claims:
         return next((one for one in lives if one.ended and one.ended.has(at, early_s, NOTICED_S)), None)
 
     @says("WHOLEADER went down")
-    def went_down(self, who: str, leader: str | None) -> bool:
+    def went_down(self, who: str, leader: str | None) -> bool | None:
         self._is(who)
         dead = self._death(self.at)
         if "This is when it last answered" in self.story["text"]:
@@ -102,7 +102,7 @@ class Claims:
         return True
 
     @says("WHOLEADER closed its connections")
-    def hung_up(self, who: str, leader: str | None) -> bool:
+    def hung_up(self, who: str, leader: str | None) -> bool | None:
         self._is(who)
         return self._death(self.at) is not None and self._led(leader)
 
@@ -143,18 +143,19 @@ class Claims:
 
     @says("WHOLEADER stood still for TIME")
     def stood_still(self, who: str, leader: str | None, time: str) -> bool | None:
-        until, server = self.at + seconds(time), self._is(who)
+        self.still_s = seconds(time)
+        until, server = self.at + self.still_s, self._is(who)
         if any(one.began.has(self.at, NEAR_S) for one in self.truth.lives(server)):
             return None  # the probes were not connected yet
         return self._silent(self.at, until) and self.truth.runs(server, self.at, until) and self._led(leader)
 
     @says("WHOLEADER did not answer for TIME")
-    def did_not_answer(self, who: str, leader: str | None, time: str) -> bool:
+    def did_not_answer(self, who: str, leader: str | None, time: str) -> bool | None:
         self._is(who)
         return self._silent(self.at, self.at + seconds(time), NOTICED_S) and self._led(leader)
 
     @says("WHOLEADER does not answer")
-    def does_not_answer(self, who: str, leader: str | None) -> bool:
+    def does_not_answer(self, who: str, leader: str | None) -> bool | None:
         self._is(who)
         return self._silent(self.at, self.at + 1.5, NOTICED_S) and self._led(leader)
 
@@ -168,7 +169,7 @@ class Claims:
 
     def _was_stopped(self) -> bool:
         stops = [stop for name, stop in self.truth.stops if name == self.server]
-        length_s = seconds(self.story["title"].rpartition(" for ")[2])
+        length_s = self.still_s
         return any(min(stop.until, self.at + length_s) - max(stop.since, self.at) > length_s / 2 for stop in stops)
 
     @says("It used almost no processor time")
@@ -274,9 +275,8 @@ def missing(truth: Truth, stories: list[Story], told: set[Any]) -> Iterator[tupl
             yield one.began.since, f"{one.server} started"
         if one.ended and ("down", one) not in told and one.ended.until < truth.end - 5:
             yield one.ended.since, f"{one.server} went down"
-        elif one.ended and truth.leaders(one.ended.since, 2.0) == {one.server} and not truth.is_unrest(one.ended.since):
-            if not any(fact[:2] == ("led", one.server) and one.ended.has(fact[2], 15.0, 2.0) for fact in told):
-                yield one.ended.since, f"{one.server} was the leader when it went down"
+        elif one.ended and one.ended.until < truth.end - 5 and _is_leader_unnamed(truth, one.server, one.ended, told):
+            yield one.ended.since, f"{one.server} was the leader when it went down"
     yield from _missing_silences(truth, told)
     for before, (server, when) in zip(["", *(one[0] for one in truth.elections)], truth.elections, strict=False):
         is_heard = truth.runs(server, when.until, when.until + 2) and not any(stop.meets(when.since, when.until + 2) for _, stop in truth.stops)
@@ -290,6 +290,14 @@ def missing(truth: Truth, stories: list[Story], told: set[Any]) -> Iterator[tupl
         is_told = any(one["wrong"] and span.meets(one["at"], one["until"]) for one in stories)
         if span.until - span.since >= 3 and span.since > truth.begun and not is_told and not truth.was_blind(span):
             yield span.since, f"a client waited {span.until - span.since:.1f} s for {wait['op']} {wait['path']}"
+
+
+def _is_leader_unnamed(truth: Truth, server: str, ended: Between, told: set[Any]) -> bool:
+    """It had led for 2 s, and still answered as the leader."""
+    last = [one for one in truth.all("status", server) if one["at"] < ended.until][-1:]
+    led = any(one["role"] == "leader" and one["at"] < ended.since - 2 for one in last) and truth.leaders(ended.since - 0.6, 0.0) == {server}
+    is_awake = not any(gap.has(ended.since - 0.3, 0.0) and gap.since < ended.since - 0.6 for gap in truth.silences(server))
+    return led and is_awake and not any(fact[:2] == ("led", server) and ended.has(fact[2], ANSWERED_S + 1, 2.0) for fact in told)
 
 
 def _missing_silences(truth: Truth, told: set[Any]) -> Iterator[tuple[float, str]]:

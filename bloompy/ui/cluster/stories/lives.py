@@ -9,8 +9,8 @@ from attrs import define, field
 
 from bloompy.runtime.diary import Note
 
-_SAMPLES = 20
-_SAME_CLOCK_S = 0.05
+_FIRST, _SAMPLES = 8, 20
+_SAME_CLOCK_S, _LATE_S = 0.05, 5.0
 _WAKING_S = 0.5
 
 
@@ -44,9 +44,9 @@ class Life:
 
     @property
     def behind_s(self) -> float:
-        """How far its clock is behind. The quickest answer shows that best."""
+        """How far its clock is behind. The quickest answer shows that best. The first few may all be late: the process is still starting."""
         least = min(self.delays)
-        return 0.0 if abs(least) < _SAME_CLOCK_S else least
+        return 0.0 if -_SAME_CLOCK_S < least < (_SAME_CLOCK_S if len(self.delays) >= _FIRST else _LATE_S) else least
 
     @property
     def began(self) -> float:

@@ -1,7 +1,8 @@
-"""Takes in what the page's server hears and sees. It has no clock and no connections."""
+"""Takes in what the page's server hears and sees. It has no connections, and the caller says what time it is."""
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping
 from typing import Any
 
@@ -18,6 +19,8 @@ _AWAY_S = 1.0
 """After so long without a round, the page's server has not seen in time what happened."""
 _SILENT_S = 2.0
 _FRESH_S = 2.0
+_QUICK_S, _SHARE = 0.02, 0.02
+"""If the stories take longer than the first to make, they get only this share of the time."""
 _LIVES = 100
 
 
@@ -52,8 +55,9 @@ class Teller:
         self._at: dict[str, Life] = {}
         self._versions: dict[str, int] = {}
         self._refused: set[str] = set()
-        self._last = self._awake = self._told_at = 0.0
-        self._told: list[dict[str, Any]] | None = None
+        self._last = self._awake = self._told_at = self._rest_s = 0.0
+        self._told: list[dict[str, Any]] = []
+        self._has_news = False
 
     def version(self, address: str) -> int:
         """The version of a node's diary that is known here. Ask it for what came later."""
@@ -61,8 +65,8 @@ class Teller:
 
     def heard(self, said: Heard, now: float) -> None:
         """Take in an answer."""
-        server = self._servers.setdefault(said.id, Server(said.id, said.name, said.kind))
-        server.name, server.kind, server.identity = said.name, said.kind, said.identity
+        server = self._servers[said.id] = self._servers.get(said.id) or self._returning(said) or Server(said.id, said.name, said.kind)
+        server.id, server.name, server.kind, server.identity = said.id, said.name, said.kind, said.identity
         life = next((one for one in server.lives[-2:] if (one.address, one.own_began) == (said.address, said.began)), None)
         is_whole = life is not None or not self.version(said.address)  # else the version that was asked for is of another process
         if life is None:
@@ -70,7 +74,7 @@ class Teller:
                 before.refused = True  # two processes cannot have one address
             life = self._at[said.address] = Life(said.address, said.began)
             server.lives[:] = [*server.lives[-_LIVES:], life]
-            self._told = None
+            self._has_news = True
         life.delays.append(now - said.now)
         self._is_back(life, said.now + life.behind_s)
         life.fellows = said.fellows or life.fellows
@@ -78,10 +82,17 @@ class Teller:
             self._versions[said.address] = said.stories["version"] if is_whole else 0
             self._take(life, said.stories["notes"])
 
+    def _returning(self, said: Heard) -> Server | None:
+        """A server that was down for so long that it has lost its column, and its id with it."""
+        for key, server in self._servers.items():
+            if said.identity and (server.identity, server.kind) == (said.identity, said.kind) and server.lives[-1].refused:
+                return self._servers.pop(key)
+        return None
+
     def _is_back(self, life: Life, answered: float) -> None:
         if life.silent is not None:
             life.silences.append((life.silent, answered))
-            self._told = None
+            self._has_news = True
         if life.lost is not None and answered < life.lost:  # the answer was under way when the connection ended
             life.heard = answered
             return
@@ -90,7 +101,7 @@ class Teller:
 
     def _take(self, life: Life, notes: list[Note]) -> None:
         for note in notes:
-            life.notes[note["no"]], self._told = note, None
+            life.notes[note["no"]], self._has_news = note, True
         for kind in {note["kind"] for note in notes}:
             for number in sorted(no for no, one in life.notes.items() if one["kind"] == kind and one["until"] is not None)[:-MOST]:
                 del life.notes[number]
@@ -111,25 +122,30 @@ class Teller:
         if not 0 <= now - self._last <= _AWAY_S:
             self._awake = now
         self._last = now
+        self._refused = {address for address, refused in silent.items() if refused or address in self._refused}
         for address, refused in silent.items():
-            if refused and address not in self._refused:
-                self._refused.add(address)
-                self._told = None
             if (life := self._at.get(address)) is not None:
-                life.refused |= refused
+                if refused and not life.refused:
+                    life.refused, self._has_news = True, True
                 since = max(life.heard, self._awake)
                 if life.silent is None and not life.refused and now - since >= _SILENT_S:
-                    life.silent, self._told = since, None
+                    life.silent, self._has_news = since, True
 
     def told(self, now: float) -> list[dict[str, Any]]:
-        """The stories of the last day, newest first; see `Story`."""
-        if self._told is None or not 0 <= now - self._told_at < _FRESH_S:
-            self._forget(now - KEPT_S)
-            stories = stories_of(list(self._servers.values()), self._refused, now)
-            recent = [one for one in stories if one.until is None or now - one.until < KEPT_S]
-            recent.sort(key=lambda one: (one.until is not None, -one.at))  # what still lasts is never left out
-            self._told, self._told_at = [one.told() for one in sorted(recent[:SHOWN], key=lambda one: -one.at)], now
+        """The stories of the last day, newest first; see `Story`. If there are very many, the list may be some seconds old."""
+        if not 0 <= now - self._told_at < max(self._rest_s, 0.0 if self._has_news else _FRESH_S):
+            start = time.thread_time()
+            self._told, self._told_at, self._has_news = self._tell(now), now, False
+            spent_s = time.thread_time() - start
+            self._rest_s = spent_s / _SHARE if spent_s > _QUICK_S else 0.0
         return self._told
+
+    def _tell(self, now: float) -> list[dict[str, Any]]:
+        self._forget(now - KEPT_S)
+        stories = stories_of(list(self._servers.values()), self._refused, now)
+        recent = [one for one in stories if one.until is None or now - one.until < KEPT_S]
+        recent.sort(key=lambda one: (one.until is not None, -one.at))  # what still lasts is never left out
+        return [one.told() for one in sorted(recent[:SHOWN], key=lambda one: -one.at)]
 
     def _forget(self, before: float) -> None:
         for server in list(self._servers.values()):
@@ -139,4 +155,3 @@ class Teller:
         for address in [address for address, life in self._at.items() if life.heard <= before]:
             del self._at[address]
             self._versions.pop(address, None)
-            self._refused.discard(address)

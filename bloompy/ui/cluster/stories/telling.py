@@ -105,13 +105,14 @@ class _Telling:
 
     def _of_reigns(self) -> Iterator[Story]:
         told = {following for _, following in self._struck.values()}
+        away = [outage for outage, (led, _) in self._struck.items() if led]
         for reign in self._reigns.all:
             if reign not in told:
                 yield _of_election(reign, self._reigns.before(reign))
             following = self._reigns.after(reign.server, reign.life, reign.at)
             if reign.until is not None and (following.at if following else self._now) - reign.until >= _VACANT_S:
-                server, until = reign.server, following.at if following else None
-                yield Story(f"end {server.id} {reign.key}", "leads", reign.until, until, f"{server.name} ceased to lead", [], [server.id])
+                is_told = any(one.life is reign.life and one.at <= reign.until <= (one.until or one.at) + _AT_ONCE_S for one in away)
+                yield from () if is_told and following else [_of_end(reign, is_open=following is None)]
 
     # -- what programs declare
 
@@ -121,14 +122,14 @@ class _Telling:
         for spell in spells_of(server, life, blind):
             first, *rest = sentences = spell.sentences()
             if (outage := self._cause(spell)) is None:
-                end = _end_of(spell, f"That lasted {lasting((spell.until or 0.0) - spell.at)}")
+                end = _closing(spell, f"That lasted {lasting((spell.until or 0.0) - spell.at)}")
                 key = f"short {server.id} {life.own_began}#{spell.notes[0]['no']}"
                 yield Story(key, "short", spell.at, spell.until, first, [*rest, *end], [server.id], spells=[spell])
                 continue
             began = {"down": "it went down", "still": "it stopped"}.get(outage.how) if outage.timed else None
             over = f"That was over {lasting((spell.until or 0.0) - outage.at)} after {began or 'it last answered'}"
             story = self._stories[outage]
-            story.add(server, *sentences, *_end_of(spell, over))
+            story.add(server, *sentences, *_closing(spell, over))
             story.spells.append(spell)
             story.until = None if story.until is None or spell.until is None else max(story.until, spell.until)
 
@@ -228,7 +229,13 @@ def _of_election(reign: Reign, before: Reign | None) -> Story:
     return story
 
 
-def _end_of(spell: Spell, over: str) -> list[str]:
+def _of_end(reign: Reign, is_open: bool) -> Story:
+    """Leaders that nobody remembers may have followed, so it does not last until the next one that is known."""
+    server, at = reign.server, reign.until or reign.at
+    return Story(f"end {server.id} {reign.key}", "leads", at, None if is_open else at, f"{server.name} ceased to lead", [], [server.id])
+
+
+def _closing(spell: Spell, over: str) -> list[str]:
     if spell.until is None:
         return []
     return [over if spell.ended else f"{spell.server.name} did not see how that ended"]
