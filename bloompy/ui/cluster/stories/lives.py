@@ -44,7 +44,7 @@ class Life:
 
     @property
     def behind_s(self) -> float:
-        """How far its clock is behind. The quickest answer shows that best. The first few may all be late: the process is still starting."""
+        """How far its clock is behind. The quickest answer shows that best. The first few may all be late, as the process is starting."""
         least = min(self.delays)
         return 0.0 if -_SAME_CLOCK_S < least < (_SAME_CLOCK_S if len(self.delays) >= _FIRST else _LATE_S) else least
 
