@@ -191,10 +191,10 @@ class Requests:
             for tick in done:
                 if reply in tick.sent:
                     rows = tick.sent[reply]
-                    self.count += len(rows)
                     for kind, waiting in kinds:
                         if waiting:
                             self._match(kind, waiting, rows, tick.step)
+                    self.count += len(rows)  # last, since a timed request may begin a new half second
 
     def _match(self, kind: Kind, waiting: dict[Any, tuple[PlainRow, float, int]], rows: list[PlainRow], answered: int) -> None:
         for key in filter(waiting.__contains__, map(kind.of_reply, rows)):

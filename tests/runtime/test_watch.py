@@ -100,6 +100,13 @@ def test_a_request_lasts_from_its_first_arrival_until_the_answer_has_left() -> N
     assert one.watch.told(2_002)["figures"] == [last]
 
 
+def test_a_request_is_counted_in_the_half_second_that_has_its_time() -> None:
+    one = Watched()
+    one.tick((1, ("put", "k")), takes_s=0.75)
+    one.wait(0.5)
+    assert [(figure[4], figure[5]) for figure in one.figures()] == [(0, []), (1, [0.75])]
+
+
 def test_a_busy_node_counts_all_requests_and_times_some_from_all_of_the_half_second() -> None:
     one = Watched()
     for step in range(400):

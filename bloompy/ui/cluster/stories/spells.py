@@ -53,7 +53,8 @@ def spells_of(server: Server, life: Life, blind: list[float]) -> Iterator[Spell]
             until, ended = cut, False
         if spell is not None and (spell.until is None or note["at"] <= spell.until):
             spell.notes.append(note)
-            spell.until, spell.ended = None if None in (spell.until, until) else max(spell.until, until), spell.ended and ended
+            spell.until = None if spell.until is None or until is None else max(spell.until, until)
+            spell.ended = spell.ended and ended
             continue
         if spell is not None:
             yield spell
