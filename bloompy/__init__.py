@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from bloompy.lang.source import exec_source
     from bloompy.program import Bloom
     from bloompy.runtime.node import Node
-    from bloompy.schema import Row, key
+    from bloompy.schema import Row, key, private
 
 __all__ = [
     "Bloom",
@@ -42,6 +42,7 @@ __all__ = [
     "module",
     "param",
     "periodic",
+    "private",
     "row",
     "rule",
     "scratch",

@@ -584,8 +584,8 @@ def stdio() -> Channel[Any, str]:
 class Param:
     """A constant of the instance, declared with its default."""
 
-    def __init__(self, default: Any, span: Span) -> None:
-        self.default, self.span, self.name = default, span, ""
+    def __init__(self, default: Any, span: Span, private: bool = False) -> None:
+        self.default, self.span, self.name, self.private = default, span, "", private
 
     def __set_name__(self, owner: type, name: str) -> None:
         self.name = self.name or name
@@ -594,9 +594,14 @@ class Param:
         return f"<param {self.name} = {self.default!r}>"
 
 
-def param(default: T) -> T:
-    """Declare a constant that each instance can set: `Program(name=value)`. Rules read it as `self.name`."""
-    return Param(default, Span.of_caller())  # type: ignore[return-value]  # typed as the value that rules read
+def param(default: T, *, private: bool = False) -> T:
+    """Declare a constant that each instance can set: `Program(name=value)`. Rules read it as `self.name`.
+
+    Args:
+        default: its value if the instance does not set it.
+        private: recordings have a keyed hash in place of the value, as for a `private` column.
+    """
+    return Param(default, Span.of_caller(), private)  # type: ignore[return-value]  # typed as the value that rules read
 
 
 def row(*rows: Any, **columns: Any) -> Any:

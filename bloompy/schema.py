@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import inspect
 import keyword
+import re
 import sys
 import types
 import typing
@@ -41,7 +42,8 @@ Resolve: TypeAlias = Callable[[str], Any]
 class Column:
     """One column: its name, its type as an object and as written ("" for none), and its part.
 
-    Hidden ones stand last: patterns and whole rows leave them out.
+    Hidden ones stand last: patterns and whole rows leave them out. Recordings have hashes in place of the values of a private one.
+    That is no part of its text, so stores and other nodes see the same column.
     """
 
     name: str
@@ -50,6 +52,7 @@ class Column:
     key: bool = True
     address: bool = False
     hidden: bool = False
+    private: bool = field(default=False, eq=False)
 
     def __str__(self) -> str:
         return ("@" if self.address else "") + self.name + (f": {self.text}" if self.text else "")
@@ -357,7 +360,7 @@ _PLAIN = _PLAIN_KEYS | {float}
 
 
 def parse_schema(text: str, resolve: Resolve, span: Span | None = None) -> Schema:
-    """Read `"[@]name[: type], … [-> name[: type], …]"`.
+    """Read `"[@]name[: type][ = private], … [-> name[: type][ = private], …]"`.
 
     Args:
         text: the schema; `"-> value"` has an empty key, no arrow means that every column is the key.
@@ -389,6 +392,10 @@ def schema_of(columns: list[Column], span: Span | None = None, row: type[Row] | 
             raise SchemaError(f"two columns are named {name!r}", span, hint="give each column a name of its own")
     if sum(column.address for column in columns) > 1:
         raise SchemaError("two columns are marked @", span, hint="a message has one destination, and a row one place")
+    for column in columns:
+        if column.address and column.private:
+            hint = "a recording names the nodes that talk to each other; leave out `private`"
+            raise SchemaError(f"the address column {column.name!r} cannot be private", span, hint=hint)
     _check_lattices(columns, span)
     schema = Schema(tuple(columns), row or _row_class(tuple(names)), says_key)
     schema.row.schema = schema if "schema" not in names else _Both(schema, names.index("schema"))  # type: ignore[assignment]
@@ -412,6 +419,7 @@ def _check_lattices(columns: list[Column], span: Span | None) -> None:
 
 
 def _column(part: str, key: bool, resolve: Resolve, span: Span | None) -> Column:
+    part, hides = re.subn(r"=\s*private(\(\))?\s*$", "", part)
     name, colon, type_text = (piece.strip() for piece in part.partition(":"))
     address = name.startswith("@")
     name = name[1:].strip() if address else name
@@ -419,7 +427,7 @@ def _column(part: str, key: bool, resolve: Resolve, span: Span | None) -> Column
         raise SchemaError(f"{part!r} is not a column", span, hint='write "name" or "name: type", with commas between columns')
     if colon and not type_text:
         raise SchemaError(f"column {name!r} has a colon but no type", span, hint=f'write "{name}: int" or just "{name}"')
-    return Column(name, _resolved(name, type_text, resolve, span), type_text, key, address)
+    return Column(name, _resolved(name, type_text, resolve, span), type_text, key, address, private=bool(hides))
 
 
 _HOMES = {**dict.fromkeys(("date", "datetime", "time", "timedelta"), "datetime"), "Decimal": "decimal", "UUID": "uuid", "Any": "typing"}
@@ -457,25 +465,44 @@ def resolver(frame: types.FrameType) -> Resolve:
 # --- rows -------------------------------------------------------------------------------------------------------
 
 
-class _KeyMark:
-    def __init__(self, at: bool) -> None:
-        self.at = at
+@frozen
+class _Mark:
+    key: bool = False
+    at: bool = False
+    private: bool = False
 
 
-def key(*, at: bool = False) -> Any:
+def key(*, at: bool = False, private: bool = False) -> Any:
     """Mark a field of a `Row` class as a key column: `src: str = key()`.
 
     Args:
         at: the column has the address of a node: the one to which a message goes, or the one where the row lives. As text, write `@src`.
+        private: the column is `private`, too.
     """
-    return _KeyMark(at)
+    return _Mark(True, at, private)
+
+
+def private() -> Any:
+    """Mark a field of a `Row` class as private: recordings, incident files and the live page have keyed hashes in place of its values.
+
+        from bloompy import Row, key, private
+
+        class Account(Row):
+            user: str = key()
+            password: str = private()
+
+    You can leave out the parentheses, but type checkers need them. As text, write `"user: str -> password: str = private"`. Rules, stores
+    and messages have the real values. The recorder also hides the columns to which rules copy the values, and what rules compute from them.
+    Equal values get equal hashes, so joins can be replayed. `bloompy check` lists the rules that cannot.
+    """
+    return _Mark(private=True)
 
 
 on_row_class: list[Callable[[type[Row]], object]] = []
 """Called with each `Row` class that is declared; where hypothesis is in use it learns so of them (`bloompy.testing.strategies`)."""
 
 
-@dataclass_transform(frozen_default=True, field_specifiers=(key,))
+@dataclass_transform(frozen_default=True, field_specifiers=(key, private))
 class Row(tuple[Any, ...]):
     """A row with named columns. Subclass it to declare a typed schema that mypy and pyright check:
 
@@ -547,16 +574,16 @@ def annotations_of(cls: type[Row]) -> Mapping[str, Any]:
 
 def _schema_of_class(cls: type[Row], annotations: Mapping[str, Any], resolve: Resolve, span: Span) -> Schema:
     names = [name for name, text in annotations.items() if "ClassVar" not in str(text)]
-    marked = {name for name in names if isinstance(cls.__dict__.get(name), _KeyMark)}
+    marks = {name: private() if given is private else given for name in names for given in [cls.__dict__.get(name, _Mark())]}
+    marked = {name for name, mark in marks.items() if isinstance(mark, _Mark) and mark.key}
     columns = []
     for name in names:
-        if name in cls.__dict__ and name not in marked:
+        if not isinstance(mark := marks[name], _Mark):
             raise SchemaError(f"column {name!r} has a default", span, hint="leave it out: each row must give every column")
         given = annotations[name]
         text = given if isinstance(given, str) else getattr(given, "__name__", str(given)) if isinstance(given, type) else str(given)
         found = _resolved(name, given, resolve, span) if isinstance(given, str) else given
-        at = name in marked and cls.__dict__[name].at
-        columns.append(Column(name, found, "" if found is Any else text, not marked or name in marked, at))
+        columns.append(Column(name, found, "" if found is Any else text, not marked or mark.key, mark.at, private=mark.private))
     _add_properties(cls, tuple(names))
     return schema_of(columns, span, cls, bool(marked))
 

@@ -100,7 +100,8 @@ def check(program: type[Any] | Program, allow: Iterable[str] | Mapping[str, str]
     about = _abouts(ir, found)
     accepting = _Accepting(reasons, about)
     points = tuple(one for one in found.points if not accepting.takes(one))
-    findings = tuple(one for one in lint(ir, found.natures) if one.level == "note" or not accepting.takes(one))
+    linted = lint(ir, found.natures, None if isinstance(program, Program) else program)
+    findings = tuple(one for one in linted if one.level == "note" or not accepting.takes(one))
     filled = {rule.head for rule in ir.rules}
     tables = [one.name for one in ir.collections if one.kind == "table" and one.name != "dead_letter"]
     loaded = tuple(name for name in tables if name not in filled and name not in changing)

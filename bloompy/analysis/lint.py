@@ -14,6 +14,7 @@ from bloompy.analysis.inner import MIRROR
 from bloompy.analysis.merging import OF_SETS, Merged, merging
 from bloompy.analysis.monotonicity import clocks
 from bloompy.analysis.natures import CONSTANT, MOVES, Natures
+from bloompy.analysis.privacy import Privacy, has_private
 from bloompy.analysis.standing import standing, stands, transient
 from bloompy.analysis.strata import with_following
 from bloompy.analysis.unreadable import Unreadable, unreadable
@@ -32,7 +33,7 @@ class Finding:
     Attributes:
         level: "warning" for something that is probably a mistake, "note" for something worth knowing.
         kind: a name that does not change: "never-read", "never-filled", "unused", "never-fires", "never-violated", "stays", "only-grows",
-            "sent-once", "never-rests", "elsewhere", "endless", "counted-once", "none-joined".
+            "sent-once", "never-rests", "elsewhere", "endless", "counted-once", "none-joined", "not-replayed", "private-sent".
         collection: the collection that it is about.
         message: what is wrong.
         hint: what to do.
@@ -49,16 +50,18 @@ class Finding:
     rule: str = ""
 
 
-def lint(program: Program, natures: Natures | None = None) -> list[Finding]:
+def lint(program: Program, natures: Natures | None = None, cls: type | None = None) -> list[Finding]:
     """The findings about a program's own class; inner modules are looked at by themselves.
 
     Args:
         program: it.
         natures: of its collections, where they are known already.
+        cls: its class, which knows the private params.
     """
     checker = _Checker(program, natures or Natures(program))
     found = [*checker.reading_and_filling(), *checker.firing(), *checker.tables(), *checker.sends(), *checker.recursion()]
     found += [*checker.resting(), *checker.counts()]
+    found += _of_private(Privacy(program, cls)) if has_private(program, cls) else ()
     for one in absent_joins(program):
         found.append(Finding("warning", "none-joined", one.rule.head, one.message, one.hint, one.span, one.rule.label))
     return sorted(found, key=lambda one: (one.level == "note", one.span.file, one.span.line, one.kind))
@@ -246,6 +249,17 @@ class _Checker:
             ways.insert(0, f"class {self.program.name.rpartition('.')[2]}(Flow, records=True) keeps each")
         message = f"{shown(found.name)} has equal records of {one.log} once"
         return Finding("warning", "counted-once", found.name, message, "; ".join(ways), found.span, rule.label)
+
+
+def _of_private(privacy: Privacy) -> Iterator[Finding]:
+    """Rules that a recording cannot replay, and messages that other programs would record openly."""
+    for rule, span, reason in privacy.unreplayable():
+        message = f"this rule {reason}, so a recording cannot replay it"
+        hint = "a recording has only hashes of private values: rules can copy them, and test them for equality with other columns"
+        yield Finding("note", "not-replayed", rule.head, message, hint, span if span.line else rule.span, rule.label)
+    for channel, column, source in privacy.unmarked():
+        message = f"its column {column} has private values (of {source}), and a program with other rules would record them"
+        yield _of(channel, "warning", "private-sent", message, f'mark the column in the channel, too: "{column} = private"')
 
 
 def _of(collection: Collection, level: Level, kind: str, message: str, hint: str) -> Finding:

@@ -56,6 +56,7 @@ class Header:
         given: the collections that had got rows from outside by then. That changes what rules send: see "Standing and transient" in
             `docs/meaning.md`.
         left_out: why the file has only times, and no rows. "" if it has rows.
+        private: the params, and the columns as "collection.column", that have keyed hashes in place of their values, or of parts of them.
     """
 
     address: str
@@ -73,6 +74,7 @@ class Header:
     step: int = 0
     given: frozenset[str] = frozenset()
     left_out: str = ""
+    private: tuple[str, ...] = ()
 
     @classmethod
     def of(cls, program: Bloom, name: str = "") -> Header:

@@ -18,6 +18,7 @@ from bloompy.recording.garbage import COLLECTIONS
 from bloompy.recording.header import Header
 from bloompy.recording.notes import CAME, ENDED, FAILED, TICK, WAIT, WENT, Note, plain_changes
 from bloompy.recording.ring import Ring
+from bloompy.recording.veil import veil_of
 from bloompy.recording.writer import Writer
 
 EVERY_S, EVERY_TICKS = 0.25, 200
@@ -34,7 +35,8 @@ class Recorder:
         directory: where the files go. With None, into a temporary directory that `close` deletes.
         limits: for the size of the files and the cost.
         clock: calls the recorder back, in the node's thread and between ticks.
-        transport: the node's. If it has a `frame_no`, that is the number of the frame that it sent or received last.
+        transport: the node's. If it has a `frame_no`, that is the number of the frame that it sent or received last. If it has a
+            `secret`, the hashes of private values depend on that.
         name: of the node.
 
     Attributes:
@@ -47,9 +49,9 @@ class Recorder:
         self._machine = machine = machine_of(program)
         self._clock, self._port = clock, transport if hasattr(transport, "frame_no") else None
         self._ring = Ring(directory, limits.recorded_bytes)
-        header = Header.of(program, name)
+        header, veil = Header.of(program, name), veil_of(type(program), getattr(transport, "secret", None))
         self.life = header.life
-        self._writer = Writer(machine, header, self._ring, limits.recorded_share)
+        self._writer = Writer(machine, header, self._ring, limits.recorded_share, veil)
         self._given = self._writer.given
         self._keys = {one.name: one.schema.key_of for one in machine.program.collections if one.kind == "table"}
         self._carried = sorted({rule.head for rule in machine.program.rules if rule.operator in ("<+", "<+-")} - set(self._keys))

@@ -14,6 +14,7 @@ from bloompy.recording.header import Header
 from bloompy.recording.notes import Note, without_rows
 from bloompy.recording.ring import Ring
 from bloompy.recording.values import TooLarge, dumps
+from bloompy.recording.veil import Veil
 from bloompy.schema import PlainRow
 
 FILES = 8
@@ -35,6 +36,7 @@ class Writer:
         header: of its first file.
         ring: where the files go.
         share: of a core, the most that encoding may take.
+        veil: hides the private values, if the program has any.
 
     Attributes:
         given: the collections that have got rows from outside. The recorder adds to it.
@@ -42,7 +44,8 @@ class Writer:
         gaps: the last times without rows: from when, until when (None while it lasts), and why.
     """
 
-    def __init__(self, machine: Machine, header: Header, ring: Ring, share: float) -> None:
+    def __init__(self, machine: Machine, header: Header, ring: Ring, share: float, veil: Veil | None = None) -> None:
+        self._veil, header = veil, veil.header(header) if veil else header
         self._machine, self._header, self._ring, self._share = machine, header, ring, share
         self._tables = [one.name for one in machine.program.collections if one.kind == "table"]
         self.given: set[str] = set()
@@ -59,6 +62,8 @@ class Writer:
     def write(self, notes: list[Note], since: float, until: float) -> None:
         """Append the notes of some time, which end with the node's last tick."""
         start, step = time.thread_time(), self._machine.step
+        if self._veil is not None:
+            notes = [*map(self._veil.note, notes)]
         try:
             content = dumps([*map(without_rows, notes)]) if self.left_out else dumps(notes, self._file_bytes)
         except TooLarge:
@@ -96,6 +101,8 @@ class Writer:
     def _next_blocks(self, pieces: Iterator[tuple[str, list[PlainRow]]]) -> Iterator[bytes]:
         rows = 0
         for piece in pieces:
+            if self._veil is not None:
+                piece = piece[0], self._veil.rows(*piece)
             content = dumps(piece, self._ring.most_bytes // 3 - self._checkpoint_bytes)
             self._checkpoint_bytes += len(content)
             yield block(Kind.ROWS, content)

@@ -14,6 +14,7 @@ from bloompy.engine.tick import PlainRow
 from bloompy.errors import UsageError
 from bloompy.ir.program import Program
 from bloompy.program import Bloom
+from bloompy.recording.veil import Veil
 from bloompy.runtime.recent import Recent, lasting
 from bloompy.schema import Key, Schema
 
@@ -96,7 +97,7 @@ def leader_in(rows: Mapping[Key, PlainRow]) -> str:
     return str(row[0])
 
 
-def tables(program: Program, read: Read, recent: Recent, now: float, wanted: str) -> dict[str, Any]:
+def tables(program: Program, read: Read, recent: Recent, now: float, wanted: str, veil: Veil | None = None) -> dict[str, Any]:
     """All tables with their sizes and how long ago they changed, and a window of one.
 
     Args:
@@ -105,6 +106,7 @@ def tables(program: Program, read: Read, recent: Recent, now: float, wanted: str
         recent: what changed.
         now: seconds.
         wanted: the table that is shown; by default the first.
+        veil: hides private values.
 
     Returns:
         `tables`, each [name, rows, seconds since it changed or None], those that changed last first, then by size, those of inner modules
@@ -117,7 +119,7 @@ def tables(program: Program, read: Read, recent: Recent, now: float, wanted: str
             found.append((one.name, size, None if last is None else round(max(0.0, now - last), 3)))
     found.sort(key=lambda one: ("." in one[0], one[2] is None, one[2] or 0.0, -one[1]))
     name = wanted if any(one[0] == wanted for one in found) else found[0][0] if found else ""
-    return {"tables": found, "table": _window(program, read, recent, now, name) if name else None}
+    return {"tables": found, "table": _window(program, read, recent, now, name, veil) if name else None}
 
 
 def schema_in(program: Program, collection: str) -> Schema:
@@ -148,11 +150,12 @@ def find(schema: Schema, rows: Collection[PlainRow], text: str) -> dict[str, Any
     return {"total": total, "of": len(rows), "rows": shown}
 
 
-def _window(program: Program, read: Read, recent: Recent, now: float, name: str) -> dict[str, Any]:
+def _window(program: Program, read: Read, recent: Recent, now: float, name: str, veil: Veil | None) -> dict[str, Any]:
     schema, rows = program.schemas[name], read(name)
     shown = [
         {"how": how, "ago": None if time is None else round(max(0.0, now - time), 3), "cells": _cells(row), "key": _json_key(schema, row)}
-        for time, how, row in recent.window(name, rows, now, ROWS)
+        for time, how, real in recent.window(name, rows, now, ROWS)
+        for row in [veil.row(name, real) if veil else real]
     ]
     return {"name": name, "columns": schema.names, "total": len(rows), "rows": shown}
 

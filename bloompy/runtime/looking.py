@@ -128,7 +128,7 @@ class Looking:
         now = self._watch()
         assert self._recent is not None
         program, evaluator = self._machine.program, self._machine.evaluator
-        shown = tables(program, evaluator.read, self._recent, now, given.get("table", ""))
+        shown = tables(program, evaluator.read, self._recent, now, given.get("table", ""), self._own.veil)
         return {**shown, "rules": rules(evaluator), "counts": busy_rules(self._machine)}
 
     def _counts(self) -> Any:
@@ -141,7 +141,8 @@ class Looking:
         """The rows of a `table` that have a `text` in one of their values."""
         schema = schema_in(self._machine.program, given.get("table", ""))
         rows = list(self._machine.evaluator.read(given["table"]).values())
-        return lambda: as_json(find(schema, rows, given.get("text", "")))
+        veil = self._own.veil
+        return lambda: as_json(find(schema, veil.rows(given["table"], rows) if veil else rows, given.get("text", "")))
 
     def _why(self, given: Mapping[str, str]) -> Callable[[], bytes]:
         """The derivation of the row of a `collection` that has the `key`, which is the JSON of a list."""

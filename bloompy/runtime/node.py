@@ -21,6 +21,7 @@ from bloompy.explainer.explainer import Explainer
 from bloompy.interfaces import Store, Transport
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.recorder import Recorder
+from bloompy.recording.veil import veil_of
 from bloompy.runtime.about import About
 from bloompy.runtime.batching import Batching, batched
 from bloompy.runtime.blocking import LoopEnded, LoopThread, begun_in, done_in
@@ -401,6 +402,7 @@ class Node(Generic[P]):
 
     def _begin_watch(self, driver: Driver) -> Watch:
         watch = driver.watch = Watch(type(self.program), self._machine, self.counters, self.about)
+        watch.veil = veil_of(type(self.program), getattr(self._transport, "secret", None))
         watch.start(LoopClock(self._machine.clock))
         if isinstance(self._transport, TcpTransport):
             own = self._transport.on_hang_up

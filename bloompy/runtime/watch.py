@@ -12,10 +12,13 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
+from attrs import evolve
+
 from bloompy.engine.machine import Machine
 from bloompy.engine.tick import Batch
 from bloompy.errors import BloomError
 from bloompy.interfaces import Clock, Timer
+from bloompy.recording.veil import Veil
 from bloompy.runtime.about import About
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.diary import Diary, Note
@@ -46,6 +49,7 @@ class Watch:
     Attributes:
         due: the driver calls `ticked` for ticks from this time on.
         left: the driver calls it with ticks whose messages have left.
+        veil: hides private values in what the node tells, if its program has any.
 
     Raises:
         UsageError: if `__requests__`, `__stories__` or another declaration of the class does not fit its collections.
@@ -72,6 +76,7 @@ class Watch:
         self._has_work = self._noticing.has_work or self.requests.declared
         self.due = self._looks_at = -math.inf if self._has_work else math.inf
         self._timer: Timer | None = None
+        self.veil: Veil | None = None
         self._slow: Note | None = None
         self._last: tuple[float, float, float] | None = None
         self.diary.add("started", self.began, self.began)
@@ -130,6 +135,8 @@ class Watch:
                 self.due = -math.inf
 
     def _timed(self, one: Timed) -> None:
+        if self.veil is not None:
+            one = evolve(one, row=self.veil.row(one.kind.request, one.row))
         now = one.at + one.s
         self._turn(now)
         self._figures.timed.append(one)

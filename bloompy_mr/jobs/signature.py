@@ -8,6 +8,8 @@ import sys
 
 import msgspec
 
+from bloompy.base.withheld import Withheld
+
 PYTHON = "{}.{}".format(*sys.version_info)
 
 
@@ -42,12 +44,13 @@ def is_signed(secret: bytes, code: bytes, settings: bytes, signature: bytes) -> 
     return hmac.compare_digest(sign(secret, code, settings), signature)
 
 
-def refusal(
-    secret: bytes, code: bytes, settings: bytes, signature: bytes, maps: int, reduces: int, hosts: tuple[tuple[str, ...], ...]
-) -> str:
-    """Why a JobTracker does not take a submission; "" if it does. Reads the settings, never the code."""
-    if not is_signed(secret, code, settings, signature):
-        return "the job is not signed with this cluster's secret"
+def is_forged(secret: bytes, code: bytes, settings: bytes, signature: bytes) -> bool:
+    """Whether a JobTracker rejects a signature. A replay has only hashes of the secret and the code, runs no job, and rejects none."""
+    return not isinstance(secret, Withheld) and not is_signed(secret, code, settings, signature)
+
+
+def refusal(settings: bytes, maps: int, reduces: int, hosts: tuple[tuple[str, ...], ...]) -> str:
+    """Why a JobTracker does not take a submission that is signed; "" if it does."""
     found = terms_of(settings)
     if (len(found.splits), found.reduces, len(hosts)) != (maps, reduces, maps):
         return "the numbers of tasks do not match the signed settings"

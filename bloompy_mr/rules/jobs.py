@@ -9,14 +9,14 @@ from __future__ import annotations
 from bloompy import agg, param, periodic, row, rule, scratch, table
 from bloompy.base.display import counted
 from bloompy_mr.jobs.questions import FINAL, WAITING, outpaced, shown
-from bloompy_mr.jobs.signature import refusal, terms_of
+from bloompy_mr.jobs.signature import is_forged, refusal, terms_of
 from bloompy_mr.rules.relations import Relations
 
 
 class Jobs(Relations):
     """A job is submitted once, has one map task a split, R reduce tasks and a commit, ends once, and is forgotten a while later."""
 
-    secret = param(b"")
+    secret = param(b"", private=True)
     first_job = param(0)
     retire_s = param(600.0)
     keep_jobs = param(100)
@@ -25,6 +25,7 @@ class Jobs(Relations):
     submission = table("client: str, reqid: int -> jobid: int", durable=True)
     sweep = periodic(5.0)
 
+    forged = scratch("client, reqid")
     refused = scratch("client, reqid -> error")
     wanted = scratch("client, reqid -> output, early, run, fills")
     contested = scratch("client, reqid -> jobid")
@@ -43,8 +44,10 @@ class Jobs(Relations):
 
     @rule
     def submission_of_jobs(self) -> None:
-        self.refused <= (row(s, error=error) for s in self.submit
-                         for error in [refusal(self.secret, s.code, s.settings, s.signature, s.maps, s.reduces, s.hosts)] if error)
+        self.forged <= (row(s) for s in self.submit if is_forged(self.secret, s.code, s.settings, s.signature))
+        self.refused <= (row(f, error="the job is not signed with this cluster's secret") for f in self.forged)
+        self.refused <= (row(s, error=error) for s in self.submit if s not in self.forged
+                         for error in [refusal(s.settings, s.maps, s.reduces, s.hosts)] if error)
         self.wanted <= (row(s, output=x.output, early=x.early, run=x.run, fills=x.fills) for s in self.submit
                         if s not in self.submission and s not in self.refused for x in [terms_of(s.settings)])
         self.contested <= (row(w, jobid=agg.min(d.jobid)) for w in self.wanted for d in self.destination(output=w.output)
