@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 import shlex
-from importlib.resources import files
 from pathlib import Path
 from typing import Any
 
@@ -12,13 +11,14 @@ import click
 import pytest
 from click.testing import CliRunner
 
+import bloompy.ui
 from bloompy import Node
 from bloompy.program import machine_of
 from bloompy.runtime.instance import rules
 from bloompy.tools.commands import main
 from bloompy_fs.servers import serving
 
-SCRIPTS = "\n".join(one.read_text(encoding="utf-8") for one in files("bloompy.ui").joinpath("page").iterdir() if one.name.endswith(".js"))
+SCRIPTS = "\n".join(one.read_text(encoding="utf-8") for one in Path(bloompy.ui.__file__).with_name("page").rglob("*.js"))
 SETTINGS = sorted(set(re.findall(r"--set (\w+=\w+)", SCRIPTS)))
 SERVERS = {
     "fs namenode": "--listen 127.0.0.1:0 --store names.db",
