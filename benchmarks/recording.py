@@ -1,0 +1,88 @@
+"""What the recorder costs: CPU of the leader of three replicas for a commit, under full load, recording and not.
+
+Two runs of the same cluster differ by more than the recorder costs. So one cluster runs, and its recorders are switched on and off in
+turns. Each turn ends with writing all notes.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import signal
+import tempfile
+import time
+from pathlib import Path
+
+from benchmarks.measure import Figure, WrongResult, command
+from benchmarks.replicated_log import KEYS, OUTSTANDING, VALUE
+from bloompy.recording.tape import Tape
+from bloompy.tools.servers import ProcessServer
+from bloompy_paxos.client import AsyncClient
+from bloompy_paxos.cluster import LocalCluster
+
+TURN_S = 0.5
+GOAL = 1.03
+
+
+class Cluster(LocalCluster):
+    """Replicas whose recorders can be switched. Linux only, where the number of a process's clock follows from its id."""
+
+    MODULE = "benchmarks.switched_replica"
+
+    def switch(self, on: bool) -> None:
+        for server in self.servers.values():
+            assert isinstance(server, ProcessServer)
+            server.process.send_signal(signal.SIGUSR2 if on else signal.SIGUSR1)
+
+    def cpu_s(self, address: str) -> float:
+        server = self.servers[address]
+        assert isinstance(server, ProcessServer)
+        return time.clock_gettime(~server.process.pid << 3 | 2)
+
+
+async def cost_s(cluster: Cluster, leader: str, outstanding: int, turns: int) -> dict[bool, float]:
+    """CPU seconds of the leader for a commit, by whether it records."""
+    commits, running = 0, True
+    counted, spent_s = {True: 0, False: 0}, {True: 0.0, False: 0.0}
+    async with AsyncClient(cluster.addresses, cluster.secret) as client:
+
+        async def work(number: int) -> None:
+            nonlocal commits
+            while running:
+                await client.put(KEYS[number % len(KEYS)], VALUE)
+                number, commits = number + outstanding, commits + 1
+
+        tasks = [asyncio.create_task(work(number)) for number in range(outstanding)]
+        for turn in range(-2, turns):
+            on = turn % 4 in (0, 3)  # so that a machine that gets slower favours neither
+            cluster.switch(on)
+            await asyncio.sleep(0.01)
+            before, before_s = commits, cluster.cpu_s(leader)
+            await asyncio.sleep(TURN_S)
+            cluster.switch(on)
+            await asyncio.sleep(0.01)
+            if turn >= 0:
+                counted[on] += commits - before
+                spent_s[on] += cluster.cpu_s(leader) - before_s
+        running = False
+        await asyncio.gather(*tasks)
+    return {on: spent_s[on] / counted[on] for on in counted}
+
+
+def figures(small: bool = False) -> list[Figure]:
+    found = []
+    with tempfile.TemporaryDirectory() as directory, Cluster(3, directory, processes=True) as cluster:
+        leader = cluster.leader()
+        for outstanding in OUTSTANDING[: 1 if small else None]:
+            cost = asyncio.run(cost_s(cluster, leader, outstanding, 2 if small else 80))
+            found += [
+                Figure(f"{outstanding} outstanding: the leader, not recording", cost[False] * 1e6, "µs of CPU a commit"),
+                Figure(f"{outstanding} outstanding: recording / not recording", cost[True] / cost[False], "times", GOAL),
+            ]
+        files = [file for path in Path(directory).rglob("*.recording") for file in Tape(path).files()]
+        if not small and (cluster.leader() != leader or any(file.header.left_out for file in files)):
+            raise WrongResult("the leader changed, or a replica left rows out")
+    return found
+
+
+if __name__ == "__main__":
+    command(__doc__, figures)
