@@ -286,6 +286,7 @@ class Codegen:
         except BaseException:
             self._roll_back()
             raise
+        ahead = self._ahead
         self._pending, self._ahead, self._first, self._rebuilt, self._again = pending, moves, False, False, []
         if self._anew:
             self._anew.clear()
@@ -294,7 +295,7 @@ class Codegen:
             self._watch.settle()
         if self._profile is not None:
             self._profile.ticks += 1
-        return self._finished(batch, {})
+        return self._finished(batch, {}, ahead)
 
     def _ready(self) -> Whole | None:
         """The functions of whole ticks, if the next tick can be one."""
@@ -345,11 +346,11 @@ class Codegen:
         except BaseException:
             self._roll_back()
             raise
-        before, self._held = self._held, held
+        before, ahead, self._held = self._held, self._ahead, held
         self._pending, self._asked, self._ahead, self._again = pending, asked, moves, self._next
         if self._watch is not None and self._watch.own:
             self._watch.settle()
-        return self._finished(batch, before)
+        return self._finished(batch, before, ahead)
 
     def _enter(self, whole: Whole, batch: Batch) -> dict[str, dict[Key, PlainRow]]:
         """What comes from outside: staged and pending changes go into the tables, rows of this tick into variables."""
@@ -518,7 +519,7 @@ class Codegen:
         if rows:
             self._sent[channel] = list(rows)
 
-    def _finished(self, batch: Batch, before: Held) -> Tick:
+    def _finished(self, batch: Batch, before: Held, ahead: Mapping[str, Moved]) -> Tick:
         told: list[Difference] = []
         agenda, sent, emptied, now = self._agenda, self._sent, self._emptied, self._held
         relations, lowered = self._relations, self._lowered  # as they are now: later ticks may lower the program anew
@@ -546,7 +547,7 @@ class Codegen:
             self._passing = [one for one in relations.values() if (one.rows if one.kind is Kind.TRANSIENT else one.transient)]
             self._settle()
             raise
-        return Tick(batch.step, batch.now, sent, lambda: tell(told, emptied, before, now, relations, lowered), told)
+        return Tick(batch.step, batch.now, sent, lambda: tell(told, emptied, before, now, relations, lowered), ahead, told)
 
     def _settle(self) -> None:
         for relation in self._agenda.touched.values():

@@ -58,7 +58,7 @@ class Fired:
         tick = evaluator.tick(batch, commit)
         last = self._last = totals, self._tally.totals
         self._shown = {}
-        return Tick(tick.step, tick.now, tick.sent, lambda: self._told(tick, before, last), tick.relations)
+        return Tick(tick.step, tick.now, tick.sent, lambda: self._told(tick, before, last), tick.ahead, tick.relations)
 
     def _begin(self, evaluator: Evaluator) -> None:
         self._tally: Tally = tally_of(evaluator)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property
 from typing import Any, TypeAlias
 
@@ -193,7 +193,9 @@ class Tick:
     now: float
     sent: Mapping[str, list[PlainRow]]
     _tell: Callable[[], Told] = field(repr=False)
-    relations: list[Any] | None = field(default=None, repr=False, eq=False)  # the evaluator's own list of changes, for the recorder
+    # For the recorder, from the default evaluator: the pending changes that the tick began with, and its own list of all changes.
+    ahead: Mapping[str, Mapping[Key, PlainRow | None]] | None = field(default=None, repr=False, eq=False)
+    relations: Sequence[Any] = field(default=(), repr=False, eq=False)
 
     @cached_property
     def inserted(self) -> Mapping[str, list[PlainRow]]:

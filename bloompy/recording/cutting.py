@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import deque
+from collections import Counter
 from typing import Any
 
 from attrs import evolve
@@ -36,7 +36,7 @@ class Cutter:
         self._window: Window | None = None
         self._before: list[Note] = []  # from the last tick before the window on
         self._unsent: dict[tuple[str, str], tuple[int, list[PlainRow]]] = {}
-        self._untaken: dict[str, deque[list[Any]]] = {}
+        self._untaken: list[tuple[Frame, int]] = []
 
     def take(self, notes: list[Note]) -> None:
         """Take the next notes."""
@@ -103,12 +103,11 @@ class Cutter:
             self._gather_sent(tick)
         return tick
 
-    def _apply(self, changes: Any) -> tuple[dict[str, list[PlainRow]], dict[str, list[PlainRow]]]:
+    def _apply(self, moved: Any) -> tuple[dict[str, list[PlainRow]], dict[str, list[PlainRow]]]:
         """Change the tables. Returns the rows that came and went, without those that went and came back."""
         came, went = {}, {}
-        for name, rows, keys in changes:
+        for name, after in moved.items():
             table = self._tables[name]
-            after = dict.fromkeys(keys) | dict(zip(map(self._header.shapes[name].key_of, rows), rows, strict=True))
             changed = [(key, table.get(key), row) for key, row in after.items() if table.get(key) != row]
             for key, _, row in changed:
                 if row is None:
@@ -123,28 +122,23 @@ class Cutter:
 
     # -- frames
 
-    def _came(self, time: float, peer: str, number: int, parts: Any) -> Frame:
+    def _came(self, time: float, peer: str, number: int, letters: Any) -> Frame:
         address, _, connection = peer.partition(" (")  # as the transport over TCP names a peer that listens
-        frame = Frame(time + self._header.offset_s, address if connection else peer, number, {channel: [] for channel, _, _ in parts})
-        for channel, first, count in parts:
-            if first is not None:
-                self._untaken.setdefault(channel, deque()).append([frame, first, count, self.step])
+        frame = Frame(time + self._header.offset_s, address if connection else peer, number, dict(letters))
+        self._untaken.append((frame, self.step))
         return frame
 
     def _find_arrivals(self, batch: Batch) -> None:
-        """The mailbox keeps the order: the rows of a frame stand together in the input of a tick, or go on in that of the next."""
-        for channel, rows in batch.events.items():
-            waiting, at = self._untaken.get(channel, ()), 0
-            for one in list(waiting):
-                frame, first, count, step = one
-                begin = at if frame.step and frame.rows[channel] else _index(rows, first, at)
-                if begin is not None:
-                    frame.step, at = frame.step or batch.step, begin + count - len(frame.rows[channel])
-                    frame.rows[channel] += rows[begin:at]
-                if len(frame.rows[channel]) == count or batch.step > step + _PATIENCE_TICKS:
-                    self._untaken[channel].remove(one)
-                if at >= len(rows):
-                    break
+        """Tell the frames whose first rows a tick takes. The mailbox keeps their order."""
+        taken = {channel: Counter(rows) for channel, rows in batch.events.items()} if self._untaken else {}
+        waiting, self._untaken = self._untaken, []
+        for frame, step in waiting:
+            channel, rows = next(iter(frame.rows.items()), ("", []))
+            if rows and taken.get(channel, {}).get(rows[0], 0) > 0:
+                frame.step = batch.step
+                taken[channel].subtract(rows)
+            elif rows and batch.step <= step + _PATIENCE_TICKS:
+                self._untaken.append((frame, step))
 
     def _gather_sent(self, tick: Ticked) -> None:
         for channel, rows in tick.sent.items():
@@ -160,11 +154,3 @@ class Cutter:
         found = {channel: self._unsent.pop((peer, channel), (0, [])) for channel in channels}
         rows = {channel: rows for channel, (_, rows) in found.items()}
         return Frame(time + self._header.offset_s, peer, number, rows, max((step for step, _ in found.values()), default=0))
-
-
-def _index(rows: Any, row: PlainRow, start: int) -> int | None:
-    try:
-        found: int = rows.index(row, start)
-    except ValueError:
-        return None
-    return found

@@ -2,14 +2,14 @@
 
 | tag | the rest |
 |---|---|
-| `TICK` | step, start, end, cpu, now, rand, events, changes, tables, carried, sent. In a file without rows, only the first four |
-| `CAME` | time, peer, number, and for each channel in the frame its name, first row and number of rows |
+| `TICK` | step, start, end, cpu, now, rand, events, changes, moved, carried, sent. In a file without rows, only the first four |
+| `CAME` | time, peer, number, the frame's channels, each with its rows |
 | `WENT` | time, peer, number, the names of the channels in the frame |
 | `WAIT` | start, end, "disk" or "garbage" |
 | `FAILED` | step, start, end, the error as a text, now, rand, events, changes. In a file without rows, only the first four |
 | `ENDED` | time, the error as a text or "" |
 
-`records.py` says what these mean. Rows of frames are not noted a second time: they are those of the ticks.
+`records.py` says what these mean. `moved` has, by table and key, the row that is there after the tick, or None.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ def without_rows(note: Note) -> Note:
     """A note with its times only."""
     if note[0] in (TICK, FAILED):
         return note[:5]
-    return (*note[:4], [(channel, None, count) for channel, _, count in note[4]]) if note[0] == CAME else note
+    return (*note[:4], [(channel, []) for channel, _ in note[4]]) if note[0] == CAME else note
 
 
 def plain_changes(changes: Changes) -> dict[str, Any]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 import os
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from time import monotonic, thread_time
 from typing import Any
@@ -20,9 +20,14 @@ from bloompy.recording.notes import CAME, ENDED, FAILED, TICK, WAIT, WENT, Note,
 from bloompy.recording.ring import Ring
 from bloompy.recording.veil import veil_of
 from bloompy.recording.writer import Writer
+from bloompy.schema import Key
 
-EVERY_S, EVERY_TICKS = 0.25, 200
-"""Notes are written after so many seconds or ticks. A node that is killed loses those that were not."""
+EVERY_S = 0.25
+"""Notes are written after so many seconds. A node that is killed loses those that were not."""
+WORK_S = 0.02
+"""They are also written when ticks have run for so long: their rows are then still in the processor's cache."""
+CPU_S = 0.002
+"""The processor time is read at most so often, since that takes a system call."""
 
 _LOG = logging.getLogger("bloompy.node")
 
@@ -54,11 +59,13 @@ class Recorder:
         self._writer = Writer(machine, header, self._ring, limits.recorded_share, veil)
         self._given = self._writer.given
         self._keys = {one.name: one.schema.key_of for one in machine.program.collections if one.kind == "table"}
+        self._filled = {rule.head for rule in machine.program.rules if rule.operator == "<="} & set(self._keys)
         self._carried = sorted({rule.head for rule in machine.program.rules if rule.operator in ("<+", "<+-")} - set(self._keys))
-        self._traced = any(one.counts for one in machine.program.collections)
+        self._unusual = bool(self._filled) or any(one.counts for one in machine.program.collections)
         self._notes: list[Note] = []
         self._since = monotonic()
-        self._look_at = 0  # the tick at which the next write has to be planned
+        self._cpu_s = self._cpu_at = 0.0
+        self._room_s = 0.0  # how long ticks may run until the next write has to be planned
         self._timer: Timer | None = None
         self._stopped = ""
         COLLECTIONS.listen(self._collected)
@@ -77,35 +84,32 @@ class Recorder:
 
     def ticked(self, batch: Batch, tick: Tick, start: float) -> None:
         """Note a tick that has just ended."""
-        if self._traced:
+        end, moved, changes, carried = monotonic(), tick.ahead, None, None
+        if end > self._cpu_at:
+            self._cpu_s, self._cpu_at = thread_time(), end + CPU_S
+        if batch.changes or self._unusual or moved is None:
             batch = self._machine.with_counts(batch)
-        keys, carried, events = self._keys, None, batch.events
+            moved, changes = self._moved(batch, tick), plain_changes(batch.changes)
         for name in self._carried:
             if rows := self._machine.evaluator.read(name):
                 carried = {**(carried or {}), name: (*rows.values(),)}
-        if tick.relations is None:
-            tables = self._tables_of(tick)
-        else:
-            tables = [(one.name, came, went and [*map(one.key, went)]) for one, came, went in tick.relations if one.name in keys]
-        changes = plain_changes(batch.changes) if batch.changes else None
-        self._notes.append(
-            (TICK, batch.step, start, monotonic(), thread_time(), batch.now, batch.rand, events, changes, tables, carried, tick.sent)
-        )
+        events = batch.events
+        self._notes.append((TICK, batch.step, start, end, self._cpu_s, batch.now, batch.rand, events, changes, moved, carried, tick.sent))
         self._given.update(events)
-        if batch.step >= self._look_at:
-            self._plan(batch.step)
+        self._room_s -= end - start
+        if self._room_s <= 0:
+            self._plan()
 
-    def came(self, peer: str, frame: bytes | None, letters: Iterable[tuple[str, list[PlainRow]]]) -> None:
+    def came(self, peer: str, frame: bytes | None, letters: list[tuple[str, list[PlainRow]]]) -> None:
         """Note the rows that arrived in a frame, or without one from somebody in this process."""
-        number = 0 if frame is None else self._port.frame_no if self._port else ~crc32(frame)
-        self._notes.append((CAME, monotonic(), peer, number, [(channel, rows[0], len(rows)) for channel, rows in letters if rows]))
+        self._notes.append((CAME, monotonic(), peer, 0 if frame is None else self._port.frame_no if self._port else ~crc32(frame), letters))
 
     def went(self, time: float, peer: str, frame: bytes | None, channels: Iterable[str]) -> None:
         """Note a frame that has just left. `time` is from before that, since the peer may have it before this call."""
         number = 0 if frame is None else self._port.frame_no if self._port else ~crc32(frame)
         self._notes.append((WENT, time, peer, number, (*channels,)))
         if self._timer is None:
-            self._plan(self._machine.step)
+            self._plan()
 
     def synced(self, start: float) -> None:
         """Note a wait for the disk that has just ended."""
@@ -117,27 +121,37 @@ class Recorder:
         self._notes.append((FAILED, batch.step, start, monotonic(), _text(error), *input_))
         self._given.update(batch.events)
 
-    def _tables_of(self, tick: Tick) -> list[Any]:
-        changed = (name for name in self._keys if name in tick.inserted or name in tick.deleted)
-        return [(name, tick.inserted.get(name, ()), [*map(self._keys[name], tick.deleted.get(name, ()))]) for name in changed]
+    def _moved(self, batch: Batch, tick: Tick) -> dict[str, Mapping[Key, PlainRow | None]]:
+        """What a tick did to tables where not only pending changes took effect: staged ones did, or `<=`."""
+        if tick.ahead is None:
+            moved, told = {}, [(name, tick.inserted.get(name, ()), tick.deleted.get(name, ())) for name in self._keys]
+        else:
+            others = self._filled.union(batch.changes)
+            moved = {name: rows for name, rows in tick.ahead.items() if name not in others}
+            told = [(one.name, came, went) for one, came, went in tick.relations if one.name in others]
+        for name, came, went in told:
+            if came or went:
+                key_of = self._keys[name]
+                moved[name] = {**dict.fromkeys(map(key_of, went)), **dict(zip(map(key_of, came), came, strict=True))}
+        return moved
 
     def _collected(self, start: float, end: float) -> None:
         self._notes.append((WAIT, start, end, "garbage"))
 
     # -- writing
 
-    def _plan(self, step: int) -> None:
+    def _plan(self) -> None:
         if self._timer is None:
             self._timer = self._clock.call_at(self._clock.now() + EVERY_S, self.flush)
         else:
             self._clock.call_soon(self.flush)  # not now: the messages of the tick leave first
-        self._look_at = step + EVERY_TICKS
+        self._room_s = WORK_S
 
     def flush(self) -> None:
         """Write the notes so far. Call it between ticks."""
         if self._timer is not None:
             self._timer.cancel()
-        self._timer, self._look_at = None, 0
+        self._timer, self._room_s = None, 0.0
         self._attempt(self._write)
         self._write_checkpoint()
 

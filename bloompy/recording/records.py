@@ -21,7 +21,7 @@ class Ticked:
     Attributes:
         batch: its input. Where rows were left out, it has only the step.
         start, end: when it ran.
-        cpu_s: the processor time that the node's thread had used by its end, in all its life.
+        cpu_s: the processor time that the node's thread had used by its end, in all its life. It may be up to 2 ms old.
         came, went: the rows that began and ceased to hold in tables.
         carried: the rows of the scratches that `<+` fills. With the input and the tables, they determine the tick's views.
         sent: its messages, by channel.
@@ -51,7 +51,7 @@ class Frame:
         peer: the address of the other end. For a client that does not listen, the address of its connection.
         number: the same at both ends. Over TCP it is positive, and no other frame has it. Other transports do not count: there it is
             negative, and equal frames share it. It is 0 if the node dropped the frame, or the peer is in the same process.
-        rows: its messages by channel, as far as the ticks tell. A list is empty if no recorded tick sent or took them.
+        rows: its messages by channel. A list is empty if rows were left out, or if no recorded tick sent them.
         step: the last tick that put rows into it, or the first that took rows from it. 0 if there is none.
     """
 

@@ -47,11 +47,17 @@ class TooLarge(Exception):
     """A value needs more bytes than it may have."""
 
 
-def dumps(value: Any, most_bytes: int = sys.maxsize) -> bytes:
-    """A value as bytes. Raises TooLarge as soon as there are more than `most_bytes`."""
+def dumps(value: Any, most_bytes: int = sys.maxsize, shared: bool = False) -> bytes:
+    """A value as bytes.
+
+    Args:
+        value: any.
+        most_bytes: it raises TooLarge as soon as there are more.
+        shared: write an object only once, however often it occurs. A value in a message is often in several tables, too.
+    """
     sink = _Sink(most_bytes)
     writer = _Writer(sink, 5)
-    writer.fast = True  # no table of the objects seen so far: rows have no cycles, and the table costs a third of the time
+    writer.fast = not shared
     writer.dump(value)
     return b"".join(sink.parts)
 

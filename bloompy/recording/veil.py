@@ -78,13 +78,13 @@ class Veil:
         """A note with the private values of all its rows hidden. Of an error, whose text may quote any value, only the class stays."""
         tag = note[0]
         if tag == TICK:
-            events, changes, tables, carried, sent = note[7:]
-            tables = [(name, self.rows(name, came or ()), self._keys(name, went or ())) for name, came, went in tables]
-            return *note[:7], self._all(events), self._changes(changes), tables, self._all(carried), self._all(sent)
+            events, changes, moved, carried, sent = note[7:]
+            moved = {name: rows if name in self._public else self._moved(name, rows) for name, rows in moved.items()}
+            return *note[:7], self._all(events), self._changes(changes), moved, self._all(carried), self._all(sent)
         if tag == FAILED:
             return *note[:4], _without_text(note[4]), *note[5:7], self._all(note[7]), self._changes(note[8])
         if tag == CAME:
-            parts = [(channel, self.row(channel, first), count) for channel, first, count in note[4]]
+            parts = [(channel, list(self.rows(channel, rows))) for channel, rows in note[4]]
             return *note[:3], self._number(note[3], [part[0] for part in parts]), parts
         if tag == WENT:
             return *note[:3], self._number(note[3], note[4]), note[4]
@@ -96,6 +96,9 @@ class Veil:
         if not rows or self._public.issuperset(rows):
             return rows
         return {name: type(some)(self.rows(name, some)) for name, some in rows.items()}
+
+    def _moved(self, table: str, moved: Mapping[Key, PlainRow | None]) -> Any:
+        return dict(zip(self._keys(table, moved), [row and self.row(table, row) for row in moved.values()], strict=True))
 
     def _keys(self, table: str, keys: Iterable[Key]) -> Any:
         if table in self._public:

@@ -22,8 +22,10 @@ PIECE_ROWS = 2_000
 """So many rows of a checkpoint are written between two ticks."""
 SHARE_S = 10.0
 """The time over which the cost of encoding is measured."""
-BUSY_S, CROWDED_S = 30.0, 600.0
-"""For how long rows are left out when the node is too busy, and when its tables are too large."""
+REST_S = 30.0
+"""For so long rows are left out when the node is too busy, or its tables are too large. Then it tries again."""
+SAMPLE_ROWS = 200
+"""So many rows of a table tell how large its checkpoint will be."""
 
 BUSY, LARGE_TICK, LARGE_TABLES = "too busy", "too many rows at once", "its tables need more than a third of recorded_bytes"
 
@@ -57,7 +59,7 @@ class Writer:
         self._next: Header | None = None  # of the file that the next block begins
         self._pieces: Iterator[tuple[str, list[PlainRow]]] | None = None
         self._checkpoint_bytes = 0
-        self._plan_file()
+        self._plan_checkpoint(self._measured_since)
 
     def write(self, notes: list[Note], since: float, until: float) -> None:
         """Append the notes of some time, which end with the node's last tick."""
@@ -65,9 +67,9 @@ class Writer:
         if self._veil is not None:
             notes = [*map(self._veil.note, notes)]
         try:
-            content = dumps([*map(without_rows, notes)]) if self.left_out else dumps(notes, self._file_bytes)
+            content = dumps([*map(without_rows, notes)]) if self.left_out else dumps(notes, self._file_bytes, shared=True)
         except TooLarge:
-            self._leave_out(LARGE_TICK, self._checkpoint_s / self._share, since)
+            self._leave_out(LARGE_TICK, 0.0, since)
             content = dumps([*map(without_rows, notes)])
         self._append(block(Kind.NOTES, content, step, since, until))
         self._step, self._spent_s = step, self._spent_s + time.thread_time() - start
@@ -78,13 +80,9 @@ class Writer:
             busy = self._spent_s > self._share * (now - self._measured_since)
             self._measured_since, self._spent_s = now, 0.0
             if busy and not self.left_out:
-                self._leave_out(BUSY, max(BUSY_S, self._checkpoint_s / self._share), now)
-        if self.left_out and now >= self._until:
-            self.gaps[-1] = self.gaps[-1][0], time.time(), self.left_out
-            self.left_out = ""
-            self._plan_file()
-        elif self._pieces is None and self._next is None and self._ring.size >= self._full_bytes:
-            self._plan_file()
+                self._leave_out(BUSY, REST_S, now)
+        if now >= self._until if self.left_out else self._pieces is None and self._ring.size >= self._full_bytes:
+            self._plan_checkpoint(now)
 
     def write_piece(self) -> bool:
         """Write the next rows of the checkpoint. Returns whether there are more."""
@@ -94,7 +92,7 @@ class Writer:
         try:
             self._append(b"".join(self._next_blocks(self._pieces)))
         except TooLarge:
-            self._leave_out(LARGE_TABLES, CROWDED_S, time.monotonic())
+            self._leave_out(LARGE_TABLES, 20 * REST_S, time.monotonic())
         self._checkpoint_s += time.thread_time() - start
         return self._pieces is not None
 
@@ -103,7 +101,7 @@ class Writer:
         for piece in pieces:
             if self._veil is not None:
                 piece = piece[0], self._veil.rows(*piece)
-            content = dumps(piece, self._ring.most_bytes // 3 - self._checkpoint_bytes)
+            content = dumps(piece, self._ring.most_bytes // 3 - self._checkpoint_bytes, shared=True)
             self._checkpoint_bytes += len(content)
             yield block(Kind.ROWS, content)
             if (rows := rows + len(piece[1])) >= PIECE_ROWS:
@@ -121,18 +119,32 @@ class Writer:
         return min(max(self._file_bytes, 2 * self._checkpoint_bytes), self._ring.most_bytes // 2)
 
     def _leave_out(self, why: str, for_s: float, since: float) -> None:
-        self.left_out, self._until = why, time.monotonic() + for_s
-        self.gaps.append((since + time.time() - time.monotonic(), None, why))
-        self._plan_file()
+        """Write only times from now on; for so long that the next checkpoint stays within the share, too."""
+        self._until = time.monotonic() + max(for_s, self._checkpoint_s / self._share)
+        if why != self.left_out:
+            self._plan_file(why, since)
 
-    def _plan_file(self) -> None:
-        """What is written next goes into a new file. The tables are taken now, as lists of their rows, and encoded later."""
-        start, offset_s = time.thread_time(), time.time() - time.monotonic()
-        self._next = evolve(self._header, offset_s=offset_s, step=self._step, given=frozenset(self.given), left_out=self.left_out)
-        self._pieces, self._checkpoint_bytes = None, 0
-        if not self.left_out:
-            self._pieces = _pieces({name: list(self._machine.evaluator.read(name).values()) for name in self._tables})
-            self._checkpoint_s = time.thread_time() - start
+    def _plan_checkpoint(self, now: float) -> None:
+        """Take the tables now, as lists of their rows. They are encoded later, unless they would push all else out of the ring."""
+        start = time.thread_time()
+        tables = {name: list(self._machine.evaluator.read(name).values()) for name in self._tables}
+        fits = sum(map(_about_bytes, tables.values())) <= self._ring.most_bytes // 3
+        self._checkpoint_s = time.thread_time() - start
+        if fits:
+            self._plan_file("", now)
+            self._pieces = _pieces(tables)
+        else:
+            self._leave_out(LARGE_TABLES, REST_S, now)
+
+    def _plan_file(self, left_out: str, since: float) -> None:
+        """What is written next goes into a new file."""
+        offset_s = time.time() - time.monotonic()
+        if self.left_out:
+            self.gaps[-1] = self.gaps[-1][0], since + offset_s, self.left_out
+        if left_out:
+            self.gaps.append((since + offset_s, None, left_out))
+        self.left_out, self._pieces, self._checkpoint_bytes = left_out, None, 0
+        self._next = evolve(self._header, offset_s=offset_s, step=self._step, given=frozenset(self.given), left_out=left_out)
 
     def _append(self, data: bytes) -> None:
         if self._next is not None:
@@ -140,6 +152,11 @@ class Writer:
             self._ring.write(MAGIC + block(Kind.HEADER, dumps(self._next.plain())))
             self._next = None
         self._ring.write(data)
+
+
+def _about_bytes(rows: list[PlainRow]) -> int:
+    sample = rows[:: len(rows) // SAMPLE_ROWS + 1]
+    return len(dumps(sample, shared=True)) * len(rows) // len(sample) if rows else 0
 
 
 def _pieces(tables: dict[str, list[PlainRow]]) -> Iterator[tuple[str, list[PlainRow]]]:

@@ -23,7 +23,7 @@ the next one, for `Limits.delay_s` at most.
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from bloompy.base.limits import Limits
@@ -106,7 +106,7 @@ class Driver:
         self.counters.frames_received += 1
         self.take_in(self._codec.decode(frame, lambda reason, error: self.refuse(peer, reason, error)), peer, frame)
 
-    def take_in(self, letters: Collection[tuple[str, list[PlainRow]]], peer: str, frame: bytes | None = None) -> None:
+    def take_in(self, letters: list[tuple[str, list[PlainRow]]], peer: str, frame: bytes | None = None) -> None:
         """Have rows of channels, which fit, wait in the mailbox. A peer in the same event loop needs no frame."""
         if self.recorder is not None:
             self.recorder.came(peer, frame, letters)

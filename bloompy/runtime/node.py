@@ -247,7 +247,7 @@ class Node(Generic[P]):
         """Pass all rows for an address to `take`. Return a function that takes the rows of that peer (see `Peer.stay_at`)."""
         driver = self._running()
         driver.outbox.near[address] = take
-        return lambda letters: driver.take_in(letters.items(), address)
+        return lambda letters: driver.take_in([*letters.items()], address)
 
     def dismiss(self, address: str) -> None:
         """End what `admit` began for this address."""
