@@ -57,6 +57,8 @@ def test_a_simulation_tells_who_led_who_was_down_and_who_did_how_much(sim: Simul
         assert sum(ticks for _, ticks, *_ in one["moments"]) == sim[name].tick_count
     frames = sum(row[2] for one in nodes.values() for row in one["moments"])
     assert frames == len([event for event in sim.trace.events if event.kind == "send"])
+    stories = [one["title"] for one in view.answer("stories", {})]
+    assert (stories[0], set(stories[1:3]), stories[3:]) == ("a is back", {"b became the leader", "a went down"}, ["a became the leader"])
     at = round(1 / told["moment_s"])
     assert {to: round(rate) for by, to, rate in view.answer("links", {"moment": str(at)}) if by == "b"} == {"a": 20, "p": 20}
 

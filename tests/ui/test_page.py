@@ -366,6 +366,7 @@ def test_a_simulated_cluster_has_rivers_and_leaves_out_the_figures_that_it_has_n
         expect(page.locator("h1")).to_have_text("✕ b is down for 0.5 s")
         expect(page.locator(".present .label")).to_have_text(["ticks/s", "messages"])
         expect(page.locator(".rivers .cross")).to_have_count(1)
+        expect(page.locator(".story b")).to_have_text(["b went down", "a became the leader"])
         page.locator(".head").first.click()
         expect(page.get_by_text("by new rows")).to_be_visible()  # its rules are not timed
         page.keyboard.press("Home")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import threading
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from itertools import takewhile
 from typing import Any
 
@@ -20,6 +20,8 @@ from bloompy.sim.events import Event
 from bloompy.sim.provenance import Cluster, Run
 from bloompy.sim.simulation import Simulation
 from bloompy.ui.cluster.history import History, Member
+from bloompy.ui.cluster.stories.teller import SHOWN
+from bloompy.ui.cluster.stories.telling import Story
 
 MOMENTS = 40
 """Most moments that a run is cut into: about as many as a picture shows at once."""
@@ -50,8 +52,9 @@ class Simulated:
         return {**self._read().told(0, self._sim.now), "silent": [], "missing": []}
 
     def stories(self) -> list[dict[str, Any]]:
-        """None: simulated nodes keep no notes. The view Run tells what happened."""
-        return []
+        """Who went down, came back, or became the leader; the latest of these, newest first."""
+        found = [story for one in self._read().members.values() for story in _stories(one)]
+        return [story.told() for story in sorted(found, key=lambda one: -one.at)[:SHOWN]]
 
     def links(self, moment: int) -> list[tuple[str, str, float]]:
         """Who sent how many frames a second to whom."""
@@ -176,6 +179,18 @@ def _history(sim: Simulation, events: list[Event]) -> History:
         if event.node in history.members:
             _take(history, history.members[event.node], event, leaders.get(event.node))
     return history
+
+
+def _stories(one: Member) -> Iterator[Story]:
+    for number, (since, until) in enumerate(one.downs):
+        at = since or 0.0
+        yield Story(f"down {one.id} {number}", "down", at, until, f"{one.name} went down", nodes=[one.id])
+        if until is not None:
+            lasted = [f"It was down for {until - at:.3g} s"]
+            yield Story(f"back {one.id} {number}", "back", until, until, f"{one.name} is back", lasted, [one.id], wrong=False)
+    for number, (since, _) in enumerate(one.leads):
+        at = since or 0.0
+        yield Story(f"leads {one.id} {number}", "leads", at, at, f"{one.name} became the leader", nodes=[one.id], wrong=False)
 
 
 def _take(history: History, one: Member, event: Event, leader: _Leader | None) -> None:

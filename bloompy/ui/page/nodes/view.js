@@ -51,9 +51,7 @@ async function askLinks() {
   const chosen = my.moment, found = await ask("nodes/links", { moment: moment() });
   if (chosen === my.moment) links = found;
 }
-async function askStories() {
-  try { stories = await ask("nodes/stories"); } catch (error) { if (error === null || error instanceof Error) throw error; }
-}
+async function askStories() { stories = await ask("nodes/stories"); }
 async function refresh() {
   show();
   try { await Promise.all([askLinks(), askServer()]); } catch (error) { if (error instanceof Error) throw error; }
