@@ -233,6 +233,11 @@ class Codegen:
             self._let_runners_count()
         return self._tally
 
+    def before_tally(self) -> Callable[[], object] | None:
+        """The slow part of the first call of `tally`, which another thread may do beside the ticks; None if there is none."""
+        prepared = self._prepared
+        return None if self._whole is None or "whole_counting" in vars(prepared) else lambda: prepared.whole_counting
+
     def _let_runners_count(self) -> None:
         if self._tally is not None:
             for fixpoint in self._fixpoints:

@@ -132,6 +132,11 @@ class Machine:
             self._counting = True
             return tally
 
+    def before_tally(self) -> Callable[[], object] | None:
+        """What the first call of `tally` would have to compile, as a function for another thread; None if it is quick."""
+        before = getattr(self.evaluator, "before_tally", None)
+        return before() if before else None
+
     def move(self, me: str) -> None:
         """Set the node's address, which is known only when it listens. Before the first tick only."""
         if self.step:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from functools import partial
+from threading import Thread
 from time import monotonic, thread_time
 from typing import TYPE_CHECKING, Any
 
@@ -72,6 +73,7 @@ class Looking:
         self._program, self._counters, self._machine = program, counters, machine_of(program)
         self._recent: Recent | None = None
         self._reasons: Reasons | None = None
+        self._compiling: Thread | None = None
         self._thrift, self._watched_until = Thrift(), 0.0
         self._own, self._since = watch, watch.began
         leader = getattr(type(program), "__leader__", None)
@@ -98,7 +100,7 @@ class Looking:
             case "view":
                 return self._thrift.answer(f"view {given.get('view')}", given, self._view)
             case "counts":  # never an old answer: `bloompy top` subtracts two
-                return as_json(self._counts())
+                return as_json(self._counts()) if (slow := self._machine.before_tally()) is None else partial(self._counts_after, slow)
             case "find":
                 return self._find(given)
             case "why":
@@ -129,7 +131,19 @@ class Looking:
         assert self._recent is not None
         program, evaluator = self._machine.program, self._machine.evaluator
         shown = tables(program, evaluator.read, self._recent, now, given.get("table", ""), self._own.veil)
-        return {**shown, "rules": rules(evaluator), "counts": busy_rules(self._machine)}
+        return {**shown, "rules": rules(evaluator), "counts": busy_rules(self._machine) if self._can_count() else None}
+
+    def _can_count(self) -> bool:
+        """Whether the code that counts is compiled. A thread does that: it takes so long that a leader would lose its place."""
+        slow = self._machine.before_tally()
+        if slow is not None and self._compiling is None:
+            self._compiling = Thread(target=slow, name="bloompy counts", daemon=True)
+            self._compiling.start()
+        return slow is None
+
+    def _counts_after(self, slow: Callable[[], object]) -> bytes:
+        slow()
+        return as_json(self._counts())
 
     def _counts(self) -> Any:
         """Place, operator, label and new rows of each rule, and `since` when the node runs."""

@@ -5,14 +5,18 @@
 from __future__ import annotations
 
 import json
+import threading
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from itertools import count
 from typing import Any
 
+import anyio
 import pytest
 
 from bloompy import Bloom, Node, channel, row, rule, table
+from bloompy.engine import codegen
+from bloompy.engine.functions.whole import Writer
 from bloompy.errors import UsageError
 from bloompy.runtime.instance import find, key_of_json
 from bloompy.runtime.looking import Thrift
@@ -144,3 +148,28 @@ def test_a_pace_keeps_what_was_done_in_each_half_second() -> None:
     assert pace.after(0) == [(200, 3, {"a": 2}, 0, False), (214, 2, {}, 0, False), (198, 1, {}, 0, True)]
     assert pace.after(200) == [(214, 2, {}, 0, False)]
     assert (pace.look(6), pace.since) == (100.0, 100.0)
+
+
+@pytest.mark.parametrize("question", ["tables", "counts"])
+async def test_the_code_that_counts_is_compiled_beside_the_ticks(question: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """For a NameNode that takes half a second, in which a leader would be deposed."""
+
+    class Fresh(Shelf):
+        own = table(f"{question}: int")  # a program whose code nobody has compiled yet
+
+    monkeypatch.setattr(codegen, "WARM", 0)
+    async with Node(Fresh(), "127.0.0.1:0") as node, Node(Shelf(), "127.0.0.1:0") as client, watching() as ask:
+        for number in range(3):
+            await client.call("put", (node.address, client.address, "n", number), reply="done")
+        written, threads = Writer.written, []
+
+        def noted(self: Writer) -> Any:
+            threads.append(threading.current_thread())
+            return written(self)
+
+        monkeypatch.setattr(Writer, "written", noted)
+        with anyio.fail_after(20):
+            while (await ask(node.address, question))["rules" if question == "counts" else "counts"] is None:
+                await anyio.sleep(0.01)
+    assert threads
+    assert threading.current_thread() not in threads

@@ -421,6 +421,11 @@ def test_the_page_says_what_is_wrong_and_goes_to_what_happened(page: Page) -> No
         expect(headline).to_have_text("All servers are up, some requests are slow")
         expect(page.locator(".request").first).to_contain_text(f"stat {EVIL}boss1.5 s")
         with staged.lock:
+            boss["knows"][0][2] = stage.now
+            stage.run(2)
+        expect(headline).to_contain_text("boss counts a-till1 as gone since")
+        expect(page.locator(".said p")).to_contain_text("a-till1 still answers this page")
+        with staged.lock:
             stage.kill("a:1")
             story = {"id": "1", "at": stage.now, "until": None, "open": True, "mark": "down", "wrong": True, "text": EVIL}
             spell = {"at": stage.now + 1, "until": None, "open": True, "title": "33 chunks have one copy left"}

@@ -1,6 +1,8 @@
 /* ---- nodes: the panel while no server is selected: what happened, the slowest requests, and what is not recorded */
 
-const SIGNS = { down: "✕", back: "○", leads: "▮", short: "−", slow: "‖" };
+const SIGNS = { down: "✕", back: "○", leads: "▮", short: "−", slow: "●" };
+/** The same sign as in the picture: a server whose process went on has not gone down. */
+const signOf = (story) => (/^(still|silent) /.test(story.id) ? "‖" : SIGNS[story.mark] || "·");
 
 /** A line of a list that takes the picture to a moment, and back to the present if it is chosen again. Links in it do only their own work. */
 function item(key, kind, n, ...children) {
@@ -17,7 +19,7 @@ function stamp(time) {
 /** One story of "What happened". */
 function storyItem(story) {
   const key = `story:${story.id}`, n = momentAt(story.at), old = n < told.first && my.item === key ? h("p", {}, `The picture reaches back only to ${clock(told.first * told.moment_s)}.`) : null;
-  return item(key, `story${story.wrong ? " wrong" : ""}`, n < told.first ? Infinity : n, stamp(story.at), h("span", { class: "sign" }, SIGNS[story.mark] || "·"), h("div", {}, h("b", {}, plain(story.title)), h("p", {}, plain(story.text || "")), old));
+  return item(key, `story${story.wrong ? " wrong" : ""}`, n < told.first ? Infinity : n, stamp(story.at), h("span", { class: "sign" }, signOf(story)), h("div", {}, h("b", {}, plain(story.title)), h("p", {}, plain(story.text || "")), old));
 }
 
 const requestKey = (request) => `request:${request.server.id}:${request.moment}`;

@@ -41,7 +41,7 @@ function holdings(one) {
       all.length > shown.length ? h("button", { class: "act", "data-key": "act:more", style: "border-color:transparent;background:none", onclick: () => { my.many = true; show(); } }, h("span", { class: "none" }, `and ${all.length - shown.length} more`)) : null)),
     table ? h("div", { class: "part" }, rowsOf(table)) : null,
     my.why ? h("div", { class: "part" }, h("h3", {}, "Why"), my.why.said ? h("p", { class: "none" }, my.why.said, my.why.hint ? [": ", h("code", {}, my.why.hint)] : null) : h("ul", { class: "why" }, why(my.why, my.why.root, { fold: 3 }))) : null,
-    h("div", { class: "part" }, h("h3", {}, "Rules", h("small", {}, rules ? "by time" : "by new rows")), meters(rules || counts || []), rules ? null : h("p", { class: "none" }, "To see times, create the program with ", h("code", {}, "profile=True"), ", or start its command with ", h("code", {}, "--set profile=1"), "."))];
+    h("div", { class: "part" }, h("h3", {}, "Rules", h("small", {}, rules ? "by time" : "by new rows")), rules || counts ? meters(rules || counts) : h("p", { class: "none" }, "Counting begins in a moment."), rules ? null : h("p", { class: "none" }, "To see times, create the program with ", h("code", {}, "profile=True"), ", or start its command with ", h("code", {}, "--set profile=1"), "."))];
 }
 
 function rowsOf(table) {

@@ -8,7 +8,8 @@ function listed(names, most = 3) {
 }
 const namesOf = (some) => listed(some.map((one) => plain(one.name)).sort(BY_NAME.compare));
 const sinceThen = (time) => lasting(told.live ? Math.max(1, Math.round(when() - time)) : when() - time);
-const countedAsGone = ({ gone: [by, since], name }) => `${plain(by)} counts ${plain(name)} as gone${since ? ` since ${clock(since)}` : ""}`;
+const countsAsGone = ({ gone: [, since], name }) => `counts ${plain(name)} as gone${since ? ` since ${clock(since)}` : ""}`;
+const countedAsGone = (one) => `${plain(one.gone[0])} ${countsAsGone(one)}`;
 const gapText = ([since, until, why]) => `${until && until < Infinity ? `was not recorded from ${clock(since)} to ${clock(until)}` : `is not recorded since ${clock(since)}`}${why ? `: ${why}` : ""}`;
 
 /** What is so at the selected time. */
@@ -47,10 +48,12 @@ function headline(found) {
 function details(found) {
   const { t, all, down, leaders, headless, cutOff, silent, missing, slow } = found, last = stories.find((one) => one.wrong && !one.open && (one.until ?? one.at) <= t);
   const each = (some) => some.slice(0, 3).map((one) => [strong(plain(one.name)), ` ${within(one.downs, t) ? "is down" : "has not answered"} for ${sinceThen(away(one, t)[0])}. `]), gone = my.moment === null && down.length === 1 && down[0].gone;
-  const trouble = [down.length > 1 || headless.length ? each(down) : null, gone ? `${countedAsGone(down[0])}. ` : null, cutOff.length ? [strong(namesOf(cutOff)), ` still ${cutOff.length > 1 ? "answer" : "answers"} this page. `] : null,
+  const heard = cutOff.filter((one) => one.until * told.moment_s > one.gone[1]); // else the page may be about to miss it, too
+  const byLeader = gone && leaders.length === 1 && leaders[0].name === gone[0];
+  const trouble = [down.length > 1 || headless.length ? each(down) : null, gone && !byLeader ? `${countedAsGone(down[0])}. ` : null, heard.length ? [strong(namesOf(heard)), ` still ${heard.length > 1 ? "answer" : "answers"} this page. `] : null,
     silent.map(([address, why]) => (why ? [strong(address), `: ${why.replace(/[^.?]$/, "$&.")} `] : null)), missing.slice(0, 2).map(([address, kind, gone_s]) => `${kind} ${address} is down for ${lasting(gone_s)}. `),
     slow?.s >= SLOW_S ? [strong(clip(plain(slow.text), 60)), ` took ${took(slow.s)}. `] : null].flat(3).filter(Boolean);
-  const leading = leaders.length ? [strong(namesOf(leaders)), leaders.length > 1 ? " lead. " : " leads. "] : down.length ? (down.length < all.length && !headless.length ? "The others are up. " : "") : all.length > 1 ? `${all.length > 2 ? `All ${all.length}` : "Both"} servers are up. ` : [strong(namesOf(all)), " is up. "];
+  const leading = leaders.length ? [strong(namesOf(leaders)), leaders.length > 1 ? " lead. " : byLeader ? ` leads, and ${countsAsGone(down[0])}. ` : " leads. "] : down.length ? (down.length < all.length && !headless.length ? "The others are up. " : "") : cutOff.length ? "" : all.length > 1 ? `${all.length > 2 ? `All ${all.length}` : "Both"} servers are up. ` : [strong(namesOf(all)), " is up. "];
   return within(told.unseen, t) || isUnknown(found) ? "A server remembers its last three minutes, and nothing from before it started." : [trouble, leading, last && !trouble.length && !down.length ? `${sinceThen(last.at)} ago: ${last.title}.` : null];
 }
 
