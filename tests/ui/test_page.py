@@ -16,6 +16,7 @@ import pytest
 from bloompy import Bloom, Node, interface, rule, table
 from bloompy.notebook.questions import answer
 from bloompy.sim import Simulation
+from bloompy.tools.tour.protocols.network import wired
 from bloompy.ui import save, show
 from bloompy.ui.cluster.site import cluster_site
 from bloompy.ui.entrance import PUBLIC, Entrance, with_key
@@ -28,7 +29,6 @@ from tests.sim.lineage.programs.routes import joined
 from tests.sim.programs import Broadcast
 from tests.ui.browser import Page, browser, expect
 from tests.ui.cluster import Clerk, Porter, running
-from tests.ui.run.networks import five_nodes
 from tests.ui.run.orders import LAMP, lost, ordering
 from tests.ui.stage import START, Stage, shop
 
@@ -93,7 +93,7 @@ def test_a_page_whose_server_has_gone_says_so_and_comes_back(page: Page) -> None
         url = server.url
         page.goto(url)
         expect(page.locator("h1")).to_be_visible()
-    expect(page.locator("#state")).to_contain_text("no answer for")
+    page.wait_for_function("() => { answered -= 1000; standing(); return $('state').textContent.includes('no answer for'); }")  # seconds pass
     with BackgroundServer(WebServer(site(live=True), url.removeprefix("http://").strip("/"))):
         expect(page.locator("#state")).to_have_text("live, <b>here</b>")
 
@@ -222,7 +222,7 @@ def test_a_link_is_cut_and_the_rows_that_went_tell_why(page: Page) -> None:
 
 @pytest.mark.slow  # why a row expired takes seconds
 def test_orders_lead_to_the_end_of_the_run(page: Page) -> None:
-    with show(five_nodes()) as shown:
+    with show(wired()) as shown:
         page.goto(f"{shown.url}#run")
         expect(page.locator(".who")).to_contain_text("0.007 s")  # where the page opens: the routes were found then
         expect(page.locator("h3", has_text="In flight")).to_have_count(0)
@@ -281,7 +281,7 @@ def test_the_cell_of_a_notebook_steps_its_run_by_hand(page: Page) -> None:
 
 
 def test_the_tour_begins_with_a_map_on_which_links_are_cut_and_mended(page: Page) -> None:
-    sim = five_nodes()
+    sim = wired()
     head, below, used = page.locator("h1"), page.locator(".said p"), page.locator(".wire.used")
     with show(sim) as shown:
         page.goto(shown.url)

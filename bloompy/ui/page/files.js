@@ -48,16 +48,17 @@ VIEWS.files = (() => {
   }
 
   /* Sizes of directories: a NameNode with many files adds up a part of them for each answer (`bloompy_fs/seen/sizes.py`). */
-  let adding = { place: "", part: 0, parts: [], whole: null };
+  const REST_MS = 3000; // for each further part of a round, until the next round: most looks of a page then add up nothing
+  let adding = { place: "" };
 
   /** Ask what there is. The answer has the sizes of the last whole round through the parts, if there was one. */
   async function look(more) {
     const place = JSON.stringify([my.in, more.at]);
-    if (adding.place !== place) adding = { place, part: 0, parts: [], whole: null };
-    const own = adding, part = own.part, now = together(await ask("files/now", question({ ...more, part: part || undefined })));
-    if (part === own.part) { // else the answer to an earlier question has brought this part
+    if (adding.place !== place) adding = { place, part: 0, parts: [], whole: null, next: 0 };
+    const own = adding, part = Date.now() < own.next ? "none" : own.part, now = together(await ask("files/now", question({ ...more, part: part || undefined })));
+    if (part === own.part && Date.now() >= own.next) { // else the page rests, or an earlier answer has brought this part
       own.parts.push(...now.sizes); own.part++;
-      if (now.sizes.every((one) => own.part >= one.parts)) Object.assign(own, { part: 0, parts: [], whole: own.parts.length ? own.parts : null });
+      if (now.sizes.every((one) => own.part >= one.parts)) Object.assign(own, { part: 0, parts: [], whole: own.parts.length ? own.parts : null, next: Date.now() + REST_MS * (own.part - 1) });
     }
     return simulated && own.part ? look(more) : { ...now, sizes: own.whole };
   }

@@ -10,9 +10,9 @@ import pytest
 
 from bloompy.errors import BloomError
 from bloompy.sim import Simulation
+from bloompy.tools.tour.protocols.network import wired
 from bloompy.ui.run.map import MapView
 from tests.sim.programs import Broadcast
-from tests.ui.run.networks import five_nodes
 
 
 def now(view: MapView) -> Any:
@@ -22,7 +22,7 @@ def now(view: MapView) -> Any:
 
 
 def test_the_map_has_the_routes_that_the_nodes_have() -> None:
-    sim, random, cut = five_nodes(), Random(1), set[int]()
+    sim, random, cut = wired(), Random(1), set[int]()
     view = MapView(sim)
     links = [one["ends"] for one in now(view)["links"]]
     assert ["".join(ends) for ends in links] == ["ab", "ad", "bc", "cd", "de"]
@@ -58,7 +58,7 @@ def test_a_mended_link_leaves_all_others_as_they_were() -> None:
 
 
 def test_what_makes_no_sense_changes_nothing() -> None:
-    sim = five_nodes()
+    sim = wired()
     view = MapView(sim)
     for order, given in (("crash", {"node": "a"}), ("cut", {"node": "a", "peer": "z"}), ("mend", {"node": "a"}), ("cut", {"node": "a", "peer": "a"})):
         with pytest.raises(BloomError):
@@ -70,7 +70,7 @@ def test_what_makes_no_sense_changes_nothing() -> None:
 
 
 def test_a_run_that_fails_on_the_map_says_so_and_stops() -> None:
-    sim = five_nodes()
+    sim = wired()
     view = MapView(sim)
     assert view.comes_first
     sim["a"].wire.insert(("e", -1))

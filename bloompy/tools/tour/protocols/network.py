@@ -22,10 +22,16 @@ class Network(Links):  # Links has `node` and `link`: who is there, and which of
 
 WIRES = {("a", "b"): 1, ("b", "c"): 1, ("c", "d"): 1, ("a", "d"): 5, ("d", "e"): 1}
 
-network = Simulation()
-for name in "abcde":
-    network.add(Network, name, beat_s=0.25, ttl_s=0.9)
-for (one, other), cost in WIRES.items():
-    network[one].wire.insert((other, cost))
-    network[other].wire.insert((one, cost))
-network.run(for_s=1)
+
+def wired() -> Simulation:
+    sim = Simulation()
+    for name in "abcde":
+        sim.add(Network, name, beat_s=0.25, ttl_s=0.9)
+    for (one, other), cost in WIRES.items():
+        sim[one].wire.insert((other, cost))
+        sim[other].wire.insert((one, cost))
+    sim.run(for_s=1)
+    return sim
+
+
+network = wired()
