@@ -33,9 +33,10 @@ def sizes(read: Read, directory: int, part: int, shown: Iterable[str]) -> dict[s
     """
     fsize, by_id, unfinished = read("fsize"), read("by_id"), read("unfinished")
     own: dict[int, int] = {}
-    for fid, size in islice(fsize.values(), min(part * PART, len(fsize)), min((part + 1) * PART, len(fsize))):
+    # By keys: if the sizes are stored as columns, `values()` would build all rows.
+    for fid in islice(fsize, min(part * PART, len(fsize)), min((part + 1) * PART, len(fsize))):
         if (row := by_id.get(fid)) is not None and fid not in unfinished:
-            own[row[1]] = own.get(row[1], 0) + size
+            own[row[1]] = own.get(row[1], 0) + fsize[fid][1]
     total, of, tops = own.pop(directory, 0), dict[str, int](), {ROOT: ""}
     for parent, size in own.items():
         if name := _top(read, parent, directory, tops):
