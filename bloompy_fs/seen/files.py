@@ -35,7 +35,7 @@ def files(read: Read, given: Mapping[str, str]) -> dict[str, Any]:
     Args:
         read: gives the rows of a collection by key.
         given: "brief" for the figures alone. "in": a directory; "from": how many rows come before the window; "file" and "chunk": what is
-            selected; "part": of which files the sizes are added up, or "none".
+            selected; "part": of which files the sizes are added up.
 
     Returns:
         figures and DataNodes; "writers" and "clients", as `people` tells them; "rows": files that are short first, then the others, or the
@@ -60,8 +60,7 @@ def files(read: Read, given: Mapping[str, str]) -> dict[str, Any]:
     selected = tree.find(given["file"]) if given.get("file") else None
     found |= {"in": place, "from": first, "total": window.total, "rows": rows, "partly": found["short"] > LOOKED_AT}
     found["file"] = describe.file(selected[0], given["file"]) if selected and not selected[1] else None
-    if given.get("part") != "none":
-        found["sizes"] = sizes(read, at[0], number(given, "part"), (name_of(path) for path, _, is_dir in window.rows if is_dir))
+    found["sizes"] = sizes(read, at[0], number(given, "part"), (name_of(path) for path, _, is_dir in window.rows if is_dir))
     found |= {"writers": writers(read, tree), "clients": clients(read, found["time"])}
     found["why"] = why_short(read, chunk) if (chunk := _asked(read, given, found)) is not None else None
     return found

@@ -12,7 +12,7 @@ from typing import Any
 from bloompy.runtime.instance import Read
 from bloompy_fs.terms.paths import ROOT
 
-PART = 5_000
+PART = 10_000
 """So many files are added up in one look."""
 NAMED = 500
 """If a part has files in more directories than this, it names only those that the page shows."""

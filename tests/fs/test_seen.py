@@ -175,7 +175,6 @@ def test_the_parts_add_up_to_the_sizes_of_directories(cluster: Shown, monkeypatc
     for place, inner, chunks, below in (("/", "logs", 6, 5), ("/logs", "old", 5, 1)):
         count = files(cluster.read, {"in": place})["sizes"]["parts"]
         parts = [files(cluster.read, {"in": place, "part": str(number)})["sizes"] for number in (*range(count + 1), 10**17)]
-        assert "sizes" not in files(cluster.read, {"in": place, "part": "none"})
         assert count == -(-len(FILES) // part)
         assert sum(one["total"] for one in parts) == chunks * CHUNK
         assert {name for one in parts for name, _ in one["of"]} == {inner}

@@ -48,17 +48,16 @@ VIEWS.files = (() => {
   }
 
   /* Sizes of directories: a NameNode with many files adds up a part of them for each answer (`bloompy_fs/seen/sizes.py`). */
-  const REST_MS = 3000; // for each further part of a round, until the next round: most looks of a page then add up nothing
   let adding = { place: "" };
 
   /** Ask what there is. The answer has the sizes of the last whole round through the parts, if there was one. */
   async function look(more) {
     const place = JSON.stringify([my.in, more.at]);
-    if (adding.place !== place) adding = { place, part: 0, parts: [], whole: null, next: 0 };
-    const own = adding, part = Date.now() < own.next ? "none" : own.part, now = together(await ask("files/now", question({ ...more, part: part || undefined })));
-    if (part === own.part && Date.now() >= own.next) { // else the page rests, or an earlier answer has brought this part
+    if (adding.place !== place) adding = { place, part: 0, parts: [], whole: null };
+    const own = adding, part = own.part, now = together(await ask("files/now", question({ ...more, part: part || undefined })));
+    if (part === own.part) { // else an earlier answer has brought this part
       own.parts.push(...now.sizes); own.part++;
-      if (now.sizes.every((one) => own.part >= one.parts)) Object.assign(own, { part: 0, parts: [], whole: own.parts.length ? own.parts : null, next: Date.now() + REST_MS * (own.part - 1) });
+      if (now.sizes.every((one) => own.part >= one.parts)) Object.assign(own, { part: 0, parts: [], whole: own.parts.length ? own.parts : null });
     }
     return simulated && own.part ? look(more) : { ...now, sizes: own.whole };
   }
@@ -196,7 +195,8 @@ VIEWS.files = (() => {
   }
 
   function panel() {
-    const now = here(), node = now.nodes.find((one) => one.id === my.node), names = (ids) => ids.map((id) => now.nodes.find((one) => one.id === id)?.label || id).sort().join(", ");
+    const now = here(), node = now.nodes.find((one) => one.id === my.node), brief = fitted(now.nodes.map((one) => [one.label, "DataNode"]), 8);
+    const names = (ids) => ids.map((id) => brief[now.nodes.findIndex((one) => one.id === id)] || id).sort().join(", ");
     if (node) {
       const rows = now.rows.filter((one) => one.shown).map((file) => ({ file, here: file.shown.filter((one) => one.on.includes(node.id)) })).filter((one) => one.here.length);
       return [h("div", { class: "who" }, h("h2", {}, node.label), h("span", {}, node.up && !node.silent ? `${bytes(node.used)} used, ${bytes(node.free)} free` : node.state)),
