@@ -75,6 +75,7 @@ class Driver:
         self.mailbox, self.calls = Mailbox(), Calls(machine.program)
         self.askers = Askers(machine)
         self.watch: Watch | None = None  # a live node has one
+        self.replies: dict[str, Callable[[list[PlainRow], int], None]] = {}  # by channel: told of its rows and their tick as they leave
         self.outbox = Outbox(machine.program, machine.me, transport, codec, counters, self.mailbox.put, self.set_aside, recorder)
         self._codec, self._clock, self._transport, self._store, self._limits = codec, clock, transport, store, limits
         self._on_failure = on_failure
@@ -373,10 +374,10 @@ class Driver:
             for channel, rows in tick.sent.items():
                 if channel in self._stdio:
                     self.show(rows)
+                elif channel in self.replies:
+                    self.replies[channel](rows, tick.step)
         if done:
             self.outbox.flush()
-            if self.watch is not None:
-                self.watch.left(done)
         if done and self.askers.answered:
             self.askers.release()
         for tick in done:

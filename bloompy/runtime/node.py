@@ -403,6 +403,7 @@ class Node(Generic[P]):
     def _begin_watch(self, driver: Driver) -> Watch:
         watch = driver.watch = Watch(type(self.program), self._machine, self.counters, self.about)
         watch.veil = veil_of(type(self.program), getattr(self._transport, "secret", None))
+        driver.replies = watch.requests.replies
         watch.start(LoopClock(self._machine.clock))
         if isinstance(self._transport, TcpTransport):
             own = self._transport.on_hang_up

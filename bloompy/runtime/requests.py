@@ -11,23 +11,24 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Callable, Iterator, Mapping
+from functools import partial
 from itertools import islice
 from operator import itemgetter
 from string import Formatter
-from typing import Any, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
 
 from attrs import frozen
 
 from bloompy.base.display import printable
-from bloompy.engine.tick import Batch, PlainRow, Tick
+from bloompy.engine.tick import Batch, PlainRow
 from bloompy.errors import UsageError
 from bloompy.ir.program import Program
 from bloompy.schema import Schema
 
-ALL_OF = 100
-"""In each half second, a node times the first so many requests."""
-APART_S = 0.01
-"""After these, it times those of one tick in so many seconds."""
+ALL_OF = 40
+"""A node times all requests while it has no more than these in a half second."""
+APART_S = 0.02
+"""A busier one times a few of one tick in so many seconds."""
 
 _OF_A_TICK = 4
 _WAITING = 1_000
@@ -37,6 +38,8 @@ _UNFIT = (LookupError, AttributeError, TypeError, ValueError, OverflowError, Rec
 _HINT = 'write __requests__ = {"request": "response"}, or {"request": ("response", "{op} {path}")} with columns of the request'
 
 Key: TypeAlias = Callable[[PlainRow], Any]
+Waiting: TypeAlias = dict[Any, tuple[PlainRow, float, int]]
+"""Requests by the columns that join them with replies, each with the time and number of its tick."""
 
 
 @frozen
@@ -74,8 +77,7 @@ class Kind:
         return key if len(key) <= _KEY else None
 
 
-@frozen
-class Timed:
+class Timed(NamedTuple):
     """A request that was answered.
 
     Attributes:
@@ -157,15 +159,19 @@ class Requests:
 
     Attributes:
         declared: whether the program names any requests.
+        replies: by channel, the function to call with its rows and the number of their tick, when they leave.
         count: how many answers have left.
         room: how many more requests to time in this half second, before sampling begins.
     """
 
     def __init__(self, kinds: list[Kind], clock: Callable[[], float], timed: Callable[[Timed], None]) -> None:
         self._clock, self._timed = clock, timed
-        self._kinds: list[tuple[Kind, dict[Any, tuple[PlainRow, float, int]]]] = [(kind, {}) for kind in kinds]
-        self._replies = {kind.reply: [one for one in self._kinds if one[0].reply == kind.reply] for kind in kinds}
+        self._kinds: list[tuple[Kind, Waiting]] = [(kind, {}) for kind in kinds]
+        self.replies: dict[str, Callable[[list[PlainRow], int], None]] = {
+            kind.reply: partial(self._leave, [one for one in self._kinds if one[0].reply == kind.reply]) for kind in kinds
+        }
         self.declared, self.count, self.room = bool(kinds), 0, ALL_OF
+        self._counted = 0
 
     @property
     def waiting(self) -> int:
@@ -185,30 +191,22 @@ class Requests:
                     _drop(waiting, len(waiting) - _WAITING)
         return found
 
-    def left(self, done: list[Tick]) -> None:
-        """The messages of these ticks have left."""
-        for reply, kinds in self._replies.items():
-            for tick in done:
-                if reply in tick.sent:
-                    rows = tick.sent[reply]
-                    for kind, waiting in kinds:
-                        if waiting:
-                            self._match(kind, waiting, rows, tick.step)
-                    self.count += len(rows)  # last, since a timed request may begin a new half second
-
-    def _match(self, kind: Kind, waiting: dict[Any, tuple[PlainRow, float, int]], rows: list[PlainRow], answered: int) -> None:
-        for key in filter(waiting.__contains__, map(kind.of_reply, rows)):
-            row, at, step = waiting.pop(key)
-            self._timed(Timed(kind, row, at, step, max(0.0, self._clock() - at), answered))
+    def _leave(self, kinds: list[tuple[Kind, Waiting]], rows: list[PlainRow], answered: int) -> None:
+        for kind, waiting in kinds:
+            if waiting:
+                for key in filter(waiting.__contains__, map(kind.of_reply, rows)):
+                    row, at, step = waiting.pop(key)
+                    self._timed(Timed(kind, row, at, step, max(0.0, self._clock() - at), answered))
+        self.count += len(rows)  # last, since a timed request may begin a new half second
 
     def renew(self, now: float) -> None:
         """Begin a new half second."""
-        self.room = ALL_OF
+        self.room, self._counted = 0 if self.count - self._counted > ALL_OF else ALL_OF, self.count
         for _, waiting in self._kinds:
             while waiting and now - next(iter(waiting.values()))[1] > _FORGOTTEN_S:
                 _drop(waiting, 1)
 
 
-def _drop(waiting: dict[Any, Any], count: int) -> None:
+def _drop(waiting: Waiting, count: int) -> None:
     for key in list(islice(waiting, count)):
         del waiting[key]

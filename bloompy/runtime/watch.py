@@ -1,6 +1,6 @@
 """A node's watch over itself, which is always on: it keeps the figures and the diary.
 
-The driver shows it a tick at most every 10 ms, and the first hundred requests of each half second. A timer does the rest four times a
+The driver shows it a tick every 20 ms, and all ticks while there are few requests. A timer does the rest four times a
 second; if that timer is late, the node has stood still.
 """
 
@@ -48,8 +48,8 @@ class Watch:
 
     Attributes:
         due: the driver calls `ticked` for ticks from this time on.
-        left: the driver calls it with ticks whose messages have left.
         veil: hides private values in what the node tells, if its program has any.
+        requests: the driver calls its `replies`.
 
     Raises:
         UsageError: if `__requests__`, `__stories__` or another declaration of the class does not fit its collections.
@@ -72,7 +72,6 @@ class Watch:
         self.requests = Requests(kinds_of(declaring, machine.program), machine.clock, self._timed)
         self._noticing = Noticing(declaring, machine.program, machine.me, lambda name: machine.evaluator.read(name), self.diary)
         self._data_bytes, self._known = Seldom(lambda: about.data_bytes()), Seldom(self._find_known)
-        self.left = self.requests.left
         self._has_work = self._noticing.has_work or self.requests.declared
         self.due = self._looks_at = -math.inf if self._has_work else math.inf
         self._timer: Timer | None = None

@@ -65,7 +65,8 @@ class Watched:
         if batch.now >= self.watch.due:
             self.watch.ticked(batch)
         self.now += takes_s
-        self.watch.left([tick])
+        if "answer" in tick.sent:
+            self.watch.requests.replies["answer"](tick.sent["answer"], tick.step)
 
     def wait(self, seconds: float) -> None:
         for _ in range(round(seconds / BEAT_S)):
@@ -111,16 +112,20 @@ def test_a_busy_node_counts_all_requests_and_times_some_from_all_of_the_half_sec
     one = Watched()
     for step in range(400):
         one.tick(*((10 * step + i, ("get", "k")) for i in range(10)), takes_s=0.001 if step < 300 else 0.0015)
-    assert len(one.watch._figures.timed) < 300
-    one.wait(0.5)
+    assert len(one.watch._figures.timed) < 150
+    one.wait(1)
     [(*_, requests, seconds, slowest)] = one.figures()
     assert (requests, len(seconds), set(seconds), slowest["s"]) == (4_000, 12, {0.001, 0.0015}, 0.0015)
+    one.now += 0.1
+    for number in range(5):  # the rush is over
+        one.tick((number, ("get", "k")))
+    assert len(one.watch._figures.timed) == 5
 
 
 def test_unanswered_requests_do_not_pile_up() -> None:
     one = Watched()
     one.desk.closed.insert(("for good",))
-    for second in range(40):
+    for second in range(100):
         one.tick(*((100 * second + i, "") for i in range(100)))
         one.wait(0.5)
     assert 1_000 <= one.watch.requests.waiting <= 2_000

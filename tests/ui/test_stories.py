@@ -153,6 +153,7 @@ def test_a_stopped_leader_is_never_down_and_never_back(scene: Scene) -> None:
     scene.n1.state = "runs"
     scene.n1.note("still", 1_005.1, 1_009.1, cpu_s=0.01, disk_s=0.0)
     scene.n1.end(scene.reign, 1_009.1)
+    scene.n1.note("slow", 1_005.1, 1_009.1, slowest={"text": "stat /a", "s": 4.0})  # n3 may have answered it
     scene.look(4)
     assert scene.told() == ["n1, the leader, stood still for 4.0 s. It used almost no processor time. n3 became the leader about 0.4 s later."]
 

@@ -52,6 +52,7 @@ def between(line: Line) -> Between:
 class Truth:
     def __init__(self, log: list[Line]) -> None:
         self.log, self.end = log, log[-1]["at"]
+        self._all: dict[tuple[str, str | None], list[Line]] = {}
         self.begun = next((one["at"] for one in self.all("begun")), self.end)
         self.processes = [self._process(one) for one in self.all("launch")]
         self.stops = [(one["server"], Between(one["since"], self._next(one, "continue", "kill")["at"])) for one in self.all("stop")]
@@ -59,7 +60,9 @@ class Truth:
         self.shortages = list(self._shortages())
 
     def all(self, what: str, server: str | None = None) -> list[Line]:
-        return [one for one in self.log if one["what"] == what and server in (None, one.get("server"))]
+        if (what, server) not in self._all:
+            self._all[what, server] = [one for one in self.log if one["what"] == what and server in (None, one.get("server"))]
+        return self._all[what, server]
 
     def _next(self, line: Line, *whats: str) -> Line:
         later = (one for one in self.log if one["what"] in whats and one["server"] == line["server"] and one["at"] >= line["at"])

@@ -145,7 +145,10 @@ class _Telling:
     # -- slow requests
 
     def _of_slow_requests(self, server: Server, life: Life) -> Iterator[Story]:
+        others = [one.at for one in self._reigns.among(server, life) if one.life is not life]
         for note in life.noted("slow"):
+            if any(note["at"] < at < note["until"] for at in others):
+                continue  # the client may have got its answer from the new leader long before
             slowest = note["slowest"]
             took = f"{slowest['text']} took {lasting(slowest['s'])}"
             if (outage := self._during(server, note)) is not None:
