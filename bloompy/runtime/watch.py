@@ -12,8 +12,6 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
-from attrs import evolve
-
 from bloompy.engine.machine import Machine
 from bloompy.engine.tick import Batch
 from bloompy.errors import BloomError
@@ -135,7 +133,7 @@ class Watch:
 
     def _timed(self, one: Timed) -> None:
         if self.veil is not None:
-            one = evolve(one, row=self.veil.row(one.kind.request, one.row))
+            one = one._replace(row=self.veil.row(one.kind.request, one.row))
         now = one.at + one.s
         self._turn(now)
         self._figures.timed.append(one)
