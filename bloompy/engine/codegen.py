@@ -351,8 +351,9 @@ class Codegen:
         except BaseException:
             self._roll_back()
             raise
-        before, ahead, self._held = self._held, self._ahead, held
-        self._pending, self._asked, self._ahead, self._again = pending, asked, moves, self._next
+        before, self._held = self._held, held
+        ahead, self._ahead = self._ahead, moves
+        self._pending, self._asked, self._again = pending, asked, self._next
         if self._watch is not None and self._watch.own:
             self._watch.settle()
         return self._finished(batch, before, ahead)
@@ -526,8 +527,8 @@ class Codegen:
 
     def _finished(self, batch: Batch, before: Held, ahead: Mapping[str, Moved]) -> Tick:
         told: list[Difference] = []
-        agenda, sent, emptied, now = self._agenda, self._sent, self._emptied, self._held
-        relations, lowered = self._relations, self._lowered  # as they are now: later ticks may lower the program anew
+        agenda, sent, emptied = self._agenda, self._sent, self._emptied
+        now, relations, lowered = self._held, self._relations, self._lowered  # as they are now: later ticks may lower the program anew
         passing: list[Relation] = []
         try:
             if self._tally is not None:

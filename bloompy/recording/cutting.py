@@ -134,7 +134,7 @@ class Cutter:
         waiting, self._untaken = self._untaken, []
         for frame, step in waiting:
             channel, rows = next(iter(frame.rows.items()), ("", []))
-            if rows and taken.get(channel, {}).get(rows[0], 0) > 0:
+            if rows and channel in taken and taken[channel][rows[0]] > 0:
                 frame.step = batch.step
                 taken[channel].subtract(rows)
             elif rows and batch.step <= step + _PATIENCE_TICKS:
