@@ -6,6 +6,7 @@ a reader first imports the programs, since rows may have values of their classes
 
 from __future__ import annotations
 
+import math
 import os
 import re
 import tempfile
@@ -39,6 +40,8 @@ class Incident:
             the program's name, parameters, version and rules.
         names: by address, what people call a server. A server that started again at another port has one name for both addresses.
         missing: by address, why a node's recording is not here.
+        since, until: the times of day that somebody asked for.
+        asked: whether the cluster was asked for its servers. Then all other peers are clients.
         reason: why a node saved it by itself, or "".
         programs: classes that the user named. They are not in the file.
     """
@@ -46,6 +49,9 @@ class Incident:
     windows: Sequence[Window]
     names: Mapping[str, str] = Factory(dict)
     missing: Mapping[str, str] = Factory(dict)
+    since: float = -math.inf
+    until: float = math.inf
+    asked: bool = False
     reason: str = ""
     programs: Sequence[type[Bloom]] = field(default=(), converter=tuple)
 
@@ -84,7 +90,7 @@ class Incident:
             "windows": [dumps(window.plain()) for window in self.windows],
             "names": dict(self.names),
             "missing": dict(self.missing),
-            "reason": self.reason,
+            **{name: getattr(self, name) for name in ("since", "until", "asked", "reason")},
         }
         return MAGIC + zlib.compress(dumps(plain), 3)
 
@@ -109,7 +115,8 @@ class Incident:
     def _of(cls, plain: Mapping[str, Any], programs: Sequence[type[Bloom]]) -> Incident:
         import_own(plain["modules"])
         windows = [Window.from_plain(loads(one)) for one in plain["windows"]]
-        return cls(windows, dict(plain["names"]), dict(plain["missing"]), str(plain["reason"]), programs)
+        about = float(plain["since"]), float(plain["until"]), bool(plain["asked"]), str(plain["reason"])
+        return cls(windows, dict(plain["names"]), dict(plain["missing"]), *about, programs)
 
 
 def _content(path: Path) -> bytes:

@@ -21,7 +21,8 @@ if TYPE_CHECKING:
     from bloompy.sim.events import Event, Partition
 
 Fate: TypeAlias = Literal["arrived", "lost", "refused", "held", "under way"]
-Kind: TypeAlias = Literal["tick", "arrival", "lost", "send", "start", "crash", "restart", "stop", "fault", "operation", "failure"]
+Kind: TypeAlias = Literal["tick", "arrival", "lost", "send", "start", "crash", "restart", "stop", "fault", "operation", "failure", "begin"]
+"""At a "begin", the recording of a node begins that runs already."""
 
 SHOWN_CHANGES = 4
 """How many changes of tables are told beside a tick."""
@@ -44,6 +45,7 @@ class Arrow:
         again: a second copy.
         was_held: somebody held it back for a while.
         why: of its loss, in words.
+        about: nobody knows how long it took.
     """
 
     frame: int
@@ -56,6 +58,7 @@ class Arrow:
     again: bool = False
     was_held: bool = False
     why: str = ""
+    about: bool = False
 
 
 @define(eq=False)
@@ -97,8 +100,8 @@ class Moment:
 
     @property
     def idle(self) -> bool:
-        """A tick that nothing came of."""
-        return self.kind == "tick" and not (self.arrivals or self.sends or self.changes)
+        """A tick that nothing came of, or the mere beginning of a recording."""
+        return self.kind in ("tick", "begin") and not (self.arrivals or self.sends or self.changes)
 
 
 @frozen(eq=False)
@@ -225,14 +228,14 @@ def tell(
         failure: what ended the run, if the trace does not say.
         partitions: that there were.
     """
-    teller = _Teller(programs or {}, frozenset(without))
+    teller = Teller(programs or {}, frozenset(without))
     for event in events:
         teller.take(event)
     cuts = [Cut((tuple(sorted(one.group)), tuple(sorted(one.other))), one.one_way, one.start, one.end) for one in partitions]
     return teller.story(failure, cuts)
 
 
-class _Teller:
+class Teller:
     """Takes events one by one."""
 
     def __init__(self, programs: Mapping[str, Program], without: frozenset[str]) -> None:
@@ -342,14 +345,20 @@ class _Teller:
         rows = self.rows(event)
         if event.rows and not rows:
             return
+        begin = self.sender(event)
+        arrow = Arrow(event.frame, event.node, event.peer, rows, begin)
+        if begin is not None:
+            begin.sends.append(arrow)
+        self.arrows.append(arrow)
+        self.open.setdefault(event.frame, []).append(arrow)
+
+    def sender(self, event: Event) -> Moment | None:
+        """The moment at which a frame leaves."""
         begin = self.last.get(event.node)
         if begin is None or begin.time != event.time or begin.kind not in ("tick", "send", "operation"):
             begin = self.moment(event, "send")
-        arrow = Arrow(event.frame, event.node, event.peer, rows, begin)
-        begin.sends.append(arrow)
         begin.no = event.no
-        self.arrows.append(arrow)
-        self.open.setdefault(event.frame, []).append(arrow)
+        return begin
 
     def duplicate(self, event: Event) -> None:
         """A second copy leaves."""

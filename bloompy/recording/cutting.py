@@ -9,7 +9,7 @@ from attrs import evolve
 
 from bloompy.engine.tick import Batch
 from bloompy.recording.header import Header
-from bloompy.recording.notes import CAME, ENDED, FAILED, TICK, WAIT, WENT, Note, changes_of
+from bloompy.recording.notes import CAME, ENDED, FAILED, LEADS, TICK, WAIT, WENT, Note, changes_of
 from bloompy.recording.records import Failure, Frame, Ticked, Wait
 from bloompy.recording.window import Tables, Window
 from bloompy.schema import PlainRow
@@ -33,6 +33,7 @@ class Cutter:
     def __init__(self, header: Header, tables: Tables, since: float, until: float) -> None:
         self._header, self._tables, self._since, self._until = header, tables, since, until
         self.step, self._given = header.step, set(header.given)
+        self._leads = header.leads
         self._window: Window | None = None
         self._before: list[Note] = []  # from the last tick before the window on
         self._unsent: dict[tuple[str, str], tuple[int, list[PlainRow]]] = {}
@@ -61,12 +62,14 @@ class Cutter:
                 if earlier[0] == TICK and len(earlier) > 5:
                     self._given.update(earlier[7])
                     self._apply(earlier[9])
+                elif earlier[0] == LEADS:
+                    self._leads = earlier[3]
             self._before.clear()
         self._before.append(note)
 
     def _begin(self) -> Window:
         step = next((note[1] - 1 for note in self._before if note[0] == TICK), self._header.step)
-        header = evolve(self._header, step=step, given=frozenset(self._given))
+        header = evolve(self._header, step=step, given=frozenset(self._given), leads=self._leads)
         self._window = Window(header, {name: dict(rows) for name, rows in self._tables.items()})
         for note in self._before:
             self._add(self._window, note)
@@ -86,6 +89,8 @@ class Cutter:
             window.failures.append(Failure(self._batch(note), note[2] + offset_s, note[3] + offset_s, note[4]))
         elif tag == ENDED:
             window.ended = note[1] + offset_s, note[2]
+        elif tag == LEADS:
+            window.reigns.append(note[2:])
 
     # -- ticks
 

@@ -55,6 +55,7 @@ class Header:
         step: the last tick before the file. The checkpoint has the tables as that tick left them.
         given: the collections that had got rows from outside by then. That changes what rules send: see "Standing and transient" in
             `docs/meaning.md`.
+        leads: whether the node was the leader then. The rows that say so are usually those of a view, which is not recorded.
         left_out: why the file has only times, and no rows. "" if it has rows.
         private: the params, and the columns as "collection.column", that have keyed hashes in place of their values, or of parts of them.
     """
@@ -73,6 +74,7 @@ class Header:
     offset_s: float = 0.0
     step: int = 0
     given: frozenset[str] = frozenset()
+    leads: bool = False
     left_out: str = ""
     private: tuple[str, ...] = ()
 

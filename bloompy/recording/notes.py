@@ -8,6 +8,7 @@
 | `WAIT` | start, end, "disk" or "garbage" |
 | `FAILED` | step, start, end, the error as a text, now, rand, events, changes. In a file without rows, only the first four |
 | `ENDED` | time, the error as a text or "" |
+| `LEADS` | time, step, whether the node leads from now on |
 
 `records.py` says what these mean. `moved` has, by table and key, the row that is there after the tick, or None.
 """
@@ -21,7 +22,7 @@ from bloompy.engine.rows.staged import Staged
 from bloompy.engine.tick import Change, Expiry
 from bloompy.schema import Key
 
-TICK, CAME, WENT, WAIT, FAILED, ENDED = range(6)
+TICK, CAME, WENT, WAIT, FAILED, ENDED, LEADS = range(7)
 
 Note: TypeAlias = tuple[Any, ...]
 Changes: TypeAlias = Mapping[str, Mapping[Key, Change]]

@@ -16,7 +16,7 @@ from bloompy.interfaces import Clock, Timer
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.garbage import COLLECTIONS
 from bloompy.recording.header import Header
-from bloompy.recording.notes import CAME, ENDED, FAILED, TICK, WAIT, WENT, Note, plain_changes
+from bloompy.recording.notes import CAME, ENDED, FAILED, LEADS, TICK, WAIT, WENT, Note, plain_changes
 from bloompy.recording.ring import Ring
 from bloompy.recording.veil import veil_of
 from bloompy.recording.writer import Writer
@@ -120,6 +120,13 @@ class Recorder:
         input_ = batch.now, batch.rand, batch.events, plain_changes(batch.changes)
         self._notes.append((FAILED, batch.step, start, monotonic(), _text(error), *input_))
         self._given.update(batch.events)
+
+    def led(self, leads: bool) -> None:
+        """Note that the node has become the leader, or no longer is."""
+        self._writer.leads = leads
+        self._notes.append((LEADS, monotonic(), self._machine.step, leads))
+        if self._timer is None:
+            self._plan()
 
     def _moved(self, batch: Batch, tick: Tick) -> dict[str, Mapping[Key, PlainRow | None]]:
         """What a tick did to tables where not only pending changes took effect: staged ones did, or `<=`."""

@@ -100,14 +100,15 @@ def first_difference(window: Window, program: Bloom) -> Difference | None:
         try:
             if first is not None and recorded is window.ticks[0]:
                 evaluator.resume(first)
-            elif (found := _compared(recorded, evaluator.tick(recorded.batch), names)) is not None:
+            elif (found := compared(recorded, evaluator.tick(recorded.batch), names)) is not None:
                 return found
         except Exception as error:
             return Difference(recorded, {}, {}, error)
     return None
 
 
-def _compared(recorded: Ticked, tick: Tick, tables: set[str]) -> Difference | None:
+def compared(recorded: Ticked, tick: Tick, tables: set[str]) -> Difference | None:
+    """How a tick that ran again differs from its record, in its messages and in these tables. None if it does not."""
     came, went = ({name: rows for name, rows in told.items() if name in tables} for told in (tick.inserted, tick.deleted))
     more = _merged(_only(tick.sent, recorded.sent), _only(came, recorded.came), _only(recorded.went, went))
     fewer = _merged(_only(recorded.sent, tick.sent), _only(recorded.came, came), _only(went, recorded.went))

@@ -153,6 +153,7 @@ def windows_of(files: list[File], since: float, until: float) -> Iterator[Window
             yield from _if_any(cutter.window())
             cutter = None
     if cutter is not None:
+        cutter.window().goes_on = any(file.until > until for file in files)
         yield from _if_any(cutter.window())
 
 

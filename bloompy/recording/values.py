@@ -13,7 +13,7 @@ import pickle
 import sys
 from collections.abc import Callable
 from enum import Enum
-from functools import reduce
+from functools import lru_cache, reduce
 from typing import Any
 
 import attrs
@@ -124,7 +124,7 @@ def _parts(value: Any) -> tuple[str, type, Any]:
         return "enum", cls, value.value
     for base, plain in _BASES.items():
         if isinstance(value, base):
-            return base.__name__, cls if class_named(cls.__module__, cls.__qualname__) is cls else base, plain(value)
+            return base.__name__, cls if _has_name(cls) else base, plain(value)
     if (method := _TEXTS.get(f"{cls.__module__}.{cls.__qualname__}")) is not None:
         return "text", cls, getattr(value, method)()
     if (cls.__module__, cls.__qualname__) == ("datetime", "timedelta"):
@@ -132,6 +132,10 @@ def _parts(value: Any) -> tuple[str, type, Any]:
     if (names := _fields(cls)) is not None and cls is not Program:
         return "fields", cls, tuple((name, getattr(value, name)) for name in names)
     return "other", cls, repr(value)[:200]
+
+
+def _has_name(cls: type) -> bool:
+    return class_named(cls.__module__, cls.__qualname__) is cls or hasattr(cls, "_stands_in")
 
 
 def _fields(cls: Any) -> list[str] | None:
@@ -179,13 +183,19 @@ def _derived(base: Any) -> Callable[[Foreign, Any], Any]:
     """Makes a value of a subclass, such as a named tuple. Without that class, the plain value is equal to it."""
 
     def make(foreign: Foreign, state: Any) -> Any:
-        cls = class_named(foreign.module, foreign.name)
+        cls = class_named(foreign.module, foreign.name) or _stand_in(base, foreign.module, foreign.name)
         try:
             return base.__new__(cls, state)
         except TypeError:
             return base(state)
 
     return make
+
+
+@lru_cache(1_000)
+def _stand_in(base: type, module: str, name: str) -> type:
+    """A process that only passes rows on, as into the file of an incident, must not lose the names of their classes."""
+    return type(name.rpartition(".")[2], (base,), {"__module__": module, "__qualname__": name, "__slots__": (), "_stands_in": True})
 
 
 def _map(foreign: Foreign, items: Any) -> Map:

@@ -27,6 +27,8 @@ class Window:
         tables: as they were before the first tick.
         ticks, received, sent, waits, failures: each in the order of time.
         ended: if the node stopped in this window: when, and by which error ("" for none). A node that was killed could not say so.
+        reigns: each tick after which the node noticed that it leads (True), or no longer does. It notices that within 10 ms of ticks.
+        goes_on: whether the node is known to have run after the window's end.
     """
 
     header: Header
@@ -37,6 +39,8 @@ class Window:
     waits: list[Wait] = Factory(list)
     failures: list[Failure] = Factory(list)
     ended: tuple[float, str] | None = None
+    reigns: list[tuple[int, bool]] = Factory(list)
+    goes_on: bool = False
 
     def tick(self, step: int) -> Ticked:
         """The tick with this number. Raises IndexError if it is not in the window."""
@@ -71,6 +75,8 @@ class Window:
             "failures": [(_plain(one.batch), *astuple(one, recurse=False)[1:]) for one in self.failures],
             **{name: [astuple(one, recurse=False) for one in getattr(self, name)] for name in ("received", "sent", "waits")},
             "ended": self.ended,
+            "reigns": self.reigns,
+            "goes_on": self.goes_on,
         }
 
     @classmethod
@@ -86,6 +92,8 @@ class Window:
             [Wait(*one) for one in plain["waits"]],
             [Failure(_batch(*batch), *rest) for batch, *rest in plain["failures"]],
             plain["ended"],
+            plain.get("reigns", []),
+            plain.get("goes_on", False),
         )
 
 

@@ -42,6 +42,7 @@ class Writer:
 
     Attributes:
         given: the collections that have got rows from outside. The recorder adds to it.
+        leads: whether the node leads. The recorder sets it.
         left_out: why rows are left out now, or "".
         gaps: the last times without rows: from when, until when (None while it lasts), and why.
     """
@@ -52,7 +53,7 @@ class Writer:
         self._tables = [one.name for one in machine.program.collections if one.kind == "table"]
         self.given: set[str] = set()
         self.gaps: deque[tuple[float, float | None, str]] = deque(maxlen=20)
-        self.left_out = ""
+        self.leads, self.left_out = False, ""
         self._until = self._spent_s = self._checkpoint_s = 0.0
         self._measured_since = time.monotonic()
         self._step = machine.step  # the last tick that was written
@@ -144,7 +145,8 @@ class Writer:
         if left_out:
             self.gaps.append((since + offset_s, None, left_out))
         self.left_out, self._pieces, self._checkpoint_bytes = left_out, None, 0
-        self._next = evolve(self._header, offset_s=offset_s, step=self._step, given=frozenset(self.given), left_out=left_out)
+        header = evolve(self._header, offset_s=offset_s, step=self._step, given=frozenset(self.given))
+        self._next = evolve(header, leads=self.leads, left_out=left_out)
 
     def _append(self, data: bytes) -> None:
         if self._next is not None:

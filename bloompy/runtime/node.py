@@ -404,6 +404,8 @@ class Node(Generic[P]):
         watch = driver.watch = Watch(type(self.program), self._machine, self.counters, self.about)
         watch.veil = veil_of(type(self.program), getattr(self._transport, "secret", None))
         driver.replies = watch.requests.replies
+        if self._recorder is not None:
+            watch.noticing.on_reign = self._recorder.led
         watch.start(LoopClock(self._machine.clock))
         if isinstance(self._transport, TcpTransport):
             own = self._transport.on_hang_up

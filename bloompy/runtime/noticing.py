@@ -9,7 +9,7 @@ Of a program that has a leader, only the leader tells these stories: the rows of
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from bloompy.errors import UsageError
@@ -61,6 +61,7 @@ class Noticing:
         self._elects = bool(self._leader or self._leading)
         self._silent = tuple(getattr(declaring, "__silent__", {}).values())
         self._reign: Note | None = None
+        self.on_reign: Callable[[bool], None] = lambda leads: None  # called when the node becomes the leader, or no longer is
         self._begun: dict[str, tuple[float, int]] = {}
         self._open: dict[str, Note] = {}
         self._missed: dict[tuple[str, str], Note] = {}
@@ -96,9 +97,11 @@ class Noticing:
         leads = bool(self._read(self._leading)) if self._leading else self.leader == self._me
         if leads and self._reign is None:
             self._reign = self._diary.add("leads", at, None)
+            self.on_reign(True)
         elif not leads and self._reign is not None:
             self._diary.change(self._reign, until=at)
             self._reign = None
+            self.on_reign(False)
         return leads
 
     def _has_rows(self, name: str, rows: int, at: float, now: float) -> None:

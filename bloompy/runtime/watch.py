@@ -68,9 +68,9 @@ class Watch:
         self.began = machine.clock()
         self.diary, self._figures = Diary(), Figures(counters, self.began, cpu)
         self.requests = Requests(kinds_of(declaring, machine.program), machine.clock, self._timed)
-        self._noticing = Noticing(declaring, machine.program, machine.me, lambda name: machine.evaluator.read(name), self.diary)
+        self.noticing = Noticing(declaring, machine.program, machine.me, lambda name: machine.evaluator.read(name), self.diary)
         self._data_bytes, self._known = Seldom(lambda: about.data_bytes()), Seldom(self._find_known)
-        self._has_work = self._noticing.has_work or self.requests.declared
+        self._has_work = self.noticing.has_work or self.requests.declared
         self.due = self._looks_at = -math.inf if self._has_work else math.inf
         self._timer: Timer | None = None
         self.veil: Veil | None = None
@@ -95,7 +95,7 @@ class Watch:
         now, requests = batch.now, self.requests
         if now >= self._looks_at:
             self._looks_at = now + APART_S
-            self._noticing.look(now, now)
+            self.noticing.look(now, now)
         if requests.took(batch):
             self.due = now + APART_S if requests.room <= 0 else -math.inf
         elif not requests.declared:
@@ -110,14 +110,14 @@ class Watch:
             self._looks_at = min(self._looks_at, now)  # the clock may have been set back
         if machine.step:
             with suppress(BloomError):  # a node whose store has failed has no rows to read, and is about to end
-                self._noticing.look(machine.now, now)
-                self._noticing.look_for_missed(machine.now)
+                self.noticing.look(machine.now, now)
+                self.noticing.look_for_missed(machine.now)
 
     def hung_up(self, address: str) -> None:
         """A peer has closed its connection. Clients do so all the time, so only nodes that the program knows get a note."""
         with suppress(BloomError):  # as in `beat`
             if self._machine.step and (one := self._known().get(address)) is not None:
-                now, led = self._machine.clock(), self._noticing.leader == address
+                now, led = self._machine.clock(), self.noticing.leader == address
                 self.diary.add("hung up", now, now, address=address, identity=one.identity, of=one.kind, led=led)
 
     def _find_known(self) -> dict[str, Other]:

@@ -17,7 +17,7 @@ from bloompy.engine.provenance.timeline import Rows
 from bloompy.engine.tick import PlainRow
 from bloompy.errors import UsageError
 from bloompy.ir.nodes import Rule, Scan
-from bloompy.sim.provenance import Cluster, Letter
+from bloompy.sim.traced import Letter, Traced
 
 _DEPTH = 3
 """Rules between a message and the row that it would have led to, within one tick."""
@@ -49,7 +49,7 @@ class Missed:
     late_s: float = 0.0
 
 
-def missed(cluster: Cluster, absence: Absence) -> Missed | None:
+def missed(cluster: Traced, absence: Absence) -> Missed | None:
     """The message with which a row would not have been absent, if there was one."""
     if absence.key is None or absence.tick < 1:
         return None
@@ -59,7 +59,7 @@ def missed(cluster: Cluster, absence: Absence) -> Missed | None:
     return next((message for row, message in would if key_of(row) == absence.key), None)
 
 
-def awaited(cluster: Cluster, node: str, collection: str, given: Any) -> Missed | None:
+def awaited(cluster: Traced, node: str, collection: str, given: Any) -> Missed | None:
     """The message with which a node would have a row now, if it sent, but no tick of the node has read it.
 
     Args:
@@ -78,12 +78,14 @@ def awaited(cluster: Cluster, node: str, collection: str, given: Any) -> Missed 
     return None
 
 
-def would_give(cluster: Cluster, letter: Letter) -> list[tuple[str, PlainRow]]:
+def would_give(cluster: Traced, letter: Letter) -> list[tuple[str, PlainRow]]:
     """What a frame that nobody heard would have changed at its receiver: rows for its tables, and messages that it would have sent."""
     sent = letter.sent
     try:
         run, tick = cluster.moment(sent.peer, letter.fate[-1].time if letter.fate else sent.time, None)
     except UsageError:  # there is no such node, or it had not begun
+        return []
+    if not cluster.explains(sent.peer, run.incarnation):
         return []
     prover = cluster.prover(sent.peer, run.incarnation)
     facts, found = prover.replay.at(tick), dict[tuple[str, PlainRow], None]()
@@ -110,7 +112,7 @@ def _with(prover: Prover, tick: int, rule: Rule, name: str, row: PlainRow) -> It
     yield from (found.row for found in prover.query(rule).found(facts, prover.batch(tick), None, ()))
 
 
-def _brought(cluster: Cluster, prover: Prover, tick: int, collection: str, depth: int) -> Iterator[tuple[PlainRow, Missed]]:
+def _brought(cluster: Traced, prover: Prover, tick: int, collection: str, depth: int) -> Iterator[tuple[PlainRow, Missed]]:
     """Rows that a collection would have had in a tick, each with the message that it lacked."""
     if prover.program.by_name[collection].kind == "channel":
         yield from ((one.row, one) for one in _undelivered(cluster, prover, tick, collection))
@@ -125,7 +127,7 @@ def _brought(cluster: Cluster, prover: Prover, tick: int, collection: str, depth
                 yield from ((found, message) for found in _with(prover, tick, rule, scanned, row))
 
 
-def _undelivered(cluster: Cluster, prover: Prover, tick: int, channel: str) -> Iterator[Missed]:
+def _undelivered(cluster: Traced, prover: Prover, tick: int, channel: str) -> Iterator[Missed]:
     """Messages that were sent to a node by a tick and had not come, the last first."""
     now, left = prover.world.time(prover, tick), _MESSAGES
     for letter in reversed(cluster.letters.values()):

@@ -20,13 +20,14 @@ _COMMANDS = {
     "demo": ("bloompy.tools.demo.command:demo", "Start a small cluster, kill a server, and still count every word of a text."),
     "explain": ("bloompy.tools.explaining:explain", "Show how a program is evaluated: strata, indexes, and the plan of each rule."),
     "fs": ("bloompy_fs.commands:fs", "The file system: store and read files, run its servers."),
+    "incident": ("bloompy.tools.incident:incident", "Save the last seconds of a cluster as a file that bloompy ui opens."),
     "mr": ("bloompy_mr.commands:mr", "MapReduce: run jobs and servers."),
     "paxos": ("bloompy_paxos.commands:paxos", "A replicated key-value store: run replicas, read and write keys."),
     "plot": ("bloompy.tools.plotting:plot", "Draw how data flows through a program."),
     "store": ("bloompy.tools.storing:store", "Check or back up the durable tables of a node."),
     "top": ("bloompy.tools.top:top", "Show which rules keep a running node busy."),
     "tour": ("bloompy.tools.tour.command:tour", "Start here: see a protocol break, see why, and fix it."),
-    "ui": ("bloompy.tools.ui:ui", "Show a test run or a running cluster in the browser."),
+    "ui": ("bloompy.tools.ui:ui", "Show a test run, a running cluster or an incident in the browser."),
     "why": ("bloompy.tools.asking:why", "Explain why a row is there, or why it is missing."),
 }
 

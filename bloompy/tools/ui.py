@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import secrets
 import shlex
 import webbrowser
 from collections.abc import Callable, Sequence
@@ -19,21 +21,31 @@ from bloompy.tools.signals import StopSignal
 if TYPE_CHECKING:
     from bloompy.ui.site import Site
 
-_NOTHING = """name a test or a cluster:
+_NOTHING = """name a test, a cluster or an incident:
   bloompy ui FILE.py:TEST          shows the run in which a test fails
   bloompy ui --connect HOST:PORT   shows a running cluster; name any of its nodes
+  bloompy ui FILE.run              shows what `bloompy incident save` saved
 To try it without either: bloompy tour network"""
 
 
 @click.command(cls=Command)
-@click.argument("target", metavar="[FILE.py:TEST]", required=False)
+@click.argument("target", metavar="[FILE.py:TEST | FILE.run]", required=False)
 @click.option("--replay", metavar="TOKEN", help="Show the run with this replay token, from a failure report.")
 @click.option("--connect", "addresses", multiple=True, metavar="HOST:PORT", help="A node of a running cluster; repeat it to name several.")
+@click.option("--program", "programs", multiple=True, metavar="MODULE:CLASS", help="For an incident: a class of yours that its nodes ran.")
 @click.option("--listen", default="127.0.0.1:0", show_default=True, metavar="HOST:PORT", help="Address of the page; port 0: any free one.")
 @click.option("--no-browser", is_flag=True, help="Print the address, and open no browser.")
 @secret_option
-def ui(target: str | None, replay: str | None, addresses: tuple[str, ...], listen: str, no_browser: bool, secret: bytes | None) -> None:
-    """Show a simulated run or a running cluster in the browser.
+def ui(
+    target: str | None,
+    replay: str | None,
+    addresses: tuple[str, ...],
+    programs: tuple[str, ...],
+    listen: str,
+    no_browser: bool,
+    secret: bytes | None,
+) -> None:
+    """Show a simulated run, a running cluster or an incident in the browser.
 
     FILE.py:TEST names a test with a simulation. The page shows the run that fails and why each row is there, and lets you try what
     would have happened otherwise. FILE.py may also contain a simulation or a program. bloompy imports the file, which runs its code.
@@ -41,12 +53,20 @@ def ui(target: str | None, replay: str | None, addresses: tuple[str, ...], liste
     For a running cluster (--connect) the page shows the leader, nodes that are down, and the tables of each node. You cannot change
     anything there. If the cluster has a secret, open the printed address: it contains a key. With --listen 0.0.0.0:8080 other machines can
     open the page, too. It then asks for a password, which is the secret.
+
+    FILE.run is an incident of a real cluster. Opening it runs no code from the file. To explain the rows of your own programs, bloompy
+    needs their classes: name each with --program, as MODULE:CLASS or FILE.py:CLASS.
     """
     if bool(addresses) == (target is not None):
         raise click.UsageError(_NOTHING)
-    if replay is not None and target is None:
+    is_incident = target is not None and (target.endswith(".run") or os.path.exists(target) and not target.endswith(".py"))
+    if programs and not is_incident:
+        raise click.UsageError("--program needs an incident: bloompy ui FILE.run --program MODULE:CLASS")
+    if replay is not None and (target is None or is_incident):
         raise click.UsageError("--replay needs a test: bloompy ui FILE.py:TEST --replay=TOKEN")
-    if target is not None:
+    if target is not None and is_incident:
+        _show_incident(target, programs, listen, secret, not no_browser)
+    elif target is not None:
         show_run(target, replay, listen, secret, not no_browser)
     else:
         _show(addresses, listen, secret, not no_browser)
@@ -64,6 +84,18 @@ def _show(addresses: tuple[str, ...], listen: str, secret: bytes | None, opens: 
     with closing(site):
         # What keeps it from connecting is said at once.
         _serve(site, listen, secret, opens, lambda: _tell_silent(site.cluster.silent()), locked=secret is not None)
+
+
+def _show_incident(path: str, programs: Sequence[str], listen: str, secret: bytes | None, opens: bool) -> None:
+    """Only its owner can read the file, so other users of this machine need the key in the printed address."""
+    from bloompy.incidents.incident import Incident
+    from bloompy.tools.loading import load_class
+    from bloompy.transports.addresses import is_loopback, split_address
+    from bloompy.ui.incident.site import incident_site
+
+    site = incident_site(Incident.read(path, [*map(load_class, programs)]), title=os.path.basename(path))
+    own = secrets.token_hex(16).encode() if is_loopback(split_address(listen)[0]) else None
+    _serve(site, listen, secret or own, opens, locked=True)
 
 
 def _tell_silent(silent: Sequence[tuple[str, str]]) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import html
 import os
 import sys
 import threading
@@ -10,6 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from bloompy.incidents.incident import Incident
 from bloompy.pictures.tables import tables_of
 from bloompy.program import Bloom
 from bloompy.sim.provenance import Cluster
@@ -19,6 +21,7 @@ from bloompy.sim.simulation import Simulation
 from bloompy.ui.browser import has_screen, opened
 from bloompy.ui.cluster.simulated import Simulated
 from bloompy.ui.cluster.site import ClusterViews
+from bloompy.ui.incident.site import incident_page, incident_site
 from bloompy.ui.page import page
 from bloompy.ui.run.case import case_of
 from bloompy.ui.run.forks import Forks
@@ -53,7 +56,8 @@ def save(
         save(sim, "run.html")
 
     Args:
-        run: a simulation; the result of `run_once`, `replay` or a campaign; or a program, best created with `provenance=True`.
+        run: a simulation; the result of `run_once`, `replay` or a campaign; a program, best created with `provenance=True`; or an
+            `Incident` of a real cluster.
         path: of the file. An existing file is replaced.
         test: the test that was run. With it, the page also shows how the run ends without a fault, or with one more.
         without: channels whose messages to leave out, such as heartbeats.
@@ -65,6 +69,8 @@ def save(
     Returns:
         the path.
     """
+    if isinstance(run, Incident):
+        return incident_page(run, Path(path), without, title)
     more: dict[str, Any] = {name: value for name, value in (("again", again), ("title", title), ("note", note)) if value}
     case = case_of(run, test, **more)
     answers = saved_answers(case, _forks(run, test), forks, without)
@@ -107,6 +113,8 @@ def _is_prompt() -> bool:
 
 def site_of(run: Any, test: Test | None = None, without: Iterable[str] = (), title: str = "", again: str = "") -> Site:
     """The site that shows a run, for servers. Arguments as of `save`."""
+    if isinstance(run, Incident):
+        return incident_site(run, without, title)
     live = not isinstance(run, Outcome | Shrunk)
     more: dict[str, Any] = {name: value for name, value in (("title", title), ("again", again)) if value}
     cluster = Cluster(run) if isinstance(run, Simulation) else None  # of its own: others ask `sim.why` meanwhile
@@ -172,10 +180,12 @@ class Shown:
             raise NotImplementedError  # IPython in a terminal: it shows `repr` then
         run = self._run.outcome if isinstance(self._run, Shrunk) else self._run
         run = run.sim if isinstance(run, Outcome) else run
-        Cell(self._site, lambda: _picture(run), lambda: _length(run)).display()
+        Cell(self._site, lambda: _picture(run), lambda: 0 if isinstance(run, Incident) else _length(run)).display()
 
 
-def _picture(run: Simulation | Bloom) -> str:
+def _picture(run: Simulation | Bloom | Incident) -> str:
+    if isinstance(run, Incident):
+        return html.escape(repr(run))
     return run._repr_html_() if isinstance(run, Simulation) else tables_of(run).html()
 
 

@@ -54,7 +54,7 @@ def incident(tmp_path: Path) -> Incident:
         shop.program.order.insert((item,))
         shop.program.tick()
     shop.flush()
-    return Incident(shop.tape.windows(), {shop.program.me: "shop"}, {"b:1": "it did not answer"}, "a test")
+    return Incident(shop.tape.windows(), {shop.program.me: "shop"}, {"b:1": "it did not answer"}, reason="a test")
 
 
 def of_module(incident: Incident, module: str) -> Incident:

@@ -45,10 +45,13 @@ How: TypeAlias = Literal[
     "given",
     "expired",
     "refreshed",
+    "earlier",
+    "unrecorded",
 ]
 """How a row came to hold: by a `<=` rule in its tick; by `<+` or `<+-` of the tick before; by the merge of several rows (lattices); as
 a message whose sending is known, or not; by a timer; as a line typed; staged from outside; it was in its table already; from the store; as
-data of a flow, there from the start; as a row of a soft table that nobody refreshed; as one that was put there once more since it came."""
+data of a flow, there from the start; as a row of a soft table that nobody refreshed; as one that was put there once more since it came;
+before the oldest tick that a node's recording still has; while that recording left out rows."""
 
 
 @frozen
@@ -151,6 +154,7 @@ class Message:
         incarnation: how often the sender had started by then, from 1.
         tick: the tick of the sender that sent it.
         late: how many seconds a fault delayed it.
+        one_end: only the receiver's recording is known: who sent it, but not when or why.
     """
 
     source: str
@@ -162,6 +166,7 @@ class Message:
     incarnation: int = 1
     tick: int = 0
     late: float = field(default=0.0, eq=False)
+    one_end: bool = False
 
 
 @frozen
@@ -215,6 +220,8 @@ class Derivation:
                 timed = f" at {time_text(self.message.sent)}, arrived at {time_text(self.message.delivered)}" if self.message.frame else ""
                 late = f" ({time_text(self.message.late)} late)" if self.message.late else ""
                 return sent + timed + late + (f", {by}" if by else "")
+            case "received" if self.message is not None and self.message.one_end:
+                return f"received from {self.message.source}"
             case "received" if self.message is not None:
                 return f"sent by {self.message.source} at {time_text(self.message.sent)}, not by a rule"
             case "stayed":
@@ -233,6 +240,8 @@ _PLAIN = {
     "inserted": "inserted from outside",
     "restored": "restored from disk",
     "given": "there from the start",
+    "earlier": "older than the recording",
+    "unrecorded": "from a time in which the node did not record its rows",
 }
 
 

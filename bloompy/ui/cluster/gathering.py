@@ -10,12 +10,14 @@ from itertools import count
 from typing import Any, Self
 
 from bloompy.errors import CallTimeout, UsageError
+from bloompy.incidents.incident import Incident
 from bloompy.runtime.blocking import Blocking
 from bloompy.runtime.pace import HALF_S
 from bloompy.runtime.peer import Peer
 from bloompy.runtime.questions import ANSWER, ASK, MESSAGES
 from bloompy.transports.addresses import own_address
 from bloompy.transports.tcp import TcpTransport
+from bloompy.ui.cluster.fetching import Server, fetched
 from bloompy.ui.cluster.roll import PATIENCE, REFUSED, Roll
 from bloompy.ui.cluster.stories import Heard, Teller
 from bloompy.ui.cluster.who import Who, read_who
@@ -93,6 +95,23 @@ class Gathering:
         """Whether any node does."""
         await self.silent()
         return any(one.up for one in self.history.members.values())
+
+    async def servers(self) -> list[Server]:
+        """All servers, also those that others know but that do not answer. In the beginning it waits until all have had time to."""
+        await self.silent()
+        roll, until = self._roll, time.monotonic() + 2 * PATIENCE * HALF_S
+        while time.monotonic() < until and any(not (one.heard or one.missed or self._transport.trouble(at)) for at, one in roll.contacts.items()):
+            await asyncio.sleep(0.02)
+        found = [
+            Server(one.address, one.name, one.former, roll.contacts[one.address].shift * HALF_S if one.address in roll.contacts else 0.0, one.up)
+            for one in self.history.members.values()
+        ]
+        unknown = [at for at, one in roll.contacts.items() if (one.kind or at in self.named) and not one.passive and roll.member(at) is None]
+        return found + [Server(address, address, (), 0.0, False) for address in unknown]
+
+    async def incident(self, since: float, until: float) -> Incident:
+        """What all servers recorded between two times of this machine's clock."""
+        return await fetched(await self.servers(), self.ask, since, until)
 
     async def ask(self, address: str, question: str, given: Mapping[str, str], timeout_s: float = _ANSWER_S) -> Any:
         """The answer of one node.
@@ -212,6 +231,10 @@ class Live(Blocking[Gathering]):
     def stories(self) -> list[dict[str, Any]]:
         """As of `Gathering`."""
         return self._run(self._client.stories)
+
+    def incident(self, since: float, until: float) -> Incident:
+        """As of `Gathering`."""
+        return self._run(self._client.incident, since, until)
 
     def links(self, moment: int) -> list[tuple[str, str, float]]:
         """As of `Gathering`."""

@@ -17,8 +17,9 @@ from bloompy.runtime.instance import Read, busy_rules, find, key_of_json, kind_o
 from bloompy.runtime.looking import FOLLOWED
 from bloompy.runtime.recent import Recent
 from bloompy.sim.events import Event
-from bloompy.sim.provenance import Cluster, Run
+from bloompy.sim.provenance import Cluster
 from bloompy.sim.simulation import Simulation
+from bloompy.sim.traced import Run
 from bloompy.ui.cluster.history import History, Member
 from bloompy.ui.cluster.stories.teller import SHOWN
 from bloompy.ui.cluster.stories.telling import Story

@@ -141,7 +141,7 @@ function layout(text) {
  * told: facts and rules by number, as `bloompy/engine/provenance/told.py` tells them.
  * go: called with a fact that is clicked. fold: how deep it goes. What was explained above is not explained again.
  */
-const GIVEN = { inserted: "inserted from outside", timer: "the timer fired", restored: "from the disk", given: "there from the start", received: "from outside", line: "typed", expired: "not refreshed in time" };
+const GIVEN = { earlier: "older than the recording", inserted: "inserted from outside", timer: "the timer fired", restored: "from the disk", given: "there from the start", received: "from outside", line: "typed", expired: "not refreshed in time" };
 const FATES = { lost: "lost", held: "held back", refused: "rejected as corrupted", late: "arrived only" };
 const late = (s) => (s ? `, ${seconds(s)} late` : "");
 function why(told, id, { seen = new Set(), depth = 0, go = null, fold = 9 } = {}) {
@@ -150,7 +150,7 @@ function why(told, id, { seen = new Set(), depth = 0, go = null, fold = 9 } = {}
   const d = fact.d, rule = d && d.u !== undefined ? told.rules[d.u] : null;
   if (d && /^(stayed|refreshed)$/.test(d.h) && d.p.length && told.facts[d.p[0]]) return why(told, d.p[0], { seen, depth, go, fold });
   const first = rule && !seen.has(d.u), again = seen.has(`fact ${id}`); if (rule) seen.add(d.u); seen.add(`fact ${id}`);
-  const from = d && d.m && d.m[5] ? `sent by ${d.m[0]} in tick ${d.m[5]}${late(d.m[6])}` : d && GIVEN[d.h] && !rule ? `${GIVEN[d.h]}, ${fact.n} at ${seconds(fact.t)}` : fact.n === undefined ? "" : `${fact.n}, tick ${fact.k}`;
+  const from = d && d.m && d.m[5] ? `sent by ${d.m[0]} in tick ${d.m[5]}${late(d.m[6])}` : d?.m && told.dotted ? `sent by ${d.m[0]}; no rule is known for that` : d?.h === "earlier" && told.dotted ? `${fact.n}, from before this incident` : d && GIVEN[d.h] && !rule ? `${GIVEN[d.h]}, ${fact.n} at ${seconds(fact.t)}` : fact.n === undefined ? "" : `${fact.n}, tick ${fact.k}`;
   const inner = !d || again ? [] : [(d.a || []).map(absent), (d.q || []).map((text) => h("li", {}, h("span", { class: "fact" }, text))), d.p.map((one) => why(told, one, { seen, depth: depth + 1, go, fold })), d.l ? h("li", { class: "none" }, `and ${count(d.l, "more row")}`) : null].flat(2).filter(Boolean);
   return h("li", {}, h("button", { class: "fact", "data-key": `why:${depth}:${id}`, onclick: go && (() => go(fact)) }, words(fact.c, fact.r)), h("span", { class: "at" }, from, again && d && d.p.length ? ", see above" : d && d.o ? `, and in ${count(d.o, "other way")}` : ""),
     first ? h("pre", { class: "rule" }, h("small", {}, `${rule[0]}, ${rule[1]}`), layout(rule[2])) : null, first && rule[3] ? became(d.u, rule[3]) : null, inner.length && depth < fold ? h("ul", {}, inner) : null);

@@ -19,7 +19,7 @@ VIEWS.run = (() => {
     const lines = [];
     run.moments.forEach((moment, i) => {
       if (moment.p) lines.push({ pause: moment.p });
-      const come = moment.k === "tick" ? run.arrows.filter((one) => one.b === i && one.w === "arrived" && one.f !== one.g) : [];
+      const come = moment.k === "tick" ? run.arrows.filter((one) => one.b === i && one.w === "arrived" && one.f !== one.g && one.g === moment.n) : [];
       if (!come.length) lines.push({ i, last: true });
       come.forEach((arrow, k) => lines.push({ i, arrow, last: k === come.length - 1 }));
     });
@@ -102,7 +102,7 @@ VIEWS.run = (() => {
       s("svg", { width, height: total, role: "img", "aria-label": "Space-time diagram" }, back, lives(tops, rest, total), drawn, front, marks)];
   }
 
-  /** The line of each node: dotted while it is down, thick while it leads. */
+  /** The line of each node: dotted while it is down or not recorded, thick while it leads. */
   function lives(tops, rest, total) {
     const found = [], at = (time) => { const i = run.moments.findIndex((one) => one.t >= time); return i < 0 ? total : place[i]; };
     for (const [one, x] of tops) {
@@ -113,6 +113,10 @@ VIEWS.run = (() => {
         until(place[i], down); down = /^(crash|stop)$/.test(moment.k);
       });
       until(total, down);
+      for (const [from, to, why] of run.dotted?.[one] || []) {
+        const y1 = from <= run.moments[0].t ? 0 : at(from), y2 = to === null ? total : at(to);
+        if (y2 > y1) found.push(s("line", { x1: x, x2: x, y1, y2, stroke: "var(--sheet)", "stroke-width": 9 }, s("title", {}, why)), s("line", { class: "life unknown", x1: x, x2: x, y1, y2 }));
+      }
     }
     run.lead.forEach(([time, who], k) => {
       const until = run.lead[k + 1] ? at(run.lead[k + 1][0]) : total, from = time <= run.moments[0].t ? 0 : at(time);
@@ -156,10 +160,10 @@ VIEWS.run = (() => {
   /** Arrows, those that matter first. One that would touch a tick on its way is bent; a label stands where nothing else does, or not at all. */
   function ways(lines, x, lane, asked, later, front) {
     const found = run.arrows.map((arrow) => {
-      const line = lines.find((one) => one.arrow === arrow), end = line?.y ?? place[arrow.b], start = place[arrow.a];
+      const line = lines.find((one) => one.arrow === arrow), end = line?.y ?? place[arrow.b], start = arrow.a === arrow.b ? end : place[arrow.a];
       if (start === undefined || end === undefined || x[arrow.f] === x[arrow.g]) return null;
       const x1 = x[arrow.f], goal = x[arrow.g], side = Math.sign(goal - x1), lost = arrow.w !== "arrived";
-      const x2 = goal - side * (lost ? lane * 0.22 : (line && !line.last) || run.moments[arrow.b].k !== "tick" ? 3 : 13), between = [...new Set(Object.values(x))].filter((one) => (one - x1) * side > 1 && (goal - one) * side > 1);
+      const x2 = goal - side * (lost ? lane * 0.22 : (line && !line.last) || run.moments[arrow.b].k !== "tick" || run.moments[arrow.b].n !== arrow.g ? 3 : 13), between = [...new Set(Object.values(x))].filter((one) => (one - x1) * side > 1 && (goal - one) * side > 1);
       const y = (bend, px) => { const t = (px - x1) / (goal - x1); return start + (end - start) * t + 2 * t * (1 - t) * bend; };
       const free = (bend) => between.every((one) => run.moments.every((moment, i) => x[moment.n] !== one || Math.abs(place[i] - y(bend, one)) > 17) && run.arrows.every((other) => other.w === "arrived" || x[other.g] !== one || Math.abs(place[other.b] - y(bend, one)) > 17)), bend = [0, -44, 44, -64, 64].find(free) ?? 0;
       return { arrow, x1, x2, side, lost, line, goal, rank: asked.frames.has(arrow.fr) ? 0 : lost ? 1 : 2, y: (px) => y(bend, px) };
@@ -173,9 +177,9 @@ VIEWS.run = (() => {
   }
 
   function one({ arrow, side, lost, y, x1, x2, goal, line, rank }, later) {
-    const on = rank === 0 ? " asked" : "", begin = x1 + side * 12, tip = [x2, y(x2)], a = Math.atan2(tip[1] - y(x2 - side * 12), side * 12);
-    const group = s("g", { class: later(lost ? arrow.a : arrow.b).trim(), onclick: lost && (() => go(arrow.b)) }, s("title", {}, `${arrow.f} → ${arrow.g}: ${arrow.w}${arrow.y ? `, ${arrow.y}` : ""}\n${arrow.r.map(([name, row]) => words(name, row)).join("\n")}${arrow.m ? `\nand ${count(arrow.m, "more row")}` : ""}`),
-      s("path", { class: `msg${arrow.w === "lost" || arrow.w === "refused" ? " lost" : lost ? " waits" : ""}${on}`, d: `M${begin} ${y(begin)}` + Array.from({ length: 16 }, (_, i) => { const px = begin + ((x2 - begin) * (i + 1)) / 16; return `L${px.toFixed(1)} ${y(px).toFixed(1)}`; }).join("") }));
+    const on = rank === 0 ? " asked" : "", begin = x1 + side * (run.moments[arrow.a].n === arrow.f || !arrow.u ? 12 : 0), tip = [x2, y(x2)], a = Math.atan2(tip[1] - y(x2 - side * 12), side * 12);
+    const group = s("g", { class: later(lost ? arrow.a : arrow.b).trim(), onclick: lost && (() => go(arrow.b)) }, s("title", {}, `${arrow.f} → ${arrow.g}: ${arrow.u && !lost ? "about this time; nobody knows how long it took, or whether an unrecorded node got it" : arrow.w}${arrow.y ? `, ${arrow.y}` : ""}\n${arrow.r.map(([name, row]) => words(name, row)).join("\n")}${arrow.m ? `\nand ${count(arrow.m, "more row")}` : ""}`),
+      s("path", { class: `msg${arrow.w === "lost" || arrow.w === "refused" ? " lost" : lost ? " waits" : arrow.u ? " about" : ""}${on}`, d: `M${begin} ${y(begin)}` + Array.from({ length: 16 }, (_, i) => { const px = begin + ((x2 - begin) * (i + 1)) / 16; return `L${px.toFixed(1)} ${y(px).toFixed(1)}`; }).join("") }));
     const p = (d, w) => `${tip[0] + Math.cos(a + w) * d} ${tip[1] + Math.sin(a + w) * d}`;
     if (arrow.w === "lost" || arrow.w === "refused") group.append(s("path", { class: "cross", d: `M${tip[0] - 6} ${tip[1] - 6}l12 12m0 -12l-12 12` }));
     else group.append(s("path", { class: `tip${on}`, d: `M${p(2, 0)}L${p(9, Math.PI - 0.42)}L${p(9, Math.PI + 0.42)}Z` }));
@@ -222,6 +226,9 @@ VIEWS.run = (() => {
     return [...held].map(shown).filter((table) => table.rows.length || table.total).sort((a, b) => b.fresh - a.fresh);
   }
 
+  /** Why the selected node has no recording of this moment, if it has none. */
+  const dotted = () => run.dotted?.[node]?.find(([from, to]) => from <= run.moments[now].t && (to === null || run.moments[now].t < to))?.[2];
+
   const pickable = (id) => id !== null && id !== undefined && (!SAVED || id in run.facts);
   const group = (name) => name.split(".").slice(0, -1).join(".");
 
@@ -230,7 +237,7 @@ VIEWS.run = (() => {
     const folds = (module) => module !== chosen && found.filter((table) => group(table.name) === module).length > 4;
     const modules = [...new Set(found.map((table) => group(table.name)))].sort((a, b) => (b === chosen) - (a === chosen) || folds(a) - folds(b));
     const table = (each) => tableOf(each.name, run.schemas[each.name] || [], each.rows, { chosen: fact, pick, note: each.fresh ? "changed" : "", total: each.total === undefined ? undefined : Math.max(each.total, each.rows.length) });
-    if (!found.length) return h("p", { class: "none" }, "No rows yet.");
+    if (!found.length) return h("p", { class: "none" }, dotted() ? `${dotted()}. Its messages are known from the others.` : "No rows yet.");
     return modules.map((module) => {
       const own = found.filter((each) => group(each.name) === module);
       return !folds(module) ? own.map(table) : h("details", { "data-key": `tables:${module}` }, h("summary", {}, module || "other tables", h("small", {}, `${count(own.length, "table")}, ${own.filter((each) => each.fresh).length} changed`)), own.map(table));
@@ -249,6 +256,8 @@ VIEWS.run = (() => {
     if (fact !== null && run.facts[fact]) return [went ? h("div", { class: "part reason" }, h("h3", {}, "Why it was deleted"), h("pre", { class: "rule" }, went)) : null, h("div", { class: "part reason" }, h("h3", {}, went ? "Why it was there" : "Why"), run.pauses[fact] ? h("p", { class: "pause" }, run.pauses[fact]) : null, h("ul", { class: "why" }, why(run, fact, { go: toTick })))];
     const missing = fact === null && run.moments[now].k === "failure" ? run.lacks.filter((one) => one.n === node) : [];
     if (missing.length) return missing.map((one) => h("div", { class: "part" }, h("h3", {}, "Why it is missing"), h("pre", { class: "rule" }, one.why)));
+    const unexplained = fact === null ? run.unexplained?.[node] : run.refused?.[fact];
+    if (unexplained) return h("div", { class: "part reason" }, h("h3", {}, "No why"), h("p", {}, unexplained[0]), unexplained[1] ? h("p", { class: "none" }, unexplained[1]) : null);
     if (run.unrecorded) return h("p", { class: "part none" }, "To see why a row is there, create the program with ", h("code", {}, "provenance=True"), ".");
     const some = tables().some((table) => table.rows.some((row) => pickable(row.id))), text = [some && (any || run.left) ? "Click a row to see why it is there." : "", run.left ? `The saved page has no reasons for ${count(run.left, "changed row")}.` : ""].filter(Boolean).join(" ");
     return text ? h("p", { class: "part none" }, text) : null;
@@ -257,11 +266,13 @@ VIEWS.run = (() => {
   function panel() {
     const moment = run.moments[now]; if (!moment) return [];
     const own = run.moments[ownTick()], lost = ["lost", "held", "under way"].includes(moment.k) ? run.arrows.find((arrow) => arrow.b === now) : null, acts = whatIf(lost, own);
-    const state = isDown(node) ? "is down" : own ? `${leads(node, moment.t) ? "leads, " : ""}tick ${own.s}, ${seconds(own.t)}` : "nothing changed here yet";
+    const state = isDown(node) ? "is down" : dotted() ? "not recorded" : own ? `${leads(node, moment.t) ? "leads, " : ""}tick ${own.s}, ${seconds(own.t)}` : "nothing changed here yet";
     const who = lost ? [h("h2", {}, lost.r.length ? short(lost.r[0][0]) : "a message"), h("span", {}, `${lost.f} → ${lost.g}, ${moment.k === "under way" ? "in flight" : moment.k} at ${seconds(moment.t)}`)] : [h("h2", {}, node), h("span", {}, state)];
     if (moment.k === "gap") who.push(SAVED ? null : h("div", { class: "acts" }, h("button", { class: "act", "data-key": "gap", onclick: () => focus(moment.no) }, `Show these ${count(moment.c, "moment")}`)));
     const carried = lost && [h("div", { class: "part" }, tableOf("message", ["channel", "row"], lost.r.map(([name, row]) => ({ cells: [name, row.join(", ")], how: "" })), { total: lost.r.length + (lost.m || 0) })), given(lost), h("div", { class: "part" }, h("h3", {}, `${node} at that time`))];
-    return [h("div", { class: "who" }, who, acts), whole.hand ? [now < newest() ? null : HAND.letters(whole), lost ? null : HAND.links(whole, node, isDown(node))] : null, carried, h("div", { class: "part" }, shownTables()), reasons(true)];
+    const failed = moment.error && [h("div", { class: "part reason" }, h("h3", {}, `Tick ${moment.s} failed, and was rolled back`), h("pre", { class: "rule" }, moment.error)),
+      h("div", { class: "part" }, moment.in.length ? tableOf("its input", ["collection", "row"], moment.in.map(([name, row]) => ({ cells: [name, row.join(", ")], how: "" })), { total: moment.inputs }) : h("p", { class: "none" }, "It had no input."))];
+    return [h("div", { class: "who" }, who, acts), failed, whole.hand ? [now < newest() ? null : HAND.letters(whole), lost ? null : HAND.links(whole, node, isDown(node))] : null, carried, h("div", { class: "part" }, shownTables()), reasons(true)];
   }
 
   /** What a message would have led to, had it come. */
@@ -355,7 +366,7 @@ VIEWS.run = (() => {
     try {
       const { facts, rules } = await ask("run/why", { row: asked, fork: fork || null }, undefined, wait);
       Object.assign(own.facts, facts); Object.assign(own.rules, rules);
-    } catch (error) { if (error && !error.said) throw error; }
+    } catch (error) { if (error && !error.said) throw error; if (error) own.refused = { ...own.refused, [asked]: [error.said, error.hint] }; }
     waiting = "";
     if (fact === asked) show();
   }
@@ -371,7 +382,8 @@ VIEWS.run = (() => {
     const failed = run.moments.findIndex((moment) => moment.k === "failure");
     opened = false; node = run.nodes[0] || ""; $("stage").scrollTop = 0;
     const most = Math.max(0, ...Object.keys(run.schemas).map(often)), telling = run.moments.findLastIndex((moment) => (moment.ch || []).some(([name, how]) => how === "+" && (often(name) * 2 <= most || spread(name) < 4)));
-    select(failed >= 0 ? failed : telling >= 0 ? telling : run.moments.findLastIndex((moment) => moment.ch)); show(); if (wide()) follow(); explain();
+    const opens = run.moments.findIndex((moment) => moment.e === run.opens && moment.e);
+    select(failed >= 0 ? failed : opens >= 0 ? opens : telling >= 0 ? telling : run.moments.findLastIndex((moment) => moment.ch)); show(); if (wide()) follow(); explain();
   }
 
   /** What happened last: messages that still wait stand below it. */

@@ -72,7 +72,7 @@ def case_of(run: Any, test: Test | None = None, cluster: Cluster | None = None, 
         return _simulated(run, run.failure, cluster, {"title": f"a simulation from seed {run.seed}", **more})
     if isinstance(run, Bloom):
         return Case(**{"past": of_program(run), "title": type(run).__name__, "end_s": run.now, **more})
-    hint = "give a simulation, the outcome of a test, or an instance of a program"
+    hint = "give a simulation, the outcome of a test, an instance of a program, or Incident.read(path)"
     raise UsageError(f"a {type(run).__name__} cannot be shown", hint=hint)
 
 

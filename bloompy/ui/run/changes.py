@@ -25,11 +25,14 @@ ROWS = 6_000
 SHOWN_CHANGES = 40
 """Changes of one such table that are told of one tick."""
 
+_STARTS = ("start", "restart", "begin")
+
 
 @frozen
 class Change:
     """A row that began to hold at a node, or ceased to; `tick` 0 is that of a start."""
 
+    node: str
     collection: str
     how: str
     row: PlainRow
@@ -75,12 +78,18 @@ class Books:
         ticks = [event for event in past.events if event.kind == "tick"]
         self._ticks: Mapping[tuple[str, int, int], Event] = {(one.node, one.incarnation, one.step): one for one in ticks}
         self._many = self._counted(ticks)
-        self._nodes = {node: _Node({name: {} for name in names}, {}, {}) for node, names in self._tables.items()}
+        servers = {past.servers.get(node, node): _Node({}, {}, {}) for node in self._tables}
+        self._nodes = {node: servers[past.servers.get(node, node)] for node in self._tables}
+        for node, names in self._tables.items():
+            self._nodes[node].held |= {name: {} for name in names}
 
     def _counted(self, ticks: Sequence[Event]) -> set[tuple[str, str]]:
         """The tables that are too big, or are the biggest where all together are."""
         held: dict[tuple[str, str], set[PlainRow]] = {}
         most: Counter[tuple[str, str]] = Counter()
+        for event in self._past.events if self._past.tables is not None else ():
+            for name, there in self._past.restored(event.node, event.incarnation).items() if event.kind in _STARTS else ():
+                held[event.node, name], most[event.node, name] = set(there), max(most[event.node, name], len(there))
         for event in ticks:
             assert event.tick is not None
             for name in self._tables.get(event.node, ()):
@@ -102,7 +111,7 @@ class Books:
         if node is None:
             return []
         found = []
-        for one in self._started(moment, node) if moment.kind in ("start", "restart") else self._ticked(moment):
+        for one in self._started(moment, node) if moment.kind in _STARTS else self._ticked(moment):
             rows = node.held[one.collection]
             if (one.row in rows) == (one.how == "+"):  # a tick may tell of a row that was put there once more
                 continue
@@ -121,15 +130,16 @@ class Books:
             return
         for name in self._tables[moment.node]:
             for how, rows in (("-", event.tick.deleted.get(name, ())), ("+", event.tick.inserted.get(name, ()))):
-                yield from (Change(name, how, tuple(row), event.incarnation, event.step, event.time) for row in rows)
+                yield from (Change(moment.node, name, how, tuple(row), event.incarnation, event.step, event.time) for row in rows)
 
     def _started(self, moment: Moment, node: _Node) -> Iterator[Change]:
         """Of what a node held there is after a restart what it finds on its disk."""
-        there = self._past.restored(moment.node, moment.incarnation) if moment.incarnation > 1 else {}
+        there = self._past.restored(moment.node, moment.incarnation)
+        tick = moment.step if moment.kind == "begin" else 0
         for name, rows in node.held.items():
             found = dict.fromkeys(map(tuple, there.get(name, ())))
             changes = [("-", row) for row in list(rows) if row not in found] + [("+", row) for row in found if row not in rows]
-            yield from (Change(name, how, row, moment.incarnation, 0, moment.time) for how, row in changes)
+            yield from (Change(moment.node, name, how, row, moment.incarnation, tick, moment.time) for how, row in changes)
 
     # -- telling
 
@@ -150,7 +160,7 @@ class Books:
                 left[one.collection] -= 1
                 if left[one.collection] < 0:
                     continue
-            found.append(self._told(node, one))
+            found.append(self._told(one))
         return found
 
     def silent(self) -> dict[str, Told]:
@@ -158,7 +168,7 @@ class Books:
         found = {}
         for name, node in self._nodes.items():
             if node.silent:
-                found[name] = [self._told(name, one) for one in node.silent.values()]
+                found[name] = [self._told(one) for one in node.silent.values()]
                 node.silent.clear()
         return found
 
@@ -170,7 +180,8 @@ class Books:
                 found[name], node.sizes = node.sizes, {}
         return found
 
-    def _told(self, node: str, one: Change) -> list[Any]:
-        fact = Fact(node, one.incarnation, one.tick, one.collection, one.row, one.time)
-        number = self._numbered.number(fact) if self.recorded and (one.how == "+" or one.tick) else None
+    def _told(self, one: Change) -> list[Any]:
+        fact = Fact(one.node, one.incarnation, one.tick, one.collection, one.row, one.time)
+        known = self.recorded and self._past.explains(one.node, one.incarnation)
+        number = self._numbered.number(fact) if known and (one.how == "+" or one.tick) else None
         return [one.collection, one.how, cells(one.row), number]

@@ -39,6 +39,9 @@ class Past:
         partitions: that there were.
         replayed: ticks run again so far for provenance, and how many there are.
         post: what is known of messages that did not arrive.
+        explains: whether a node and an incarnation have a prover.
+        tables: what these had in their tables at the start, if that is known without a prover.
+        servers: by node, a name that it shares with other nodes that are the same server.
     """
 
     events: Sequence[Event]
@@ -50,10 +53,15 @@ class Past:
     partitions: Sequence[Any] = ()
     replayed: Callable[[], tuple[int, int]] = lambda: (0, 0)
     post: Post | None = None
+    explains: Callable[[str, int], bool] = lambda node, incarnation: True
+    tables: Callable[[str, int], Mapping[str, Sequence[PlainRow]]] | None = None
+    servers: Mapping[str, str] = field(factory=dict)
 
     def restored(self, node: str, incarnation: int) -> Mapping[str, Sequence[PlainRow]]:
-        """What an incarnation found on its disk."""
-        return self.prover(node, incarnation).replay.restored if self.prover is not None else {}
+        """What an incarnation found on its disk, or had when its recording began."""
+        if self.tables is not None:
+            return self.tables(node, incarnation)
+        return self.prover(node, incarnation).replay.restored if self.prover is not None and incarnation > 1 else {}
 
 
 def of_simulation(sim: Simulation, cluster: Cluster) -> Past:

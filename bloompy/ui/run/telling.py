@@ -4,7 +4,7 @@
      "moments": [{"t": time, "n": node, "k": kind, "s": tick, "i": incarnation, "e": number of its event, "x": text, "ch": changes,
                   "o": {node: silent changes}, "z": {node: {table: size}}, "p": seconds in which nothing happened before, if many}],
      "arrows": [{"a": moment, "b": moment, "f": sender, "g": receiver, "w": fate, "fr": frame, "q": its number on its link,
-                 "r": [[channel, values]], "m": more rows}]}
+                 "r": [[channel, values]], "m": more rows, "u": 1 if nobody knows how long it took}]}
 
 A gap is a moment of the kind "gap" with the number "c" of those that it stands for, and "no", the event to ask about for them.
 """
@@ -41,7 +41,11 @@ def tell_run(past: Past, numbered: Numbered, failure: str = "", focus: int | Non
         focus: number of the event to explain, if much is left out; by default the failure, or the end.
         without: channels whose messages are of no interest.
     """
-    story = tell(past.events, past.programs, without, failure or None, past.partitions)
+    return tell_story(tell(past.events, past.programs, without, failure or None, past.partitions), past, numbered, focus)
+
+
+def tell_story(story: Story, past: Past, numbered: Numbered, focus: int | None) -> dict[str, Any]:
+    """The same, of a story that was made of the run."""
     chosen = choose(story, MOMENTS, focus)
     places = _places(chosen)
     moments = _moments(story, chosen, Books(past, numbered))
@@ -105,6 +109,8 @@ def _arrows(story: Story, places: dict[int, tuple[int, bool]], moments: list[dic
     for arrow in story.arrows:
         begin = places.get(arrow.begin.index) if arrow.begin is not None else None
         end = places.get(arrow.end.index) if arrow.end is not None else None
+        if arrow.about and arrow.begin is None:
+            begin = end
         if begin is None or (begin[1] and (end is None or end[1])):
             continue
         if arrow.end is None:
@@ -123,6 +129,8 @@ def _arrow(arrow: Arrow, begin: int, end: int) -> dict[str, Any]:
     found["r"] = rows[:_ROWS]
     if len(rows) > _ROWS:
         found["m"] = len(rows) - _ROWS
+    if arrow.about:
+        found["u"] = 1
     if arrow.why and arrow.why != "lost":
         found["y"] = arrow.why
     return found

@@ -170,6 +170,7 @@ class RunView:
         forks: of a test that can be run again.
         without: channels whose messages are of no interest.
         version: of the run; another one when it has gone on.
+        told: makes what the page hears of a case.
     """
 
     def __init__(
@@ -178,7 +179,9 @@ class RunView:
         forks: Forks | None = None,
         without: Iterable[str] = (),
         version: Callable[[], str] = lambda: "",
+        told: Callable[[Case, Iterable[str]], Told] = Told,
     ) -> None:
+        self._tell = told
         self._case, self._forks, self._without, self._version = case, forks, tuple(without), version
         self._told: dict[str, Told] = {}
         self._slow, self._doing = Slow(self._progress), ""
@@ -224,7 +227,7 @@ class RunView:
                 raise UsageError("this run cannot fork", hint="its test is not known: bloompy ui FILE.py:test")
             self._doing = "running it again" if name else "reading the run"
             case = self._forks.run(name) if name and self._forks is not None else self._case()
-            found = self._told[name] = Told(case, self._without)
+            found = self._told[name] = self._tell(case, self._without)
             if len(self._told) > _KEPT:
                 del self._told[next(one for one in self._told if one)]
         return found

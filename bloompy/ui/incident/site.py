@@ -1,0 +1,38 @@
+"""The page of an incident: served, or saved into a file that needs no server."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable
+from pathlib import Path
+
+from bloompy.errors import UsageError
+from bloompy.incidents.hiding import hidden
+from bloompy.incidents.incident import Incident
+from bloompy.ui.incident.view import IncidentView
+from bloompy.ui.page import page
+from bloompy.ui.site import Nothing, Site
+
+_STATE = "recorded from a running cluster"
+_OTHERS = dict.fromkeys(("nodes", "files", "jobs"), "An incident shows only the run.")
+
+
+def incident_site(incident: Incident, without: Iterable[str] = (), title: str = "") -> Site:
+    """The site that shows an incident, for servers."""
+    others = {name: Nothing(text) for name, text in _OTHERS.items()}
+    return Site(title or "an incident", _STATE, False, {"run": IncidentView(incident, without), **others})
+
+
+def incident_page(incident: Incident, path: Path, without: Iterable[str] = (), title: str = "", *, hide_values: bool = False) -> Path:
+    """Save an incident as one HTML file. Unless its values are hidden, only this user can read it. Raises OSError."""
+    if hide_values:
+        view = IncidentView(hidden(incident), without, UsageError("this page was saved without its values"))
+    else:
+        view = IncidentView(incident, without)
+    views = {"run": True, **{name: [text] for name, text in _OTHERS.items()}}
+    text = page({"about": {"title": title or "an incident", "state": _STATE, "live": False, "views": views}, **view.saved()})
+    path.touch(0o666 if hide_values else 0o600)
+    if not hide_values:
+        os.chmod(path, 0o600)
+    path.write_text(text, encoding="utf-8")
+    return path

@@ -1,0 +1,185 @@
+"""What the page hears of an incident: the answers of a simulated run, with the names of servers in place of their addresses."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cached_property, partial
+from typing import Any
+
+from bloompy.base.display import counted
+from bloompy.engine.provenance.answers import Fact
+from bloompy.engine.provenance.proving import Prover
+from bloompy.engine.provenance.told import cells
+from bloompy.engine.tick import Batch, PlainRow
+from bloompy.errors import UsageError
+from bloompy.incidents.explaining import Recorded
+from bloompy.incidents.incident import Incident
+from bloompy.incidents.joining import joined
+from bloompy.pictures.story import Story
+from bloompy.sim.missed import missed, would_give
+from bloompy.ui.incident.course import dotted_of, leads_of
+from bloompy.ui.incident.headline import headline, when
+from bloompy.ui.incident.story import story_of
+from bloompy.ui.run.case import Case
+from bloompy.ui.run.past import Past
+from bloompy.ui.run.telling import tell_story
+from bloompy.ui.run.view import FOLLOWED, RunView, Told
+
+_INPUTS = 40
+"""So many rows of a failed tick's input are shown."""
+
+
+class IncidentView:
+    """Answers what the page asks about an incident, as `RunView` does. It joins the nodes when the page first asks.
+
+    Args:
+        incident: it.
+        without: channels whose messages to leave out.
+        refusal: if given, the page explains no row, and says this.
+        version: tells it from other incidents on the same page.
+    """
+
+    def __init__(self, incident: Incident, without: Iterable[str] = (), refusal: UsageError | None = None, version: str = "") -> None:
+        self._incident, self._without, self._refusal = incident, tuple(without), refusal
+        self._run = RunView(lambda: self._told.case, None, without, lambda: version, lambda case, without: self._told)
+
+    @cached_property
+    def _told(self) -> IncidentTold:
+        return IncidentTold(Recorded(joined(self._incident), self._refusal), self._without)
+
+    def answer(self, question: str, given: Mapping[str, str]) -> Any:
+        """As of `RunView`."""
+        try:
+            found = self._run.answer(question, given)
+        except UsageError as error:
+            raise UsageError(self._told.named(error.message), hint=error.hint) from None
+        return found if isinstance(found, dict) and found.keys() & {"busy", "same"} else self._told.named(found)
+
+    def saved(self) -> dict[str, Any]:
+        """What a page that needs no server has in it."""
+        return {"run/story": self._told.named({**self._told.saved(), "undo": [], "forks": {}})}
+
+
+def past_of(recorded: Recorded) -> Past:
+    """The past of an incident. The provers read its events when somebody first asks why."""
+
+    def prover(node: str, incarnation: int) -> Prover:
+        recorded.read()
+        return recorded.prover(node, incarnation)
+
+    def given(frame: int) -> Sequence[tuple[str, PlainRow]]:
+        recorded.read()
+        return would_give(recorded, recorded.letters[frame]) if frame in recorded.letters else ()
+
+    tables = {(life.address, life.incarnation): life.window.tables_after(life.base) for life in recorded.joined.lives}
+    return Past(
+        recorded.joined.events,
+        recorded.programs,
+        prover,
+        missed=partial(missed, recorded),
+        would_give=given,
+        replayed=lambda: recorded.replayed,
+        post=recorded,
+        explains=recorded.explains,
+        tables=lambda *life: {name: list(rows.values()) for name, rows in tables[life].items()},
+        servers=recorded.joined.names,
+    )
+
+
+class IncidentTold(Told):
+    """An incident as the page hears of it. Besides what `telling.py` lists, its story has:
+
+        "dotted": {node: [[since, until, why]]}, "unexplained": {node: [why, hint]}, "opens": the number of an event
+
+    and each failed tick has its "error", the first rows of its input ("in"), and their number ("inputs").
+    """
+
+    def __init__(self, recorded: Recorded, without: Iterable[str] = ()) -> None:
+        super().__init__(Case(past=past_of(recorded), title="an incident"), without)
+        self._recorded, self._joined = recorded, recorded.joined
+        self._leads = leads_of(self._joined)
+        self._headline = headline(self._joined, self._leads)
+        addresses = sorted((one for one in self._joined.names if ":" in one), key=len, reverse=True)
+        self._address = re.compile(rf"(?<![\w.])(?:{'|'.join(map(re.escape, addresses)) or '(?!)'})(?!\d)")
+
+    @cached_property
+    def _story(self) -> Story:
+        return story_of(self._joined, self._recorded.programs, self._without)
+
+    def story(self, focus: int | None = None) -> dict[str, Any]:
+        """All but the reasons."""
+        opens = self._headline.event and self._headline.event.no
+        told = tell_story(self._story, self.case.past, self._numbered, opens if focus is None else focus)
+        for moment in told["moments"]:
+            if moment["k"] in ("fault", "failure"):
+                moment |= self._failure(moment["e"])
+        told |= {"nodes": self._nodes(told), "lead": [[one.event.time, one.nodes] for one in self._leads], "opens": opens}
+        unexplained = {life.name: [_sentence(error.message), error.hint] for life, error in self._recorded.unexplained.items()}
+        told |= {"dotted": dotted_of(self._joined), "unexplained": unexplained, "said": self._said(), "title": self.case.title}
+        return {**told, "again": "", "unrecorded": False, "lacks": [], "pauses": {}, "wrong": [], "facts": {}, "rules": {}}
+
+    def why(self, facts: Iterable[Fact], limit: int = FOLLOWED, known: Mapping[int, Any] | None = None) -> dict[str, Any]:
+        """Some facts, and what they rest on. A saved page, which says what is `known`, leaves out those that have no replay."""
+        try:
+            return super().why(facts, limit, known)
+        except UsageError:
+            if known is None:
+                raise
+            return {"facts": {}, "rules": {}}
+
+    def would_give(self, frame: int) -> list[Any]:
+        """What a message that did not come would have given, if the replay tells."""
+        try:
+            return super().would_give(frame)
+        except UsageError:
+            return []
+
+    def named(self, value: Any) -> Any:
+        """An answer with names in place of addresses, also in rows and sentences."""
+        if isinstance(value, str):
+            return self._address.sub(lambda found: self._joined.names[found[0]], value) if ":" in value else value
+        if isinstance(value, dict):
+            return {self.named(key): self.named(one) for key, one in value.items()}
+        return [*map(self.named, value)] if isinstance(value, list | tuple) else value
+
+    def _nodes(self, told: Mapping[str, Any]) -> list[str]:
+        """Servers first. Of the others only those with an arrow in the picture: there may be thousands of clients."""
+        names = self._joined.names
+        peers = [arrow[end] for arrow in told["arrows"] for end in "fg"]
+        addresses = [*(life.address for life in self._joined.lives), *self._joined.incident.missing, *peers]
+        return list({names.get(one, one) if ":" in one else one: None for one in addresses})
+
+    def _failure(self, no: int) -> dict[str, Any]:
+        event = self._joined.events[no - 1]
+        rows = list(_input(event.batch)) if event.batch is not None else []
+        return {"error": event.text, "in": [[name, cells(row)] for name, row in rows[:_INPUTS]], "inputs": len(rows)}
+
+    def _said(self) -> dict[str, Any]:
+        joined = self._joined
+        lost = sum(one.fate == "lost" for one in joined.passages.values())
+        ticks = sum(len(life.window.ticks) for life in joined.lives)
+        figures = [["ticks", f"{ticks:,}", False], ["frames", f"{len(joined.passages):,}", False], ["lost", f"{lost:,}", False]]
+        reason = f" The node saved it because {joined.incident.reason}." if joined.incident.reason else ""
+        below = [" ".join(self._lacks()), f" {joined.end_s:.3g} s from {when(joined)} on.{reason}"]
+        return {"head": [self._headline.wrong, self._headline.text, ""], "below": below, "figures": figures}
+
+    def _lacks(self) -> Iterator[str]:
+        joined = self._joined
+        names = list(dict.fromkeys(joined.names.get(one, one) for one in joined.incident.missing))
+        if names:
+            yield f"No recording of {' and '.join(names) if len(names) < 3 else counted(len(names), 'server')}."
+        for error in list(self._recorded.unexplained.values())[:1]:
+            yield f"No why: {error.message}."
+
+
+def _input(batch: Batch) -> Iterator[tuple[str, Any]]:
+    yield from ((name, row) for name, rows in batch.events.items() for row in rows)
+    for name, changes in batch.changes.items():
+        for key, change in changes.items():
+            yield from ((f"{operation} {name}", (key,) if row is None else row) for operation, row in change.operations)
+
+
+def _sentence(text: str) -> str:
+    """Only "the" gets a capital: a text may begin with a name."""
+    return f"{re.sub(r'^the ', 'The ', text)}."
