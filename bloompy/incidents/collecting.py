@@ -54,7 +54,8 @@ def with_tapes(incident: Incident, tapes: Sequence[Tape]) -> Incident:
         windows = tape.windows(incident.since, incident.until)
         incident = merged([incident, evolve(incident, windows=windows, names={}, missing={})])
         if len(addresses := {one.header.address for one in windows}) > 1:
-            incident = evolve(incident, names={**incident.names, **dict.fromkeys(addresses, names_of(incident)[windows[-1].header.address])})
+            name = names_of(incident)[windows[-1].header.address]
+            incident = evolve(incident, names={**incident.names, **dict.fromkeys(addresses, name)})
     return incident
 
 

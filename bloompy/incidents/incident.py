@@ -17,6 +17,7 @@ from typing import Any
 
 from attrs import Factory, field, frozen
 
+from bloompy.base.garbage import without_collection
 from bloompy.errors import UsageError, WireError
 from bloompy.incidents.programs import class_of, import_own
 from bloompy.program import Bloom
@@ -56,7 +57,7 @@ class Incident:
     programs: Sequence[type[Bloom]] = field(default=(), converter=tuple)
 
     def __repr__(self) -> str:
-        nodes = dict.fromkeys(self.name_of(window.header.address) for window in self.windows)
+        nodes = sorted({self.name_of(window.header.address) for window in self.windows})
         return f"<Incident: {sum(len(window.ticks) for window in self.windows):,} ticks of {', '.join(nodes) or 'no node'}>"
 
     def name_of(self, address: str) -> str:
@@ -107,7 +108,8 @@ class Incident:
         """
         content = _content(Path(path))
         try:
-            return cls._of(loads(content), programs)
+            with without_collection(len(content) // 100):
+                return cls._of(loads(content), programs)
         except (WireError, TypeError, ValueError, LookupError, AttributeError) as error:
             raise UsageError(f"{path} is damaged: {error!s:.200}", hint="save the incident again") from None
 

@@ -16,6 +16,7 @@ from bloompy.errors import UsageError
 from bloompy.incidents import Incident
 from bloompy.incidents.incident import MAGIC
 from bloompy.incidents.programs import changes
+from bloompy.recording import sources
 from bloompy.recording.replaying import first_difference
 from tests.recording.recorded import Stepped
 
@@ -78,6 +79,13 @@ def test_only_other_words_make_other_rules(incident: Incident) -> None:
     assert not changes(header, Moved)
     found = changes(header, Changed)
     assert [one.label for one in (*found.then, *found.now)] == ["Shop.sell", "Changed.selling"]
+
+
+def test_rules_have_the_same_text_if_they_came_from_the_cache(monkeypatch: pytest.MonkeyPatch) -> None:
+    read = sources.sources_of(Moved.program_ir)
+    monkeypatch.setattr(sources, "lines_of", lambda file: [])
+    assert sources.sources_of(Moved.program_ir) == read
+    assert "# a comment" in read[0].text
 
 
 @pytest.mark.parametrize("module", ["planted", "bloompy_planted", "bloompy.__main__"])

@@ -47,6 +47,7 @@ ARGUMENTS = {
     "fs quota set": ["--names", "1", "/x"],
     "fs serve": ["files"],
     "fs test": ["-e", "/x"],
+    "incident save": ["--connect", AT, "lost.run"],
     "mr columns": [f"fs://{AT}/x.csv"],
     "mr flow": ["tests.flows.tasks:WordCount", "books=source"],
     "mr run": ["wordcount", "--input", "source", "--output", "out"],

@@ -100,14 +100,17 @@ class Gathering:
         """All servers, also those that others know but that do not answer. In the beginning it waits until all have had time to."""
         await self.silent()
         roll, until = self._roll, time.monotonic() + 2 * PATIENCE * HALF_S
-        while time.monotonic() < until and any(not (one.heard or one.missed or self._transport.trouble(at)) for at, one in roll.contacts.items()):
+        while time.monotonic() < until and not all(map(self._has_told, roll.contacts)):
             await asyncio.sleep(0.02)
-        found = [
-            Server(one.address, one.name, one.former, roll.contacts[one.address].shift * HALF_S if one.address in roll.contacts else 0.0, one.up)
-            for one in self.history.members.values()
-        ]
-        unknown = [at for at, one in roll.contacts.items() if (one.kind or at in self.named) and not one.passive and roll.member(at) is None]
-        return found + [Server(address, address, (), 0.0, False) for address in unknown]
+        behind_s = {address: one.shift * HALF_S for address, one in roll.contacts.items()}
+        found = [Server(one.address, one.name, one.former, behind_s.get(one.address, 0.0), one.up) for one in self.history.members.values()]
+        known = [address for address, one in roll.contacts.items() if (one.kind or address in self.named) and not one.passive]
+        return found + [Server(address, address, (), 0.0, False) for address in known if roll.member(address) is None]
+
+    def _has_told(self, address: str) -> bool:
+        """Whether a node has answered, or will not."""
+        contact = self._roll.contacts[address]
+        return bool(contact.heard or contact.missed or contact.refusal or self._transport.trouble(address))
 
     async def incident(self, since: float, until: float) -> Incident:
         """What all servers recorded between two times of this machine's clock."""

@@ -8,6 +8,7 @@ from functools import cached_property, partial
 from typing import Any
 
 from bloompy.base.display import counted
+from bloompy.base.garbage import without_collection
 from bloompy.engine.provenance.answers import Fact
 from bloompy.engine.provenance.proving import Prover
 from bloompy.engine.provenance.told import cells
@@ -46,7 +47,8 @@ class IncidentView:
 
     @cached_property
     def _told(self) -> IncidentTold:
-        return IncidentTold(Recorded(joined(self._incident), self._refusal), self._without)
+        with without_collection(sum(len(one.ticks) for one in self._incident.windows) * 10):
+            return IncidentTold(Recorded(joined(self._incident), self._refusal), self._without)
 
     def answer(self, question: str, given: Mapping[str, str]) -> Any:
         """As of `RunView`."""
@@ -110,7 +112,8 @@ class IncidentTold(Told):
     def story(self, focus: int | None = None) -> dict[str, Any]:
         """All but the reasons."""
         opens = self._headline.event and self._headline.event.no
-        told = tell_story(self._story, self.case.past, self._numbered, opens if focus is None else focus)
+        with without_collection(len(self._joined.events)):
+            told = tell_story(self._story, self.case.past, self._numbered, opens if focus is None else focus)
         for moment in told["moments"]:
             if moment["k"] in ("fault", "failure"):
                 moment |= self._failure(moment["e"])

@@ -10,7 +10,7 @@ from attrs import define, frozen
 
 from bloompy.engine.provenance.answers import Fact
 from bloompy.engine.provenance.told import Numbered, cells
-from bloompy.engine.tick import PlainRow
+from bloompy.engine.tick import PlainRow, Tick
 from bloompy.pictures.story import Moment
 from bloompy.pictures.tables import of_interest
 from bloompy.sim.events import Event
@@ -74,7 +74,7 @@ class Books:
     def __init__(self, past: Past, numbered: Numbered) -> None:
         self._past, self._numbered = past, numbered
         self.recorded = past.prover is not None
-        self._tables = {node: [one.name for one in of_interest(program)] for node, program in past.programs.items()}
+        self._tables = {node: {one.name: at for at, one in enumerate(of_interest(program))} for node, program in past.programs.items()}
         ticks = [event for event in past.events if event.kind == "tick"]
         self._ticks: Mapping[tuple[str, int, int], Event] = {(one.node, one.incarnation, one.step): one for one in ticks}
         self._many = self._counted(ticks)
@@ -92,7 +92,7 @@ class Books:
                 held[event.node, name], most[event.node, name] = set(there), max(most[event.node, name], len(there))
         for event in ticks:
             assert event.tick is not None
-            for name in self._tables.get(event.node, ()):
+            for name in self._changed(event.node, event.tick):
                 rows = held.setdefault((event.node, name), set())
                 rows.difference_update(event.tick.deleted.get(name, ()))
                 rows.update(event.tick.inserted.get(name, ()))
@@ -104,6 +104,11 @@ class Books:
             found.add(one)
             left -= count
         return found
+
+    def _changed(self, node: str, tick: Tick) -> list[str]:
+        """The tables that a tick changed, in the order of the program."""
+        tables = self._tables.get(node, {})
+        return sorted((name for name in {*tick.inserted, *tick.deleted} if name in tables), key=tables.__getitem__)
 
     def take(self, moment: Moment) -> list[Change]:
         """What a moment changed at its node; it is in the books from then on."""
@@ -128,7 +133,7 @@ class Books:
         event = self._ticks.get((moment.node, moment.incarnation, moment.step)) if moment.kind == "tick" else None
         if event is None or event.tick is None:
             return
-        for name in self._tables[moment.node]:
+        for name in self._changed(moment.node, event.tick):
             for how, rows in (("-", event.tick.deleted.get(name, ())), ("+", event.tick.inserted.get(name, ()))):
                 yield from (Change(moment.node, name, how, tuple(row), event.incarnation, event.step, event.time) for row in rows)
 
