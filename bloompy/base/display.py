@@ -69,3 +69,8 @@ def printable(text: str, but: str = "") -> str:
     if text.isprintable():
         return text
     return "".join(one if one.isprintable() or one in but else one.encode("unicode_escape", "surrogatepass").decode() for one in text)
+
+
+def json_value(value: object) -> object:
+    """What JSON gets in place of a value that it has no form for."""
+    return sorted(value, key=repr) if isinstance(value, set | frozenset) else repr(value)

@@ -50,14 +50,16 @@ _NO_NAMES = Scope({}, {})
 class Codegen:
     """See the module and `bloompy.engine.evaluator.Evaluator`.
 
+    Without `packs`, it keeps packed tables like all others: that takes more memory and less time.
+
     Attributes:
         renamed: ticks in which names around the program meant something else than in the tick before.
         astray: how often that was noticed only by standing rows that did not fit their rules.
         left: how many ticks the functions of whole ticks left to the general path, since something was wrong in them or seemed so.
     """
 
-    def __init__(self, program: Program, environment: Environment) -> None:
-        self.program, self.environment = program, environment
+    def __init__(self, program: Program, environment: Environment, packs: bool = True) -> None:
+        self.program, self.environment, self._packs = program, environment, packs
         self.on_violation: Callable[[InvariantViolation], None] | None = None
         self._constants = Constants()
         self._pending: dict[str, Pending] = {}
@@ -122,7 +124,7 @@ class Codegen:
             if schema.lattices:
                 relation.growing, relation.base = schema, self._relations.get(f"{relation.name}!")
         self._above = [one for one in self._relations.values() if isinstance(one, Transient) and one.base is not None]
-        for name in prepared.packed:
+        for name in prepared.packed if self._packs else ():
             self._relations[name].packed = len(lowered.relations[name].schema.key_indexes)
         self._views = frozenset(name for name, one in lowered.relations.items() if one.kind is Kind.STANDING)
         self._schemas = prepared.schemas

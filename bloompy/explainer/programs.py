@@ -10,7 +10,9 @@ from typing import Any, NamedTuple
 
 from bloompy.errors import UsageError
 from bloompy.program import Bloom, machine_of
+from bloompy.recording.header import Header
 from bloompy.recording.origin import class_from, has_name, origin_of
+from bloompy.recording.values import is_whole
 
 
 class Made(NamedTuple):
@@ -26,6 +28,13 @@ class Made(NamedTuple):
         defaults = {name: getattr(declared, "default", None) for name, declared in kind._declared.items()}
         given = {name: one for name, one in values.items() if name in defaults and one is not defaults[name]}
         return cls(kind, {name: one for name, one in given.items() if one is not kind.program_ir})
+
+    def for_life(self, header: Header, present: bool) -> Bloom:
+        """A new instance for a recorded life. An earlier one had its own parameters, and private ones are hashes like the rows."""
+        known = self.cls.program_ir.parameters
+        recorded = {name: one for name, one in header.parameters.items() if name in known and is_whole(one)}
+        taken = {name: one for name, one in recorded.items() if not present or name in header.private}
+        return Made(self.cls, self.parameters | taken).instance(header.address)
 
     def instance(self, address: str) -> Bloom:
         """A new one. The class's own `__init__` does not run: nobody knows its arguments, and rules read only parameters."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import signal
 import socket
@@ -21,6 +22,8 @@ _LOOK_S = 0.5
 """How often a process that works looks at the clock, and whether its parent lives."""
 _IDLE_LOOK_S = 5.0
 """The same for one that waits. It usually learns that at once, but a copy that the parent forked may keep their connection open."""
+_COLLECTIONS = 200_000, 20, 100
+"""Most new objects are rows that stay. With Python's own thresholds, the garbage collector would look at them again and again."""
 
 
 class _TimeIsOver(BaseException):
@@ -38,6 +41,7 @@ def serve(made: Made | None, link: socket.socket) -> None:
     """Answer questions until the parent ends. Without a program, each request brings it."""
     from bloompy.explainer.desk import Desk  # a node loads this module, too, and has no use for provers
 
+    gc.set_threshold(*_COLLECTIONS)
     desk, parent = Desk(made), os.getppid()
     for request in _requests(link, parent, lambda: None):
         try:

@@ -16,17 +16,16 @@ from attrs import frozen
 from bloompy.errors import UsageError
 from bloompy.program import Bloom
 from bloompy.recording.header import Header
+from bloompy.recording.origin import OWN, class_from, is_own
 from bloompy.recording.sources import Source, only_in, sources_of
 from bloompy.recording.values import class_named
-
-_OWN = ("bloompy", "bloompy_fs", "bloompy_mr", "bloompy_paxos")
 
 
 def import_own(modules: Iterable[str]) -> None:
     """Import those of some modules that are bloompy's own. A `__main__` is not among them: it would run a command."""
     for module in modules:
         parts = module.split(".")
-        if parts[0] in _OWN and all(part.isidentifier() and not part.startswith("_") for part in parts):
+        if parts[0] in OWN and all(part.isidentifier() and not part.startswith("_") for part in parts):
             with suppress(ImportError):  # another version recorded it, or an extra is missing: `class_of` then says so
                 import_module(module)
 
@@ -39,11 +38,19 @@ def class_of(header: Header, given: Sequence[type[Bloom]] = ()) -> type[Bloom]:
     """
     import_own([header.module])
     named = (one for one in given if one.__name__ == header.program.rpartition(".")[2])
-    found = next(named, None) or class_named(header.module, header.program)
+    found = next(named, None) or class_named(header.module, header.program) or _joined(header)
     if found is None or not issubclass(found, Bloom):
         raise _unknown(header)
     cls: type[Bloom] = found
     return cls
+
+
+def _joined(header: Header) -> type[Bloom] | None:
+    with suppress(ImportError, AttributeError, TypeError, ValueError):  # another version recorded it
+        if len(header.origin) > 2 and is_own(header.origin):
+            cls: type[Bloom] = class_from(header.origin)
+            return cls
+    return None
 
 
 def _unknown(header: Header) -> UsageError:

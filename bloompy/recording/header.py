@@ -5,13 +5,15 @@ from __future__ import annotations
 import os
 import sys
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from operator import itemgetter
 from typing import Any, NamedTuple
 
 import attrs
 
 from bloompy.base.version import version
 from bloompy.program import Bloom, machine_of
+from bloompy.recording.origin import Origin, own_origin
 from bloompy.recording.sources import Source, sources_of
 from bloompy.schema import Key, PlainRow
 
@@ -35,6 +37,11 @@ class Shape(NamedTuple):
         """The key of a row, as `Schema.key_of` gives it."""
         return row[self.keys[0]] if len(self.keys) == 1 else tuple([row[at] for at in self.keys])
 
+    @property
+    def keyed(self) -> Callable[[PlainRow], Key]:
+        """`key_of` for many rows: it takes a tenth of the time."""
+        return itemgetter(*self.keys) if self.keys else self.key_of
+
 
 @attrs.frozen(kw_only=True)
 class Header:
@@ -48,6 +55,7 @@ class Header:
         source: the file of that module, or "".
         parameters: those of the instance, without those of inner modules.
         shapes: the collections, by name.
+        origin: for one of bloompy's own classes that a function joined, as `origin_of` gives it. Else empty.
         rules: those of the program. A reader shows them and compares them with its own, and never runs them.
         version: of bloompy, or "".
         declared: what the class says in `__kind__`, `__leader__` and `__leading__`, by these names without the underscores.
@@ -70,6 +78,7 @@ class Header:
     shapes: Mapping[str, Shape]
     rules: tuple[Source, ...] = attrs.field(default=(), repr=False)
     version: str = ""
+    origin: Origin = ()
     declared: Mapping[str, str] = attrs.Factory(dict)
     offset_s: float = 0.0
     step: int = 0
@@ -97,6 +106,7 @@ class Header:
             },
             rules=sources_of(machine.program),
             version=version(),
+            origin=own_origin(kind),
             declared={name: said for name in ("kind", "leader", "leading") if isinstance(said := getattr(kind, f"__{name}__", None), str)},
         )
 

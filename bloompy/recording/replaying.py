@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
 
 from attrs import evolve, frozen
 
@@ -15,7 +14,7 @@ from bloompy.errors import UsageError
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.header import Header
 from bloompy.recording.records import Rows, Ticked
-from bloompy.recording.values import Foreign
+from bloompy.recording.values import is_whole
 from bloompy.recording.window import Window
 from bloompy.schema import PlainRow
 
@@ -28,12 +27,8 @@ def instance_of(cls: type[Bloom], header: Header) -> Bloom:
     """
     known = cls.program_ir.parameters
     program = object.__new__(cls)
-    Bloom.__init__(program, header.address, **{name: one for name, one in header.parameters.items() if name in known and _is_whole(one)})
+    Bloom.__init__(program, header.address, **{name: one for name, one in header.parameters.items() if name in known and is_whole(one)})
     return program
-
-
-def _is_whole(value: Any) -> bool:
-    return all(map(_is_whole, value)) if isinstance(value, tuple | frozenset) else not isinstance(value, Foreign)
 
 
 def start_of(window: Window, machine: Machine) -> tuple[dict[str, list[PlainRow]], Batch | None]:

@@ -69,13 +69,19 @@ class File:
         same = (self.header.life, self.header.left_out) == (other.header.life, other.header.left_out)
         return same and self.header.step == step
 
+    def data(self, block: Block) -> bytes | None:
+        """The bytes of a block. None if it is damaged, or the node has deleted the file."""
+        try:
+            with self.path.open("rb", buffering=0) as file:
+                return block.content(file)
+        except FileNotFoundError:
+            return None
+
     def content(self, block: Block) -> Any:
         """What a block holds. None if it is damaged, or the node has deleted the file."""
         try:
-            with self.path.open("rb") as file:
-                data = block.content(file)
-            return None if data is None else loads(data)
-        except (FileNotFoundError, WireError):
+            return None if (data := self.data(block)) is None else loads(data)
+        except WireError:
             return None
 
     def checkpoint(self) -> Tables | None:
@@ -86,7 +92,7 @@ class File:
         for block in self.pieces:
             if (piece := self.content(block)) is None:
                 return None
-            tables[piece[0]].update(zip(map(self.header.shapes[piece[0]].key_of, piece[1]), piece[1], strict=True))
+            tables[piece[0]].update(zip(map(self.header.shapes[piece[0]].keyed, piece[1]), piece[1], strict=True))
         return tables
 
 

@@ -72,6 +72,13 @@ def loads(data: bytes) -> Any:
         raise WireError(f"these bytes are not recorded rows: {type(error).__name__}: {error}") from None
 
 
+def is_whole(value: Any) -> bool:
+    """Whether `loads` could make all parts of a value."""
+    if isinstance(value, dict):
+        return all(map(is_whole, value.items()))
+    return all(map(is_whole, value)) if isinstance(value, tuple | frozenset | list | set) else not isinstance(value, Foreign)
+
+
 def class_named(module: str, name: str) -> Any:
     """A class of a module that is already imported, or None."""
     found = reduce(lambda owner, part: getattr(owner, "__dict__", {}).get(part), name.split("."), sys.modules.get(module))

@@ -4,18 +4,20 @@ from __future__ import annotations
 
 import time
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from itertools import islice
 
 from attrs import evolve
 
 from bloompy.engine.machine import Machine
+from bloompy.engine.rows.pages import Pages
 from bloompy.recording.blocks import MAGIC, Kind, block
 from bloompy.recording.header import Header
 from bloompy.recording.notes import Note, without_rows
 from bloompy.recording.ring import Ring
 from bloompy.recording.values import TooLarge, dumps
 from bloompy.recording.veil import Veil
-from bloompy.schema import PlainRow
+from bloompy.schema import Key, PlainRow
 
 FILES = 8
 PIECE_ROWS = 2_000
@@ -128,12 +130,12 @@ class Writer:
     def _plan_checkpoint(self, now: float) -> None:
         """Take the tables now, as lists of their rows. They are encoded later, unless they would push all else out of the ring."""
         start = time.thread_time()
-        tables = {name: list(self._machine.evaluator.read(name).values()) for name in self._tables}
+        tables = {name: _listed(self._machine.evaluator.read(name)) for name in self._tables}
         fits = sum(map(_about_bytes, tables.values())) <= self._ring.most_bytes // 3
         self._checkpoint_s = time.thread_time() - start
         if fits:
             self._plan_file("", now)
-            self._pieces = _pieces(tables)
+            self._pieces = _pieces({name: rows.snapshot() if isinstance(rows, Pages) else iter(rows) for name, rows in tables.items()})
         else:
             self._leave_out(LARGE_TABLES, REST_S, now)
 
@@ -156,13 +158,19 @@ class Writer:
         self._ring.write(data)
 
 
-def _about_bytes(rows: list[PlainRow]) -> int:
-    sample = rows[:: len(rows) // SAMPLE_ROWS + 1]
-    return len(dumps(sample, shared=True)) * len(rows) // len(sample) if rows else 0
+def _about_bytes(rows: list[PlainRow] | Pages) -> int:
+    every = len(rows) // SAMPLE_ROWS + 1
+    sample = rows.rows_at(range(0, len(rows), every)) if isinstance(rows, Pages) else rows[::every]
+    return len(dumps(sample, shared=True)) * len(rows) // len(sample) if sample else 0
 
 
-def _pieces(tables: dict[str, list[PlainRow]]) -> Iterator[tuple[str, list[PlainRow]]]:
+def _listed(rows: Mapping[Key, PlainRow]) -> list[PlainRow] | Pages:
+    """Packed rows stay packed: to unpack those of 100,000 files at once would stop a NameNode for 0.15 s."""
+    return rows if isinstance(rows, Pages) else list(rows.values())
+
+
+def _pieces(tables: dict[str, Iterator[PlainRow]]) -> Iterator[tuple[str, list[PlainRow]]]:
     for name in list(tables):
         rows = tables.pop(name)
-        for at in range(0, len(rows), PIECE_ROWS):
-            yield name, rows[at : at + PIECE_ROWS]
+        while piece := list(islice(rows, PIECE_ROWS)):
+            yield name, piece

@@ -12,9 +12,12 @@ from threading import Thread
 from time import monotonic, thread_time
 from typing import TYPE_CHECKING, Any
 
+import msgspec
+
 from bloompy.engine.tick import Batch, Tick
 from bloompy.errors import UsageError
 from bloompy.explainer.explainer import Explainer
+from bloompy.explainer.programs import IMPORTABLE
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.recorder import Recorder
 from bloompy.runtime.counters import Counters
@@ -28,8 +31,6 @@ if TYPE_CHECKING:
 
 SHARE = 0.02
 """Of the time of a node, for questions that are asked again and again."""
-FOLLOWED = 60
-"""So many rows of a derivation are followed: a page opens with the first few."""
 
 _WATCHED_S = 10.0
 _ANSWERS = 32
@@ -84,7 +85,8 @@ class Looking:
         """The answer as JSON, or what makes it in another thread.
 
         Args:
-            question: "who", "stories", "tables", "find", "why", "window", "counts", or "view".
+            question: "who", "stories", "tables", "find", "counts" or "view"; or one that the explainer answers: "window", and those of
+                its `Archive`.
             given: what it is about; see `_who` and those below it.
 
         Raises:
@@ -95,6 +97,8 @@ class Looking:
                 return as_json(self._who(given))
             case "stories":
                 return as_json(self._own.stories(int(given.get("after", "0"))))
+            case "tables" | "find" if given.get("at"):
+                return self._of_the_past(question, given)
             case "tables":
                 return self._thrift.answer(question, given, self._tables)
             case "view":
@@ -105,7 +109,7 @@ class Looking:
                 return self._find(given)
             case "why":
                 return self._why(given)
-            case "window":
+            case "why_not" | "rows" | "sizes" | "prepare" | "window":
                 return self._pass_on(question, given)
         raise UsageError(f"a node cannot answer the question {question!r:.80}", hint="the node may run an older version of bloompy")
 
@@ -159,21 +163,52 @@ class Looking:
         return lambda: as_json(find(schema, veil.rows(given["table"], rows) if veil else rows, given.get("text", "")))
 
     def _why(self, given: Mapping[str, str]) -> Callable[[], bytes]:
-        """The derivation of the row of a `collection` that has the `key`, which is the JSON of a list."""
+        """The derivation of the row of a `collection` that has the `key`, which is the JSON of a list.
+
+        The explainer finds it. Only where that cannot, a program with `provenance=True` runs its past again in a thread of the node.
+        """
+        if self._hindrance("why", given) is None or not self._keeps_batches or given.keys() & {"at", "row"}:
+            return self._pass_on("why", given)
         name = given.get("collection", "")
         key = key_of_json(schema_in(self._machine.program, name), given.get("key", "[]"))
         if self._reasons is None:
             from bloompy.runtime.reasons import Reasons  # asked for by few, at import by none
 
             self._reasons = Reasons(self._machine)
-        return partial(self._reasons.told, name, key, FOLLOWED)
+        return partial(self._reasons.told, name, key)
 
     def _pass_on(self, question: str, given: Mapping[str, str]) -> Callable[[], bytes]:
         """Have the explainer answer from the recording."""
+        if (error := self._hindrance(question, given)) is not None:
+            raise error
+        assert self._explainer is not None
+        assert self._recorder is not None
+        return self._explainer.pass_on(self._recorder, question, given)
+
+    def _hindrance(self, question: str, given: Mapping[str, str]) -> UsageError | None:
+        """Why the explainer cannot answer."""
         if self._recorder is None or self._explainer is None:
             hint = "start it without `--set record=0` or `Limits(recorded_bytes=0)`"
-            raise UsageError(f"{self._machine.me} does not record its past", hint=hint)
-        return self._explainer.pass_on(self._recorder, question, given)
+            return UsageError(f"{self._machine.me} does not record its past", hint=hint)
+        if question == "window":
+            return None
+        if self._explainer.lacks:
+            return UsageError(f"the explainer cannot get this node's program: {self._explainer.lacks}", hint=IMPORTABLE)
+        why = self._recorder.state()["why"]
+        return UsageError(f"{self._machine.me} does not record its rows now: {why}") if why and not given.get("at") else None
+
+    @property
+    def _keeps_batches(self) -> bool:
+        """These have the private values themselves, which no page may show."""
+        return hasattr(self._machine.evaluator, "batches") and self._own.veil is None
+
+    def _of_the_past(self, question: str, given: Mapping[str, str]) -> Callable[[], bytes]:
+        """`tables` or `find` at a moment. The counts of the rules are those of now."""
+        answer = self._pass_on(question, given)
+        if question == "find":
+            return answer
+        counts = {"rules": rules(self._machine.evaluator), "counts": busy_rules(self._machine)}
+        return lambda: as_json(msgspec.json.decode(answer()) | counts)
 
     def _view(self, given: Mapping[str, str]) -> Any:
         """What a function that the program names in `__views__` makes of its rows. `view` says which; all else is for the function."""

@@ -1,4 +1,4 @@
-"""Why rows of a running node are there, worked out beside it: its past has to be run again for that, which may take seconds."""
+"""Why rows of a running node are there, where its explainer cannot say it: all its ticks run again in a thread, which slows the node."""
 
 from __future__ import annotations
 
@@ -8,9 +8,8 @@ from typing import Any
 from bloompy.engine.machine import Machine
 from bloompy.engine.provenance import asking
 from bloompy.engine.provenance.replay import Recording, Replay
-from bloompy.engine.provenance.told import told
+from bloompy.engine.provenance.told import PAGE_FACTS, told
 from bloompy.engine.tick import Batch
-from bloompy.errors import UsageError
 from bloompy.runtime.questions import as_json
 
 
@@ -18,24 +17,19 @@ class Reasons:
     """Derivations of the rows of an instance that records its past. For threads other than that of the node, which goes on meanwhile.
 
     Args:
-        machine: of the instance.
-
-    Raises:
-        UsageError: if it keeps no record.
+        machine: of an instance with `provenance=True`.
     """
 
     def __init__(self, machine: Machine) -> None:
         recording = machine.evaluator
-        if not isinstance(recording, Recording):
-            name = machine.program.name
-            raise UsageError(f"{name} keeps no record of its ticks", hint=f"create it with {name}(…, provenance=True)")
+        assert isinstance(recording, Recording)
         # A past of its own, which does not go on while it is looked at; that of `program.why` is run again under the node's lock.
         self._recording, self._batches = recording, list[Batch]()
         replay = Replay(machine.program, recording.environment, recording.restored, self._batches)
         self._prover, self._one = asking.Alone(replay, machine.me).only, threading.Lock()
 
-    def told(self, collection: str, key: Any, limit: int) -> bytes:
-        """The derivation of the row of a key, as JSON, with so many facts at most; one at a time."""
+    def told(self, collection: str, key: Any) -> bytes:
+        """The derivation of the row of a key, as JSON, one at a time."""
         with self._one:
             self._batches += self._recording.batches[len(self._batches) :]
-            return as_json(told(asking.why(self._prover, collection, key, None, limit)))
+            return as_json(told(asking.why(self._prover, collection, key, None, PAGE_FACTS)))

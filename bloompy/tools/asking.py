@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-import ast
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 import click
 
-from bloompy.base.display import closest
-from bloompy.base.parsing import between_commas
 from bloompy.errors import BloomError, UsageError
 from bloompy.tools.groups import Command
 from bloompy.tools.output import json_option, prints_to_stderr, told, write_json, write_out, write_page
@@ -18,7 +15,6 @@ from bloompy.tools.targets import Target
 if TYPE_CHECKING:  # here and below: the language takes long to load, and --help has no use for it
     from bloompy.engine.provenance.answers import Why, WhyNot
     from bloompy.program import Bloom
-    from bloompy.schema import Schema
     from bloompy.sim import Simulation
     from bloompy.sim.search.running import Outcome
 
@@ -93,22 +89,24 @@ def _of_program(
     made: bool,
 ) -> Why | WhyNot:
     """The answer of an instance that was given some rows."""
+    from bloompy.engine.provenance.typed import row_of_text, value_of_text
     from bloompy.program import machine_of
 
     if len(question) != 2:
         raise click.UsageError("for a program, write TARGET COLLECTION ROW")
-    instance = program(provenance=True, **{name: _value(text, None) for name, text in parameters.items()})
+    instance = program(provenance=True, **{name: value_of_text(text, None) for name, text in parameters.items()})
     machine = machine_of(instance)
     for name, row in inserts:
-        machine.stage(name, "insert", (_row(machine.program.schemas, name, row),))
+        machine.stage(name, "insert", (row_of_text(machine.program.schemas, name, row),))
     for number in range(ticks):
         instance.tick(now=float(number + 1))
-    collection, row = question[0], _row(machine.program.schemas, *question)
+    collection, row = question[0], row_of_text(machine.program.schemas, *question)
     return _either(lambda: instance.why(collection, row, tick=tick, made=made), lambda: instance.why_not(collection, row, tick=tick))
 
 
 def _of_test(test: Callable[..., Any], question: tuple[str, ...], word: str | None, tick: int | None, made: bool) -> Why | WhyNot:
     """The answer of a simulation after a test."""
+    from bloompy.engine.provenance.typed import meant, row_of_text
     from bloompy.program import machine_of
     from bloompy.sim.search.running import replay, run_once
 
@@ -120,8 +118,8 @@ def _of_test(test: Callable[..., Any], question: tuple[str, ...], word: str | No
     sim: Simulation = ended.sim
     node, collection, text = question
     if node not in sim.nodes:
-        raise UsageError(f"there is no node {node!r}", hint=_meant(node, sim.nodes))
-    row = _row(machine_of(sim[node].program).program.schemas, collection, text)
+        raise UsageError(f"there is no node {node!r}", hint=meant(node, sim.nodes))
+    row = row_of_text(machine_of(sim[node].program).program.schemas, collection, text)
     return _either(lambda: sim.why(node, collection, row, tick=tick, made=made), lambda: sim.why_not(node, collection, row, tick=tick))
 
 
@@ -133,37 +131,3 @@ def _either(holds: Callable[[], Why], lacks: Callable[[], WhyNot]) -> Why | WhyN
         if error.hint != "ask why":
             raise
     return holds()
-
-
-# --- rows as text -----------------------------------------------------------------------------------------------
-
-
-def _row(schemas: Any, collection: str, text: str) -> Any:
-    """A row, or a key, from text: values between commas; `_` for any."""
-    schema: Schema | None = schemas.get(collection)
-    if schema is None:
-        names = [name for name in schemas if ":" not in name]
-        raise UsageError(f"there is no collection {collection!r}", hint=_meant(collection, names))
-    parts = between_commas(text)
-    columns = schema.columns if len(parts) == schema.width else [schema.columns[i] for i in schema.key_indexes]
-    if len(parts) != len(columns):
-        raise UsageError(f"{collection}: {text!r} is neither a row nor a key", hint=f"its columns are {schema}")
-    values = tuple(_value(part, column.type) for part, column in zip(parts, columns, strict=True))
-    return values[0] if len(values) == 1 and schema.width > 1 else values
-
-
-def _meant(name: str, known: Collection[str]) -> str:
-    close = closest(name, known)
-    return (f"did you mean {close}? " if close else "") + f"there are {', '.join(known) or 'none'}"
-
-
-def _value(text: str, wanted: Any) -> Any:
-    """A value: Python's literals are read as such, all else is a string; so is whatever stands for a column of strings."""
-    if text in ("_", "..."):
-        return ...
-    if wanted is str and text[:1] not in "'\"":
-        return text
-    try:
-        return ast.literal_eval(text)
-    except (ValueError, SyntaxError, MemoryError, RecursionError):
-        return text

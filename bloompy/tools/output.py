@@ -11,7 +11,7 @@ from typing import Any
 
 import click
 
-from bloompy.base.display import counted, printable
+from bloompy.base.display import counted, json_value, printable
 from bloompy.errors import BloomError
 
 
@@ -56,11 +56,7 @@ def write_json(value: Any) -> None:
     """Write a value for programs; what JSON has no form for is written as text."""
     import json  # only those who ask for it wait for it
 
-    write_out(json.dumps(value, indent=2, default=_plain))
-
-
-def _plain(value: Any) -> Any:
-    return sorted(value, key=repr) if isinstance(value, set | frozenset) else repr(value)
+    write_out(json.dumps(value, indent=2, default=json_value))
 
 
 def data_of(one: Any, **renamed: str) -> dict[str, Any]:

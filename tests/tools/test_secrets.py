@@ -41,6 +41,7 @@ class Stop(BloomError):
 SERVING = {"paxos serve": ["store", "--listen", AT, "--members", AT], "fs namenode": ["--store", "names.db"], "fs datanode": ["--data-dir", "chunks"]}
 ARGUMENTS = {
     **SERVING,
+    "explain": ["--connect", AT, "--table", "x"],
     "fs chmod": ["644", "/x"],
     "fs put": ["source", "/x"],
     "fs get": ["/x", "copy"],

@@ -473,7 +473,7 @@ def test_of_many_servers_those_that_matter_have_columns_on_any_screen(page: Page
 
 
 def test_a_cluster_is_seen_from_one_of_its_nodes(page: Page) -> None:
-    with running(secret="s", profile=True, provenance=True) as nodes:
+    with running(secret="s", profile=True) as nodes:
         first, second, *_ = (node.address for node in nodes)
         with BackgroundServer(WebServer(site := cluster_site([second], "s"))) as server:
             page.goto(server.url)
@@ -498,7 +498,15 @@ def test_a_cluster_is_seen_from_one_of_its_nodes(page: Page) -> None:
             # why a row is there, and what its rule costs
             page.locator("tr.new").last.click()
             expect(page.locator(".why .rule").first).to_contain_text("self.note <+- (row(t)")
+            expect(page.locator(".why")).to_contain_text(re.compile(r"from (clerk|porter)\d at "))
             expect(page.locator(".meter").first).to_contain_text("Clerk.telling")
+            # why a row is missing, and the tables of an earlier moment
+            page.get_by_label("A row that is missing").fill("note(-1)")
+            page.get_by_label("A row that is missing").press("Enter")
+            expect(page.locator(".lacking")).to_contain_text("Clerk.")
+            page.get_by_role("slider").press("ArrowLeft")
+            expect(page.get_by_role("heading", name="Tables")).to_contain_text("after tick")
+            page.get_by_role("slider").press("End")
             # a view that the programs name
             assert site.views["files"].answer("now", {"a": "b"})[0]["answer"]["given"] == {"a": "b"}  # type: ignore[union-attr]
             assert not hasattr(site.views["jobs"], "answer")

@@ -57,7 +57,7 @@ class Latest:
         soft = prover.program.by_name[fact.collection].ttl_s is not None
         if soft and self._met.setdefault(row, fact.tick) == fact.tick:
             found = prover.refreshed(fact)
-            if found[0].how == "refreshed":
+            if found and found[0].how == "refreshed":
                 self._met[row] = found[0].premises[0].tick
         else:
             found = prover.derivations(fact)

@@ -123,7 +123,7 @@ class _Search:
 
     def _followed(self, attempt: Attempt, prover: Prover, tick: int, wanted: Wanted | None, depth: int) -> Attempt:
         """The same with what is to be said about the row that it lacked."""
-        if wanted is None or tick < 1:
+        if wanted is None or tick < max(1, prover.replay.first):
             return attempt
         collection, known = wanted
         place = place_of(prover.program, collection)
@@ -252,24 +252,18 @@ def _reasons(prover: Prover, collection: str, known: Mapping[int, Any], tick: in
             "stdio": "nobody typed such a line",
         }[declared.kind]
     if not any(rule.operator != "<-" for rule in prover.rules.get(collection, ())) and declared.kind in ("table", "scratch", "output"):
-        ever = next(_stretches(prover, collection, known), None)
-        yield "no rule fills it" + ("" if ever is not None else ", and nobody ever inserted such a row")
+        ever = next(_stretches(prover, collection, known, tick), None)
+        never = ", and nobody inserted such a row in the recorded ticks" if prover.replay.first else ", and nobody ever inserted such a row"
+        yield "no rule fills it" + ("" if ever is not None else never)
 
 
-def _stretches(prover: Prover, collection: str, known: Mapping[int, Any]) -> Iterator[Stretch]:
-    schema, timeline = prover.program.schemas[collection], prover.replay.timeline(collection)
-    keys: Any = timeline.by_key
-    if set(schema.key_indexes) <= set(known):
-        keys = [schema.key_of(tuple(known.get(i) for i in range(schema.width)))]
-    for key in keys:
-        for stretch in timeline.by_key.get(key, ()):
-            if all(stretch.row[i] == value for i, value in known.items()):
-                yield stretch
+def _stretches(prover: Prover, collection: str, known: Mapping[int, Any], tick: int) -> Iterator[Stretch]:
+    return prover.replay.timeline(collection).matching(prover.program.schemas[collection], known, tick)
 
 
 def _past(prover: Prover, collection: str, known: Mapping[int, Any], tick: int) -> Iterator[str]:
     """When such a row held, and what ended it."""
-    found = sorted(_stretches(prover, collection, known), key=lambda one: one.since)
+    found = sorted(_stretches(prover, collection, known, tick), key=lambda one: one.since)
     before = [one for one in found if one.until is not None and one.until < tick]
     for one in before[-1:]:
         assert one.until is not None
@@ -286,6 +280,8 @@ def _end(prover: Prover, collection: str, stretch: Stretch) -> str:
     if place_of(prover.program, collection) is not None and prover.program.by_name[collection].kind != "table":
         return _cause(prover, collection, stretch)
     if prover.program.by_name[collection].kind != "table" or stretch.until is None:
+        return ""
+    if stretch.until < prover.replay.first:
         return ""
     tick, schema = stretch.until + 1, prover.program.schemas[collection]
     deleted = next(prover.deletions(tick, collection, stretch.row), None)

@@ -154,9 +154,8 @@ class Prover:
         if not any(one.how == "stayed" for one in found):
             return found
         schema = self.program.schemas[fact.collection]
-        stretch = self.replay.timeline(fact.collection).stretch(schema.key_of(fact.row), fact.tick)
-        assert stretch is not None
-        return (Derivation(fact, "stayed", premises=(self.fact(stretch.since, fact.collection, fact.row),)),)
+        since = max(self.replay.first, self.replay.timeline(fact.collection).since(schema.key_of(fact.row), fact.tick))
+        return (Derivation(fact, "stayed", premises=(self.fact(since, fact.collection, fact.row),)),)
 
     def refreshed(self, fact: Fact) -> tuple[Derivation, ...]:
         """Of a row of a soft table, what last put it there: by what came before that it would have gone."""

@@ -12,7 +12,7 @@ from typing import Any
 from attrs import define, field
 
 from bloompy.engine.tick import PlainRow
-from bloompy.schema import Key
+from bloompy.schema import Key, Schema
 
 _CACHED_TICKS = 64
 
@@ -117,6 +117,20 @@ class Timeline:
     def stretch(self, key: Key, tick: int) -> Stretch | None:
         """The one of a key that holds at the end of a tick."""
         return next((one for one in reversed(self.by_key.get(key, ())) if one.holds(tick)), None)
+
+    def since(self, key: Key, tick: int) -> int:
+        """The first tick of the stretch of a key that holds at the end of a tick."""
+        stretch = self.stretch(key, tick)
+        assert stretch is not None
+        return stretch.since
+
+    def matching(self, schema: Schema, known: Mapping[int, Any], tick: int) -> Iterator[Stretch]:
+        """The stretches of the rows with these values in these columns. Those near a tick matter most."""
+        keys: Any = self.by_key
+        if set(schema.key_indexes) <= set(known):
+            keys = [schema.key_of(tuple(known.get(i) for i in range(schema.width)))]
+        for key in keys:
+            yield from (one for one in self.by_key.get(key, ()) if all(one.row[i] == value for i, value in known.items()))
 
     def last(self, row: PlainRow, until: int) -> Stretch | None:
         """The latest stretch of a row that begins no later than a tick."""

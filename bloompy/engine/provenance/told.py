@@ -4,9 +4,10 @@
      "rules": {number: [label, place, text, and of a rule over several nodes [text, …] of those that were made of it]}}
 
 A derivation is {"h": how, "p": [numbers of its premises]} and, where there is more to say, "u": number of its rule, "m": [sender,
-receiver, frame, sent, arrived, tick, seconds late], "w": frames by which a rule over several nodes read what it did, "x": number of
-bindings, "l": how many premises are left out, "o": in how many other ways it also holds, "q": rows of other nodes that are not known here,
-as texts, and "a": [[absence, message], …]: what was not there, and the message that would have brought it, if it was lost or late, or null.
+receiver, frame, sent, arrived, tick, seconds late, and true if only the receiver's end is known], "w": frames by which a rule over
+several nodes read what it did, "x": number of bindings, "l": how many premises are left out, "o": in how many other ways it also holds,
+"q": rows of other nodes that are not known here, as texts, and "a": [[absence, message], …]: what was not there, and the message that
+would have brought it, if it was lost or late, or null.
 """
 
 from __future__ import annotations
@@ -21,6 +22,8 @@ from bloompy.engine.provenance.answers import Absence, Derivation, Fact, RuleTex
 
 PREMISES = 12
 """Premises and absences of one derivation that are told."""
+PAGE_FACTS = 60
+"""So many rows of a derivation are followed for the page of a cluster, which opens with the first few."""
 
 Derive: TypeAlias = Callable[[Fact], Iterable[Derivation]]
 Missed: TypeAlias = Callable[[Absence], Any]
@@ -126,7 +129,7 @@ def _more(one: Derivation, shown: int, ways: int) -> Iterator[tuple[str, Any]]:
     """What is to be said only sometimes."""
     if one.message is not None:
         way = one.message
-        yield "m", [way.source, way.target, way.frame, way.sent, way.delivered, way.tick, way.late]
+        yield "m", [way.source, way.target, way.frame, way.sent, way.delivered, way.tick, way.late, *([True] if way.one_end else [])]
     if one.unknown:
         yield "q", list(one.unknown)
     if one.messages:

@@ -110,6 +110,11 @@ class Pages(MutableMapping[Key, PlainRow]):
         yield from self._regular()
         yield from list(self._others.values())
 
+    def snapshot(self) -> Iterator[PlainRow]:
+        """All rows as they are now, for later. Packed pages never change, so it unpacks them only when somebody reads on."""
+        pages = [page if type(page) is bytes else list(page) for page in (*self._pages, self._others.values())]
+        return chain.from_iterable(marshal.loads(page) if type(page) is bytes else page for page in pages)
+
     def beginning(self, columns: PlainRow) -> list[PlainRow]:
         """The rows that begin with some values, which are as many as the key's or fewer."""
         found: list[PlainRow] = []

@@ -20,10 +20,12 @@ from bloompy.transports.tcp import TcpTransport
 from bloompy.ui.cluster.fetching import Server, fetched
 from bloompy.ui.cluster.roll import PATIENCE, REFUSED, Roll
 from bloompy.ui.cluster.stories import Heard, Teller
+from bloompy.ui.cluster.warming import LEADERS, Warming
 from bloompy.ui.cluster.who import Who, read_who
+from bloompy.ui.given import number
 
-_ANSWER_S, _WHY_S = 5.0, 120.0
-"""For a derivation a node runs its past again."""
+_ANSWER_S, EXPLAINED_S = 5.0, 120.0
+"""The explainer of a node takes 20 s at most for a question, but others may wait before it."""
 _LOOKED_AT_S = 75.0
 """The rounds go on for so long after the last question of a page. A browser lets a hidden page ask only once a minute."""
 _AFTER_S = 0.03
@@ -51,6 +53,7 @@ class Gathering:
         self._numbers = count(-1, -1)  # the roll has the positive ones
         self._timer: asyncio.TimerHandle | None = None
         self._looked = 0.0
+        self._warming = Warming(lambda address: self.ask(address, "prepare", {}, EXPLAINED_S))
 
     async def __aenter__(self) -> Self:
         self._transport = TcpTransport(own_address(self.named), secret=self._secret)
@@ -65,6 +68,7 @@ class Gathering:
         if self._timer is not None:
             self._timer.cancel()
         self._timer = None
+        self._warming.close()
         await self._peer.__aexit__(*exception)
 
     # -- for the views
@@ -73,6 +77,8 @@ class Gathering:
         """What has changed since a revision; see `History.told`. For `silent` see the method, for `missing` the `Roll`."""
         self._look()
         now = time.time()
+        for address in [one.address for one in self.history.members.values() if one.leading][:LEADERS]:
+            self._warming.want(address, time.monotonic())
         return {**self.history.told(after, now), "silent": self._silent(), "missing": self._roll.missing(now)}
 
     async def stories(self) -> list[dict[str, Any]]:
@@ -122,7 +128,11 @@ class Gathering:
         Raises:
             BloomError: what the node says is wrong with the question, or that it does not answer.
         """
-        self._roll.watched = address if question == "tables" else self._roll.watched
+        if question == "tables":
+            self._roll.watched = address
+            self._warming.want(address, time.monotonic())
+        if "past" in given and "moment" in given and (contact := self._roll.contacts.get(address)) is not None:
+            given = {**given, "at": repr((number(given, "moment") + 1 - contact.shift) * HALF_S)}
         row = (address, self._peer.address, next(self._numbers), question, tuple(given.items()))
         try:
             answer = await self._peer.call(ASK, row, reply=ANSWER, timeout_s=timeout_s)
@@ -245,7 +255,7 @@ class Live(Blocking[Gathering]):
 
     def ask(self, node: str, question: str, given: Mapping[str, str]) -> Any:
         """As of `Gathering`."""
-        return self._run(self._client.ask, node, question, given, _WHY_S if question == "why" else _ANSWER_S)
+        return self._run(self._client.ask, node, question, given, EXPLAINED_S if "past" in given or "why" in question else _ANSWER_S)
 
     def view(self, name: str, question: str, given: Mapping[str, str]) -> Any:
         """What the programs show in a view."""

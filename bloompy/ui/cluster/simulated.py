@@ -9,12 +9,11 @@ from itertools import takewhile
 from typing import Any
 
 from bloompy.engine.provenance import asking
-from bloompy.engine.provenance.told import told
+from bloompy.engine.provenance.told import PAGE_FACTS, told
 from bloompy.engine.tick import PlainRow, Tick
 from bloompy.errors import UsageError
 from bloompy.program import Bloom, machine_of
 from bloompy.runtime.instance import Read, busy_rules, find, key_of_json, kind_of, leader_in, rules, schema_in, tables, view
-from bloompy.runtime.looking import FOLLOWED
 from bloompy.runtime.recent import Recent
 from bloompy.sim.events import Event
 from bloompy.sim.provenance import Cluster
@@ -82,7 +81,7 @@ class Simulated:
             # Of the ticks at this time the last one that has it: some rows stand for one only.
             same = takewhile(lambda number: run.times[number - 1] == run.times[step - 1], range(step, 0, -1))
             last = next((number for number in same if asking.holding(prover, name, key, number)), step)
-            return told(asking.why(prover, name, key, last, FOLLOWED))
+            return told(asking.why(prover, name, key, last, PAGE_FACTS))
         if question == "find":
             schema, (read, _, _) = schema_in(self._program(node).program_ir, given.get("table", "")), self._then(node, time)
             return find(schema, read(given["table"]).values(), given.get("text", ""))

@@ -36,7 +36,8 @@ class NodesView:
 
     It answers "all" (`after` a revision), "links" (at a `moment`), "node" (a `node` at a `moment`, with a window of a `table`), "find" (the
     rows of a `table` of a `node` that have a `text`), and "why" (of the row of a `collection` that has a `key`, at a `node`). A `node` is
-    an address. "stories" is the list of what happened.
+    an address. A running one also answers "why_not" (of a `row` as text), and needs `past` to answer for the `moment`.
+    "stories" is the list of what happened.
     """
 
     def __init__(self, source: Source) -> None:
@@ -51,7 +52,7 @@ class NodesView:
         if question == "links":
             return self._source.links(number(given, "moment"))
         node, rest = given.get("node", ""), {name: value for name, value in given.items() if name != "node"}
-        if question in ("why", "find"):
+        if question in ("why", "why_not", "find"):
             return self._source.ask(node, question, rest)
         if question != "node":
             raise UsageError(f"this view knows no question {question!r:.80}")

@@ -139,19 +139,22 @@ function layout(text) {
 /**
  * Why a fact holds, as a list that opens: the fact, the rule that gave it, and what the rule read.
  * told: facts and rules by number, as `bloompy/engine/provenance/told.py` tells them.
- * go: called with a fact that is clicked. fold: how deep it goes. What was explained above is not explained again.
+ * go: called with a fact that is clicked. fold: how deep it goes. named: gives the name of an address. What was explained above is not explained again.
  */
-const GIVEN = { earlier: "older than the recording", inserted: "inserted from outside", timer: "the timer fired", restored: "from the disk", given: "there from the start", received: "from outside", line: "typed", expired: "not refreshed in time" };
+const GIVEN = { inserted: "inserted from outside", timer: "the timer fired", restored: "from the disk", given: "there from the start", received: "from outside", line: "typed", expired: "not refreshed in time" };
+const UNKNOWN = { earlier: "older than the recording", unrecorded: "from a time in which the node did not record its rows" };
 const FATES = { lost: "lost", held: "held back", refused: "rejected as corrupted", late: "arrived only" };
 const late = (s) => (s ? `, ${seconds(s)} late` : "");
-function why(told, id, { seen = new Set(), depth = 0, go = null, fold = 9 } = {}) {
+function why(told, id, { seen = new Set(), depth = 0, go = null, fold = 9, named = (address) => address } = {}) {
   const fact = told.facts[id];
   if (!fact) return h("li", { class: "none" }, "…");
   const d = fact.d, rule = d && d.u !== undefined ? told.rules[d.u] : null;
-  if (d && /^(stayed|refreshed)$/.test(d.h) && d.p.length && told.facts[d.p[0]]) return why(told, d.p[0], { seen, depth, go, fold });
+  if (d && /^(stayed|refreshed)$/.test(d.h) && d.p.length && told.facts[d.p[0]]) return why(told, d.p[0], { seen, depth, go, fold, named });
   const first = rule && !seen.has(d.u), again = seen.has(`fact ${id}`); if (rule) seen.add(d.u); seen.add(`fact ${id}`);
-  const from = d && d.m && d.m[5] ? `sent by ${d.m[0]} in tick ${d.m[5]}${late(d.m[6])}` : d?.m && told.dotted ? `sent by ${d.m[0]}; no rule is known for that` : d?.h === "earlier" && told.dotted ? `${fact.n}, from before this incident` : d && GIVEN[d.h] && !rule ? `${GIVEN[d.h]}, ${fact.n} at ${seconds(fact.t)}` : fact.n === undefined ? "" : `${fact.n}, tick ${fact.k}`;
-  const inner = !d || again ? [] : [(d.a || []).map(absent), (d.q || []).map((text) => h("li", {}, h("span", { class: "fact" }, text))), d.p.map((one) => why(told, one, { seen, depth: depth + 1, go, fold })), d.l ? h("li", { class: "none" }, `and ${count(d.l, "more row")}`) : null].flat(2).filter(Boolean);
+  const from = d && d.m && d.m[5] ? `sent by ${named(d.m[0])} in tick ${d.m[5]}${late(d.m[6])}` : d?.m && told.dotted ? `sent by ${d.m[0]}; no rule is known for that` : d?.h === "earlier" && told.dotted ? `${fact.n}, from before this incident`
+    : d?.m && d.m[7] ? `from ${named(d.m[0])} at ${seconds(fact.t)}` : d && UNKNOWN[d.h] ? UNKNOWN[d.h]
+    : d && GIVEN[d.h] && !rule ? `${GIVEN[d.h]}, ${named(fact.n)}${fact.k ? ` at ${seconds(fact.t)}` : ""}` : fact.n === undefined ? "" : `${named(fact.n)}, tick ${fact.k}`;
+  const inner = !d || again ? [] : [(d.a || []).map(absent), (d.q || []).map((text) => h("li", {}, h("span", { class: "fact" }, text))), d.p.map((one) => why(told, one, { seen, depth: depth + 1, go, fold, named })), d.l ? h("li", { class: "none" }, `and ${count(d.l, "more row")}`) : null].flat(2).filter(Boolean);
   return h("li", {}, h("button", { class: "fact", "data-key": `why:${depth}:${id}`, onclick: go && (() => go(fact)) }, words(fact.c, fact.r)), h("span", { class: "at" }, from, again && d && d.p.length ? ", see above" : d && d.o ? `, and in ${count(d.o, "other way")}` : ""),
     first ? h("pre", { class: "rule" }, h("small", {}, `${rule[0]}, ${rule[1]}`), layout(rule[2])) : null, first && rule[3] ? became(d.u, rule[3]) : null, inner.length && depth < fold ? h("ul", {}, inner) : null);
 }

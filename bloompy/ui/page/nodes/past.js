@@ -4,7 +4,7 @@ const [TICKS, FRAMES, CPU, DISK, MEMORY, DATA, REQUESTS, TOOK, SLOWEST] = [1, 2,
 const SLOW_S = 1, RECENT_S = 10, BUSY = 0.9;
 const TURNS = 14; // a server that runs tells of itself at least once in so many moments
 /** What is selected. Without a `moment` the page follows the present; `item` is the key of a story or a request. */
-const my = { moment: null, top: null, item: null, stories: 6, opened: new Set(), node: "", table: "", rule: null, row: null, why: null, many: false, rows: false, find: "", found: null };
+const my = { moment: null, top: null, item: null, stories: 6, opened: new Set(), node: "", table: "", rule: null, row: null, why: null, many: false, rows: false, find: "", found: null, missing: "" };
 let told = null, links = [], stories = [];
 
 /** Take in an answer to "all". It has only the moments that changed; those that the server has dropped go here, too. */

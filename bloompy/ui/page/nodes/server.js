@@ -4,6 +4,9 @@ const ROWS = 8;
 let holding = null; // the last answer of the selected server: {node, holds, error, hint}
 let tables = { node: "", at: 0, names: [] };
 const addressOf = (id) => told.nodes.get(id)?.address;
+const nameAt = (address) => servers().find((one) => one.address === address)?.name || address;
+/** The moment of the slider. A running node answers for a past one from its recording. */
+const theMoment = () => ({ moment: moment(), ...(told.live && my.moment !== null ? { past: 1 } : {}) });
 
 function serverPanel(one) {
   const t = when(), down = within(one.downs, t), lead = leads(one, t);
@@ -36,11 +39,11 @@ function holdings(one) {
   const { tables: found, table, rules, counts } = holding.holds, all = sorted(found), shown = my.many ? all : all.slice(0, ROWS);
   if (!my.many && table && !shown.some(([name]) => name === table.name)) shown.push(...all.filter(([name]) => name === table.name));
   return [
-    h("div", { class: "part" }, h("h3", {}, "Tables", h("small", {}, told.live && my.moment !== null ? "as they are now, last changed first" : "last changed first")), h("div", { class: "acts" },
+    h("div", { class: "part" }, h("h3", {}, "Tables", h("small", {}, told.live && my.moment !== null ? (holding.holds.tick ? `after tick ${holding.holds.tick.toLocaleString("en")}, last changed first` : "as they are now, last changed first") : "last changed first")), h("div", { class: "acts" },
       shown.map(([name, size]) => h("button", { class: "act", title: name, "data-key": `act:${name}`, "aria-pressed": String(name === table?.name), onclick: () => { Object.assign(my, { table: name, row: null, why: null, find: "", found: null }); refresh(); } }, h("code", {}, short(name)), " ", h("span", { class: "none" }, size.toLocaleString("en")))),
       all.length > shown.length ? h("button", { class: "act", "data-key": "act:more", style: "border-color:transparent;background:none", onclick: () => { my.many = true; show(); } }, h("span", { class: "none" }, `and ${all.length - shown.length} more`)) : null)),
     table ? h("div", { class: "part" }, rowsOf(table)) : null,
-    my.why ? h("div", { class: "part" }, h("h3", {}, "Why"), my.why.said ? h("p", { class: "none" }, my.why.said, my.why.hint ? [": ", h("code", {}, my.why.hint)] : null) : h("ul", { class: "why" }, why(my.why, my.why.root, { fold: 3 }))) : null,
+    told.live && table ? whyNotField(table) : null, my.why ? reasonOf(my.why) : null,
     h("div", { class: "part" }, h("h3", {}, "Rules", h("small", {}, rules ? "by time" : "by new rows")), rules || counts ? meters(rules || counts) : h("p", { class: "none" }, "Counting begins in a moment."), rules ? null : h("p", { class: "none" }, "To see times, create the program with ", h("code", {}, "profile=True"), ", or start its command with ", h("code", {}, "--set profile=1"), "."))];
 }
 
@@ -57,7 +60,7 @@ async function search(table) {
   const text = my.find, node = my.node;
   await pause(250);
   if (!text || text !== my.find) { if (!my.find) show(); return; }
-  let found; try { found = await ask("nodes/find", { node: addressOf(node), table, text, moment: moment() }); } catch { return; }
+  let found; try { found = await ask("nodes/find", { node: addressOf(node), table, text, ...theMoment() }); } catch { return; }
   if (text === my.find && node === my.node && table === my.table) { my.found = { ...found, at: Date.now() }; show(); }
 }
 
@@ -72,17 +75,40 @@ function meters(rules) {
 async function explain(collection, key) {
   if (my.row === key) { my.row = my.why = null; show(); return; }
   my.row = key; my.why = { said: "Looking for the reason …" }; show();
-  try { const found = await ask("nodes/why", { node: addressOf(my.node), collection, key, moment: moment() }); if (my.row === key) my.why = found; } catch (error) { if (my.row === key) my.why = error || { said: "The node does not answer." }; }
+  try { const found = await ask("nodes/why", { node: addressOf(my.node), collection, key, ...theMoment() }); if (my.row === key) my.why = found; } catch (error) { if (my.row === key) my.why = error || { said: "The node does not answer." }; }
   show();
+}
+
+/** The answer to why or why not, or what went wrong. */
+function reasonOf(found) {
+  const shown = found.said ? h("p", { class: "none" }, found.said, found.hint ? [": ", h("code", {}, found.hint)] : null)
+    : found.text ? h("pre", { class: "rule lacking", "data-key": "lacking", style: "overflow-x:auto;white-space:pre" }, found.text) : h("ul", { class: "why" }, why(found, found.root, { fold: 3, named: nameAt }));
+  return h("div", { class: "part" }, h("h3", {}, found.text ? "Why not" : "Why"), shown, (found.notes || []).map((text) => h("p", { class: "none remark" }, text)));
+}
+
+function whyNotField(table) {
+  const example = `${table.name}(${table.columns.join(", ")})`, asked = (event) => { if (event.key === "Enter" && my.missing.trim()) explainMissing(table.name, my.missing.trim()); };
+  return h("div", { class: "part" }, h("h3", {}, "Why not?", h("small", {}, "a row or its key, _ for any value")),
+    h("input", { class: "act", type: "text", style: "width:100%", "data-key": "missing", value: my.missing, placeholder: example, "aria-label": "A row that is missing", oninput: (event) => { my.missing = event.target.value; }, onkeydown: asked }));
+}
+
+/** Ask for `name(values)`, or for values of the table that is shown. */
+async function explainMissing(table, text) {
+  const [, collection = table, row = text] = /^([\p{L}_][\p{L}\p{N}_.]*)\((.*)\)$/u.exec(text) || [], waiting = my.why = { said: "Looking for the reason …" };
+  my.row = null; show();
+  const found = await ask("nodes/why_not", { node: addressOf(my.node), collection, row, ...theMoment() }).catch((error) => error || { said: "The node does not answer." });
+  if (my.why === waiting) { my.why = found; show(); }
 }
 
 /** Ask the selected server what it holds. */
 async function askServer() {
   const node = my.node, one = told?.nodes.get(node);
   if (!one || away(one, when())) return;
+  const past = told.live && my.moment;
+  if (past && holding?.holds && holding.past === past && holding.node === node && holding.holds.table?.name === my.table) return; // the past does not change
   let found;
-  try { found = await ask("nodes/node", { node: one.address, moment: moment(), table: my.table }); } catch (error) { if (error === null) return; if (error instanceof Error) throw error; found = { holds: null, error: error.said, hint: error.hint }; }
+  try { found = await ask("nodes/node", { node: one.address, ...theMoment(), table: my.table }); } catch (error) { if (error === null) return; if (error instanceof Error) throw error; found = { holds: null, error: error.said, hint: error.hint }; }
   if (node !== my.node) return;
   if (my.found && Date.now() - my.found.at > 5000) search(my.table);
-  holding = { ...found, node }; my.table = found.holds?.table?.name || "";
+  holding = { ...found, node, past }; my.table = found.holds?.table?.name || "";
 }

@@ -1,0 +1,112 @@
+"""The views of a node after any recorded tick, from one evaluator that jumps there. A jump costs what changed, forwards or backwards."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from attrs import evolve
+
+from bloompy.engine.codegen import Codegen
+from bloompy.engine.machine import Machine
+from bloompy.engine.planning.lower import START
+from bloompy.engine.rows.staged import Staged
+from bloompy.engine.tick import Batch, Change
+from bloompy.errors import UsageError
+from bloompy.explainer.life import CARRIED, Life
+from bloompy.explainer.states import State, States
+from bloompy.recording.replaying import Difference, compared
+from bloompy.schema import Key, PlainRow
+
+IMPURE = "a function that the rules call gives other results than it did, or the program has changed"
+
+
+class Views:
+    """Runs single ticks again, and compares each with the record.
+
+    Args:
+        machine: of an instance with the node's address and parameters.
+        life, states: of the node.
+
+    Attributes:
+        differences: by tick, what it did otherwise than it was recorded.
+    """
+
+    def __init__(self, machine: Machine, life: Life, states: States) -> None:
+        self._machine, self._life, self._states = machine, life, states
+        self._tables = {one.name for one in machine.program.collections if one.kind == "table"}
+        self._scratches = {rule.head for rule in machine.program.rules} - self._tables
+        self._evaluator: Codegen | None = None
+        self._state: State | None = None  # that the evaluator has; None if nobody knows
+        self._given: set[str] = set()
+        self.differences: dict[int, Difference] = {}
+
+    def at(self, step: int) -> Codegen:
+        """The evaluator, as a tick left it. Raises UsageError if the rules fail on the recorded rows."""
+        if self._state is None or self._state.step != step:
+            try:
+                if step == self._life.base + 1 or not self._ticks_alike(step):
+                    self._resume(step)
+            except UsageError:
+                raise
+            except Exception as error:
+                raise UsageError(f"tick {step} fails when it runs again: {type(error).__name__}: {error}", hint=IMPURE) from None
+        assert self._evaluator is not None
+        return self._evaluator
+
+    def _ticks_alike(self, step: int) -> bool:
+        """Run a tick after the one before it."""
+        if self._state is None or self._state.step != step - 1:
+            self._resume(step - 1)
+        assert self._evaluator is not None
+        recorded, state, batch = next(self._states.ticked(step - 1, step)), self._states.after(step), self._life.batch(step)
+        self._state = None
+        tick = self._evaluator.tick(evolve(batch, events=self._known(batch.events)))
+        self._given.update(batch.events)
+        if (self._given - state.given) & self._scratches:  # a later tick put rows into a view from outside, which changes what is sent
+            recorded.sent = tick.sent
+        if (found := compared(recorded, tick, self._tables)) is not None:
+            self.differences[step] = found
+            return False
+        self._state = state
+        return True
+
+    def _resume(self, step: int) -> None:
+        state, batch = self._states.after(step), self._life.batch(step)
+        events = self._known({**dict.fromkeys(state.given, ()), **batch.events, **(self._life.note(step)[CARRIED] or {})})
+        if step == 1:
+            events[START] = ((1,),)
+        changes, self._state = self._changes(state), None
+        assert self._evaluator is not None
+        self._given.update(events)
+        self._evaluator.resume(Batch(step, batch.now, batch.rand, changes, events))
+        if all(len(self._evaluator.read(name)) == len(rows) for name, rows in state.tables.items() if name in self._tables):
+            self._state = state
+        else:  # the next jump compares all rows
+            self._state = State(step, {}, state.given)
+
+    def _changes(self, state: State) -> dict[str, Staged]:
+        """What takes the evaluator's tables to those of a state."""
+        tables = {name: rows for name, rows in state.tables.items() if name in self._tables}
+        if self._evaluator is None:
+            environment = evolve(self._machine.environment, debug=False, profile=False)
+            self._evaluator = Codegen(self._machine.program, environment, packs=False)
+            self._evaluator.on_violation = lambda violation: None  # these ticks happened, so the node only logged it
+            self._evaluator.restore({name: list(rows.values()) for name, rows in tables.items() if rows})
+            return {}
+        had = self._state.tables if self._state is not None else {}
+        changed = (name for name, rows in tables.items() if rows is not had.get(name))
+        return {name: staged for name in changed if (staged := _staged(self._evaluator.read(name), tables[name]))}
+
+    def _known(self, events: Mapping[str, Iterable[PlainRow]]) -> dict[str, Any]:
+        schemas = self._machine.program.schemas
+        return {name: tuple(self._life.fit(name, rows)) for name, rows in events.items() if name in schemas}
+
+
+def _staged(old: Mapping[Key, PlainRow], new: dict[Key, PlainRow]) -> Staged:
+    staged, held = Staged(), old.get
+    come = [(key, row) for key, row in new.items() if held(key) != row]
+    if len(old) + sum(key not in old for key, _ in come) > len(new):
+        staged.changes = {key: Change([("delete", None)]) for key in old if key not in new}
+    staged.changes.update((key, Change([("upsert", row)])) for key, row in come)
+    return staged

@@ -1,0 +1,139 @@
+"""`why` and `why_not` from a recording say what they say with `provenance=True`, wherever the evaluator was before."""
+
+from __future__ import annotations
+
+from collections import Counter
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+
+from bloompy.engine.provenance import asking, lacking
+from bloompy.engine.provenance.answers import Derivation, Fact
+from bloompy.engine.provenance.proving import Prover
+from bloompy.errors import BloomError
+from bloompy.explainer import past, rows
+from bloompy.explainer.proving import Witness
+from bloompy.ir.nodes import Exists
+from bloompy.ir.walk import walk
+from bloompy.lang.source import exec_source
+from bloompy.program import machine_of
+from bloompy.recording import writer
+from bloompy.recording.tape import Tape
+from bloompy.sim import Simulation
+from bloompy_paxos.kvs import ReplicatedKeyValueStore
+from bloompy_paxos.protocol import Service
+from tests.random.campaign import case
+from tests.recording.recorded import Stepped, simulations_record
+
+
+def gist(prover: Prover, found: tuple[Derivation, ...]) -> set[Any]:
+    """Derivations without what depends on the order of rows: that of premises, and which row an `any(…)` meets first."""
+    choosing = {prover.rule(rule) for rule in prover.program.rules if any(isinstance(one, Exists) for one in walk(rule.query))}
+    return {
+        (one.how, one.rule) if one.rule in choosing or one.how == "merged" else (one.how, one.rule, *map(frozenset, (one.premises, one.absences)))
+        for one in found
+    }
+
+
+def compare(known: Prover, witness: Witness, facts: list[Fact]) -> Counter[str]:
+    counts = Counter[str]()
+    for fact in facts:
+        assert witness.only.holds(fact), fact
+        expected, found = known.derivations(fact), witness.only.derivations(fact)
+        if "nan" in repr([one.premises for one in expected]):  # not equal to the one that was read from the file
+            continue
+        if found and found[0].how == "earlier":
+            assert fact.tick == witness.past.first or expected[0].premises[0].tick <= witness.past.first, fact
+        else:
+            assert gist(known, found) == gist(known, expected), fact
+        counts.update(one.how for one in found)
+    assert not witness.past.views.differences
+    return counts
+
+
+def facts_of(prover: Prover, first: int, most: int, random: Random) -> list[Fact]:
+    ticks = range(max(1, first), prover.replay.last + 1)
+    found = [(tick, name, row) for tick in ticks for name, held in prover.replay.at(tick).items() for row in held.values()]
+    return [prover.fact(*one) for one in random.sample(found, min(most, len(found))) if "nan" not in repr(one[2])]
+
+
+def random_run(seed: int, family: str, directory: Path) -> Counter[str]:
+    source, stream = case(seed, family)
+    try:
+        cls = exec_source(source.text, name="<random program>")["P"]
+    except BloomError:
+        return Counter()
+    node, random = Stepped(cls("n1", seed=1, provenance=True), directory), Random(seed)
+    for given in stream:
+        for operation, collection, staged in given.operations:
+            node.machine.stage(collection, operation, staged)
+        batch = node.machine.take(given.now)
+        try:
+            node.machine.run(batch)
+        except Exception as error:
+            node.recorder.failed(batch, error, 0.0)
+        if random.random() < 0.6:
+            node.flush()
+    node.recorder.close()
+    files = node.tape.files()[seed % 2 :]  # every other ring has lost its first file
+    if not files or files[-1].notes[-1].step <= files[0].header.step:
+        return Counter()
+    known, witness = asking.prover_of(node.machine), Witness(machine_of(cls("n1")), files)
+    facts = facts_of(known, witness.past.first, 40, random)
+    counts = compare(known, witness, facts)
+    for fact in facts[:8] if not witness.past.first else ():
+        tick = random.randint(1, known.replay.last)
+        if known.program.by_name[fact.collection].kind == "table" and fact.row not in known.replay.at(tick)[fact.collection].values():
+            expected, found = lacking.why_not(known, fact.collection, fact.row, tick), witness.why_not(fact.collection, fact.row, tick)
+            assert list(found.reasons) == [one for one in expected.reasons if "before that" not in one]
+            assert [(one.rule, one.reached) for one in found.attempts] == [(one.rule, one.reached) for one in expected.attempts]
+            counts["why not"] += 1
+    return counts
+
+
+@pytest.fixture
+def cramped(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Small runs get several files, views that stay in the evaluator, and indexes."""
+    monkeypatch.setattr(writer.Writer, "_full_bytes", property(lambda self: 0 if self._step % 3 == 0 else 10**9))
+    monkeypatch.setattr(past, "_SMALL", 1)
+    monkeypatch.setattr(rows, "_SCANS", 1)
+
+
+@pytest.mark.usefixtures("cramped")
+@pytest.mark.parametrize("seeds", [range(8), pytest.param(range(8, 200), marks=pytest.mark.slow)])
+@pytest.mark.parametrize("family", ["programs", "views", "growing"])
+def test_random_programs(family: str, seeds: range, tmp_path: Path) -> None:
+    counts = Counter[str]()
+    for seed in seeds:
+        try:
+            counts += random_run(seed, family, tmp_path / str(seed))
+        except AssertionError as error:
+            error.add_note(f"seed {seed}")
+            raise
+    assert min(counts[one] for one in ("rule", "stayed", "earlier", "inserted", "why not")) > 0, counts
+
+
+def test_replicas_under_load(tmp_path: Path) -> None:
+    lives: list[Any] = []
+    with simulations_record(tmp_path, lambda node, recorder: lives.append((node.program, recorder))):
+        sim, members = Simulation(3, trace=False), ("a", "b", "c")
+        nodes = [sim.add(ReplicatedKeyValueStore, name, members=members, provenance=True) for name in members]
+        client = sim.add(Service, "x")
+        for number in range(1, 7):
+            sim.run_until(lambda: any(len(node.program.log.leads) for node in nodes), limit_s=10)
+            head = next(node for node in nodes if len(node.program.log.leads))
+            client.driver.outbox.add("request", ((head.address, "x", "x", number, number, "write", ("put", f"k{number % 3}", number)),))
+            client.driver.wake()
+            sim.run(for_s=0.05)
+    program, recorder = next(one for one in lives if one[0] is head.program)
+    recorder.close()
+    known = asking.prover_of(machine_of(program))
+    witness = Witness(machine_of(ReplicatedKeyValueStore(program.me, members=members)), Tape(recorder.directory).files())
+    facts = facts_of(known, 1, 10**6, Random(1))
+    messages = [one for one in facts if known.program.by_name[one.collection].kind in ("channel", "loopback")]
+    counts = compare(known, witness, [*facts[:150], *messages])
+    assert min(counts[one] for one in ("rule", "next", "stayed", "received", "message")) > 0, counts
+    senders = {one.message.source for fact in messages for one in witness.only.derivations(fact) if one.message}
+    assert senders == {"a", "b", "c", "x"}
