@@ -504,9 +504,10 @@ def test_a_cluster_is_seen_from_one_of_its_nodes(page: Page) -> None:
             page.get_by_label("A row that is missing").fill("note(-1)")
             page.get_by_label("A row that is missing").press("Enter")
             expect(page.locator(".lacking")).to_contain_text("Clerk.")
-            page.get_by_role("slider").press("ArrowLeft")
+            page.locator("h1").click()
+            page.keyboard.press("ArrowUp")
             expect(page.get_by_role("heading", name="Tables")).to_contain_text("after tick")
-            page.get_by_role("slider").press("End")
+            page.keyboard.press("End")
             # a view that the programs name
             assert site.views["files"].answer("now", {"a": "b"})[0]["answer"]["given"] == {"a": "b"}  # type: ignore[union-attr]
             assert not hasattr(site.views["jobs"], "answer")
