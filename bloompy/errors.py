@@ -1017,6 +1017,46 @@ class StatesMiscounted(BloomError):
     code = "BLM533"
 
 
+# --- incidents --------------------------------------------------------------------------------------------------
+
+
+class ReplayDiffers(BloomError):
+    """Today's rules send or store something else than those that ran in an incident, although they get the same input.
+
+    The message names the tick, the rows and the rule. If you changed that on purpose, record a new incident, or leave the collection out:
+    `ignore=["name"]`. If the rules are the same, a function that they call has changed, or is not pure.
+
+    Attributes:
+        result: what `replayed` found.
+
+    Example:
+        import tempfile
+        from bloompy.incidents import Incident
+        from bloompy.recording.tape import Tape
+        from bloompy.testing import replayed
+
+        class Shop(Bloom):
+            item = table("name")
+            sold = table("name")
+
+        class Eager(Shop):
+            @rule
+            def sell(self):
+                self.sold <= self.item
+
+        with tempfile.TemporaryDirectory() as directory:
+            with Node(Shop(), recording=directory) as node:
+                node.program.item.insert("bread")
+            replayed(Incident(Tape(directory).windows()), Eager)
+    """
+
+    code = "BLM534"
+
+    def __init__(self, result: object) -> None:
+        self.result = result
+        super().__init__(str(result))
+
+
 # --- histories --------------------------------------------------------------------------------------------------
 
 

@@ -12,7 +12,7 @@ from functools import partial
 from random import Random
 from typing import Any, cast
 
-from attrs import define
+from attrs import define, evolve, frozen
 
 from bloompy.analysis.questions import questions
 from bloompy.engine.answering import Question, answers, question_of
@@ -21,7 +21,7 @@ from bloompy.engine.evaluator import Evaluator, Telling, tally_of
 from bloompy.engine.living import check_here, check_stored, moved, moved_rows
 from bloompy.engine.rows.staged import Staged
 from bloompy.engine.rows.tally import Tally
-from bloompy.engine.soft import Lifetimes, ignore, refreshing
+from bloompy.engine.soft import Dues, Lifetimes, ignore, lifetime_of, refreshing
 from bloompy.engine.tick import Batch, Change, Commit, Environment, PlainRow, Tick
 from bloompy.errors import RowError, StoreError, UsageError
 from bloompy.ir.nodes import Collection, Parameter, Program
@@ -46,6 +46,24 @@ class Timer:
         self.fired += 1
         self.due += self.period_s * max(1, math.floor((now - self.due) / self.period_s) + 1)
         return (self.fired, now)
+
+
+@frozen
+class State:
+    """All that a node takes from one tick into the next, but for its messages.
+
+    Attributes:
+        tables: as the tick left them.
+        batch: the tick's input for `Codegen.resume`, which gives the views and the pending changes. A node's first tick has rules of its
+            own, so that one runs again: with its whole input, and the tables before it.
+        timers: by periodic.
+        dues: of soft rows. Other rows get a whole lifetime.
+    """
+
+    tables: Mapping[str, list[PlainRow]]
+    batch: Batch
+    timers: Mapping[str, Timer]
+    dues: Dues
 
 
 class Machine:
@@ -189,6 +207,17 @@ class Machine:
         """Have a message or a typed line, already checked, take part in the next tick."""
         with self.lock:
             self._events.setdefault(collection, []).append(row)
+
+    def give(self, batch: Batch) -> None:
+        """Stage the changes and rows of a recorded input, which were checked then."""
+        with self.lock:
+            for table, changes in batch.changes.items():
+                for key, operation, row in ((key, *one) for key, change in changes.items() for one in change.operations):
+                    self._stage(table, key, operation, row)
+            for name, rows in batch.events.items():
+                self._events.setdefault(name, []).extend(rows)
+        if self.on_stage is not None:
+            self.on_stage()
 
     def dead_letter(self, channel: str, row: Any, error: BaseException) -> None:
         """Set aside a row that made its tick fail; it appears in `dead_letter` at the next tick."""
@@ -370,11 +399,36 @@ class Machine:
         check_stored(self.program.by_name, tables, self.me)
         self.evaluator.restore(tables)
 
+    def resume(self, state: State) -> None:
+        """Go on from a tick of a recorded node, in place of a first tick. Only for the usual evaluator."""
+        evaluator, now = cast(Any, self.evaluator), state.batch.now
+        evaluator.restore(state.tables)
+        (evaluator.resume if state.batch.step > 1 else evaluator.tick)(state.batch)
+        self.step, self.now = state.batch.step, now
+        self._timers = {name: evolve(timer) for name, timer in state.timers.items()}
+        self._letters = max(evaluator.read("dead_letter"), default=0)
+        if self._soft:
+            self._lifetimes = Lifetimes(self.program, evaluator, now)
+            self._lifetimes.resume(state.dues, now)
+
+    def periods(self) -> dict[str, float]:
+        """The seconds of each timer that is not switched off."""
+        return {name: timer.period_s for name, timer in self._start_timers(0.0).items()}
+
+    def longest_lifetime(self) -> float | None:
+        """The most seconds for which a soft table keeps a row; None if there is no such table."""
+        soft = (one for one in self.program.collections if one.ttl_s is not None)
+        return max((lifetime_of(one, self.environment.parameters) for one in soft), default=None)
+
+    def dues(self) -> Dues:
+        """When the rows of soft tables go, if nobody refreshes them."""
+        return {} if self._lifetimes is None else self._lifetimes.dues()
+
     def _draws(self) -> Random:
         return Random(f"{self._seed} {self.me}")
 
     def _start_timers(self, now: float) -> dict[str, Timer]:
-        parameters = self.evaluator.environment.parameters if self._periodic else {}
+        parameters = self.environment.parameters if self._periodic else {}
         timers = {}
         for collection in self._periodic:
             period = collection.period

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 import weakref
 from collections.abc import Hashable, Iterable, Iterator, Mapping
-from typing import Any, cast
+from typing import Any, TypeAlias, cast
 
 from attrs import evolve
 
@@ -21,6 +21,9 @@ from bloompy.errors import UsageError
 from bloompy.ir.keyed import finding
 from bloompy.ir.nodes import Collection, Const, Parameter, Program, Rule
 from bloompy.schema import Column, Key, Schema, schema_of
+
+Dues: TypeAlias = Mapping[str, Mapping[Key, float]]
+"""By soft table and key, when the row goes."""
 
 
 class Lifetimes:
@@ -37,7 +40,7 @@ class Lifetimes:
 
     def __init__(self, program: Program, evaluator: Telling, now: float) -> None:
         self._evaluator, parameters = evaluator, evaluator.environment.parameters
-        self._tables = {one.name: _Table(one, _seconds(one, parameters)) for one in program.collections if one.ttl_s is not None}
+        self._tables = {one.name: _Table(one, lifetime_of(one, parameters)) for one in program.collections if one.ttl_s is not None}
         self._next: float | None = None  # to be found again
         self._now = now
         self._told = [(one.name, one.of) for one in program.collections if one.kind == "expired"]
@@ -105,6 +108,22 @@ class Lifetimes:
                 table.shorten(now)
             self._next = None
         self._now = now
+
+    def dues(self) -> Dues:
+        """When each row goes, if nobody refreshes it."""
+        return {name: dict(table.dues) for name, table in self._tables.items()}
+
+    def resume(self, dues: Dues, now: float) -> None:
+        """Go on in the middle of a node's life. The rows that the last tick puts there by `<+` and `<+-` were refreshed by it."""
+        waiting = self._evaluator.waiting()
+        for name, table in self._tables.items():
+            known = dues.get(name, {})
+            for key in [key for key in table.dues if key in known]:
+                table.dues[key] = known[key]
+                table.deadlines.expect(key, known[key])
+            table.coming = frozenset(key for key, one in waiting.get(name, {}).items() if one.row is not None)
+            table.refresh(table.coming, now)
+        self._next = None
 
     def state(self) -> Iterator[Hashable]:
         """All that the future depends on."""
@@ -174,7 +193,8 @@ def _expire(staged: Staged, key: Key, lost: Mapping[str, PlainRow]) -> Mapping[s
     return told
 
 
-def _seconds(declared: Collection, parameters: Mapping[str, Any]) -> float:
+def lifetime_of(declared: Collection, parameters: Mapping[str, Any]) -> float:
+    """The seconds for which a soft table keeps a row. Raises UsageError for a param that is not such."""
     ttl_s = parameters[declared.ttl_s.name] if isinstance(declared.ttl_s, Parameter) else declared.ttl_s
     if isinstance(ttl_s, bool) or not isinstance(ttl_s, int | float) or not ttl_s >= 0:
         raise UsageError(f"the ttl_s of {declared.name!r} cannot be {ttl_s!r}", hint="give seconds, or math.inf for rows that stay")

@@ -1,6 +1,7 @@
 """Some seconds of a real cluster, as a file: it opens as a Run page on any machine.
 
 Begin with `incident.py`, what the file holds, and `programs.py`, which finds the rules to run it with.
+`rerunning.py` and `blame.py` make a test of it, `cut.py`, `state.py` and `resuming.py` a simulation; `today.py` prepares it for both.
 """
 
 from __future__ import annotations

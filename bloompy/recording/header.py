@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 import attrs
 
 from bloompy.base.version import version
+from bloompy.ir.program import Program
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.origin import Origin, own_origin
 from bloompy.recording.sources import Source, sources_of
@@ -41,6 +42,11 @@ class Shape(NamedTuple):
     def keyed(self) -> Callable[[PlainRow], Key]:
         """`key_of` for many rows: it takes a tenth of the time."""
         return itemgetter(*self.keys) if self.keys else self.key_of
+
+
+def shapes_of(program: Program) -> dict[str, Shape]:
+    """The collections of a program, by name."""
+    return {one.name: Shape(one.kind, one.schema.names, one.schema.key_indexes, one.schema.address) for one in program.collections}
 
 
 @attrs.frozen(kw_only=True)
@@ -100,10 +106,7 @@ class Header:
             program=kind.__qualname__,
             source=os.path.abspath(source) if source else "",
             parameters={name: value for name, value in machine.environment.parameters.items() if "." not in name},
-            shapes={
-                one.name: Shape(one.kind, one.schema.names, one.schema.key_indexes, one.schema.address)
-                for one in machine.program.collections
-            },
+            shapes=shapes_of(machine.program),
             rules=sources_of(machine.program),
             version=version(),
             origin=own_origin(kind),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
 
 from attrs import evolve, frozen
 
@@ -19,15 +20,16 @@ from bloompy.recording.window import Window
 from bloompy.schema import PlainRow
 
 
-def instance_of(cls: type[Bloom], header: Header) -> Bloom:
-    """An instance with the address and the parameters of a recorded node.
+def instance_of(cls: type[Bloom], header: Header, **options: Any) -> Bloom:
+    """An instance with the address and the parameters of a recorded node, and with further options of `Bloom`.
 
     It keeps the default of a parameter whose value could not be recorded, such as a function. The class's own `__init__` does not run:
     nobody knows its arguments, and rules read only parameters.
     """
     known = cls.program_ir.parameters
     program = object.__new__(cls)
-    Bloom.__init__(program, header.address, **{name: one for name, one in header.parameters.items() if name in known and is_whole(one)})
+    parameters = {name: one for name, one in header.parameters.items() if name in known and is_whole(one)}
+    Bloom.__init__(program, **{"me": header.address, **options}, **parameters)
     return program
 
 

@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, cast
 from weakref import WeakKeyDictionary
 
+from attrs import Factory, frozen
+
 from bloompy.base.limits import Limits
-from bloompy.engine.tick import Batch, PlainRow, Tick
+from bloompy.engine.evaluator import Telling
+from bloompy.engine.machine import State
+from bloompy.engine.provenance.replay import stored_by
+from bloompy.engine.tick import Batch, Durable, PlainRow, Tick
 from bloompy.errors import DeadLetter, InvariantViolation, NodeStopped, StoreError, UsageError, WireError
 from bloompy.interfaces import Receiver
 from bloompy.program import Bloom, machine_of
@@ -39,6 +44,25 @@ class Crashed(BaseException):
         self.down = down
 
 
+@frozen
+class Start:
+    """How a node of an incident begins in a simulation.
+
+    Attributes:
+        now: the time of its clock.
+        tables: its rows. Without a `state`, it finds them on its disk.
+        state: after its last tick, if it had ticked.
+        sent: by that tick.
+        mailbox: its messages to itself that no tick had taken.
+    """
+
+    now: float
+    tables: Mapping[str, list[PlainRow]]
+    state: State | None = None
+    sent: Mapping[str, Sequence[PlainRow]] = Factory(dict)
+    mailbox: Sequence[tuple[str, PlainRow]] = ()
+
+
 class Host:
     """What is behind a `SimNode`, for the simulation.
 
@@ -54,6 +78,8 @@ class Host:
         incarnation: number of starts.
         up: whether it runs.
         batch: which of the waiting messages a tick takes, in all incarnations.
+        start: of its first incarnation, if it is from an incident.
+        stand_in: it only sends what somebody recorded of it, and no fault hits it.
         disk: of its durable tables; None without a store.
         own_clock: which may be wrong.
         ended_by: what ended it, where that was no crash.
@@ -68,6 +94,8 @@ class Host:
         self.sim, self.address, self._make, self._started = sim, address, make, started
         self.version: tuple[Make, ...] = ()  # in place of the program that it was added with
         self.batch: Batching = "all"
+        self.start: Start | None = None
+        self.stand_in = False
         self.disk = Disk() if store else None
         self.own_clock = NodeClock(sim.agenda, self)
         self.incarnation = self.tick_count = self.sync_count = self.send_count = 0
@@ -98,7 +126,8 @@ class Host:
         machine.on_tick = self._ticked
         self.up = True
         self.sim.started(self)
-        store = self._open()
+        start = self.start if self.incarnation == 1 else None
+        store = self._open() if start is None else self._resume(start)
         if self.ended_by is not None:
             return
         limits = batched(self.sim.limits, self.batch)
@@ -109,6 +138,8 @@ class Host:
         transport.receiver = self.driver
         self.transport, self.runtime_counters = transport, counters
         machine.on_stage = self.driver.wake
+        if start is not None and start.state is not None:
+            self.driver.go_on(start.mailbox)
         self.driver.wake()
         self._started()
 
@@ -128,6 +159,13 @@ class Host:
         else:
             self.sim.notes.frame("refuse", frame, "damaged on the way")
             self.driver.refuse(frame.source, "malformed", WireError("the frame does not have its checksum"))
+
+    def post(self, address: str, rows: Mapping[str, Sequence[PlainRow]]) -> None:
+        """Send messages that no tick of the simulation has derived."""
+        letters = {channel: list(some) for channel, some in rows.items() if some and channel in self.machine.program.by_name}
+        limits = self.sim.limits
+        for frame in _codec(self.program, limits).encode(letters, limits.frame_bytes, self.set_aside) if letters else ():
+            self.sim.network.send(self.address, address, frame)
 
     def crash_point(self, point: str, number: int) -> None:
         """Crash here, if that was decided. Raises Crashed, again for all that the runtime does on its way out."""
@@ -185,6 +223,33 @@ class Host:
             return None
         self.machine.restore(rows)
         self.sim.restored(self, rows)
+        return store
+
+    def _resume(self, start: Start) -> DiskStore | None:
+        """The disk gets the durable rows of a recorded node, and the machine its state. In the trace, one tick brings all rows."""
+        if start.state is None:
+            self._fill_disk(start.tables)
+            return self._open()
+        machine, batch = self.machine, start.state.batch
+        machine.resume(start.state)
+        stored = stored_by(machine.program, cast(Telling, machine.evaluator))
+        self._fill_disk({name: list(rows.values()) for name, rows in stored.items()})
+        self.safe_step = self.stored_step = batch.step
+        held = {name: list(rows.values()) for name in machine.program.by_name if (rows := machine.evaluator.read(name))}
+        self.sim.restored(self, held)
+        self.sim.notes.node("tick", self, batch=batch, tick=Tick(batch.step, batch.now, cast(Any, start.sent), lambda: (held, {})))
+        return self._store(self._sync_point)
+
+    def _fill_disk(self, tables: Mapping[str, list[PlainRow]]) -> None:
+        if (store := self._store(lambda point, record: None)) is not None:
+            store.write(Durable({}, {name: rows for name, rows in tables.items() if name in self._durable_tables()}))
+            store.sync()
+
+    def _store(self, crashing: Callable[[str, bytes], None]) -> DiskStore | None:
+        if self.disk is None:
+            return None
+        store = DiskStore(self.disk, type(self.program), crashing)
+        store.open(self._durable_tables())
         return store
 
     def _sync_point(self, point: str, record: bytes) -> None:
@@ -286,6 +351,12 @@ class _SimDriver(Driver):
     def consequential(self) -> bool:
         """Whether the next tick for what is pending waits for the store."""
         return self._consequential
+
+    def go_on(self, mailbox: Sequence[tuple[str, PlainRow]]) -> None:
+        """The machine has had its first tick, in an incident. These messages wait."""
+        self._first = False
+        for channel, row in mailbox:
+            self.mailbox.put(channel, [row])
 
     def leaving(self) -> None:
         """The ticks go into the trace, and invariants of the cluster are checked, before anything leaves."""

@@ -71,7 +71,7 @@ class Mishaps:
     def set_clock(self, node: Host) -> None:
         """Let the clock of a new node be wrong."""
         address = node.address
-        mix = Faults() if address in self._mix.spare else self._mix
+        mix = Faults() if address in self._mix.spare or node.stand_in else self._mix
         skew = self._decisions.decide("skew", (address,), lambda random: _either_way(random, mix.skew_s))
         drift = self._decisions.decide("drift", (address,), lambda random: _rate(random, mix.drift))
         self._counts.update(kind for kind, value in (("skew", skew), ("drift", drift)) if value is not None)
@@ -102,7 +102,8 @@ class Mishaps:
 
     def _may(self, kind: str, node: Host) -> bool:
         until = self._mix.until_s
-        return self._left[kind] > 0 and node.address not in self._mix.spare and (until is None or self._agenda.now < until)
+        spared = node.address in self._mix.spare or node.stand_in
+        return self._left[kind] > 0 and not spared and (until is None or self._agenda.now < until)
 
     def _draw_crash(self, node: Host, random: Random) -> Any:
         if not self._may("crash", node) or random.random() >= self._crash_chance:

@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary
 
 from bloompy.engine.provenance import asking, lacking
-from bloompy.engine.provenance.answers import Why, WhyNot
+from bloompy.engine.provenance.answers import Derivation, Fact, Why, WhyNot
+from bloompy.engine.provenance.proving import Prover
 from bloompy.engine.provenance.replay import Replay
 from bloompy.engine.tick import PlainRow
 from bloompy.ir.nodes import Program
@@ -91,16 +92,23 @@ class Cluster(Traced):
 
     def _replay(self, run: Run) -> Replay:
         machine = machine_of(self._simulated[run.node].program)
-        return Replay(machine.program, machine.environment, self._restored(run), run.batches)
+        return Replay(machine.program, machine.environment, self._restored(run), run.batches, resumed=run.before > 0)
+
+    def stored(self, prover: Prover, fact: Fact) -> list[Derivation]:
+        """A row that a node of an incident had when the simulation took it over, or one from its disk."""
+        return [Derivation(fact, "given")] if prover.replay.first else super().stored(prover, fact)
 
     def _restored(self, run: Run) -> Mapping[str, list[PlainRow]]:
         """What it found on its disk: what the incarnation before it had put there."""
+        if run.incarnation == 1 and (start := self._simulated[run.node]._host.start) is not None:
+            return start.tables
         if run.incarnation == 1 or run.blank or self._simulated[run.node].disk is None:
             return {}
         before = self.runs[run.node, run.incarnation - 1]
         replay = self.prover(run.node, before.incarnation).replay
         if before.stored < replay.last:
-            replay = Replay(replay.program, replay.environment, replay.restored, before.batches[: before.stored])
+            batches = before.batches[: before.stored - before.before]
+            replay = Replay(replay.program, replay.environment, replay.restored, batches, resumed=before.before > 0)
         replay.at(replay.last)
         return {name: list(rows.values()) for name, rows in replay.stored.items()}
 

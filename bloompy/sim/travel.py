@@ -58,17 +58,19 @@ def at(sim: Simulation, node: str, step: int | None = None, incarnation: int | N
     Raises:
         UsageError: there was no such node or tick.
     """
-    cluster = cluster_of(sim)
+    cluster, node = cluster_of(sim), sim.names.get(node, node)
     which = incarnation if incarnation is not None else _incarnation(cluster.runs_of(node), sim, time)
     run = cluster.runs.get((node, which))
     times = [one for one in run.times if time is None or one <= time] if run is not None else []
-    step = step if step is not None else len(times)
-    if run is None or not 0 <= step <= len(times):
-        hint = f"it had {counted(len(times), 'tick')}" if run is not None else "its last is the default"
+    first = run.before + 1 if run is not None and run.before else 0  # a resumed node has no earlier ticks
+    last = len(times) + max(0, first - 1)
+    step = step if step is not None else last
+    if run is None or not first <= step <= last:
+        hint = f"it has the ticks {first} to {last}" if first else f"it had {counted(last, 'tick')}" if run else "its last is the default"
         raise UsageError(f"{node!r} has no tick {step} in incarnation {which}", hint=hint)
     facts = cluster.prover(node, which).replay.at(step)
     program = machine_of(sim.nodes[node].program).program
-    title = f"{node}, tick {step} at {time_text(times[step - 1])}" if step else f"{node}, before its first tick"
+    title = f"{node}, tick {step} at {time_text(run.time(step))}" if step else f"{node}, before its first tick"
     title += f", incarnation {which}" if which > 1 else ""
     return tables_from(program, {one.name: facts[one.name].values() for one in of_interest(program)}, title)
 
@@ -93,6 +95,7 @@ def before(sim: Simulation, node: str, step: int, incarnation: int = 1) -> Befor
     Raises:
         UsageError: the trace does not have the tick.
     """
+    node = sim.names.get(node, node)
     ticks = {one.step: one for one in sim.trace.events if (one.kind, one.node, one.incarnation) == ("tick", node, incarnation)}
     if step not in ticks:
         raise UsageError(
@@ -190,7 +193,7 @@ def _on(sim: Simulation, moment: Moment, call: Callable[[], object]) -> None:
     left = [call]
 
     def look() -> None:
-        found = sim.hosts.get(node)
+        found = sim.hosts.get(sim.names.get(node, node))
         if left and found is not None and found.safe_step == step and (not which or found.incarnation == which[0]):
             left.pop()()
 

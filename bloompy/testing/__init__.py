@@ -10,11 +10,14 @@ if TYPE_CHECKING:
     from bloompy.sim.search.liveness import must
     from bloompy.sim.search.running import replay, run_once
     from bloompy.testing.decorators import exhaustive, lineage_driven, random_faults
+    from bloompy.testing.incidents import Difference, Replayed, replayed
     from bloompy.testing.networks import check_global
     from bloompy.testing.one_place import together
     from bloompy.testing.tables import assert_rows, rows_of, table_text
 
 __all__ = [
+    "Difference",
+    "Replayed",
     "assert_rows",
     "check_global",
     "exhaustive",
@@ -22,6 +25,7 @@ __all__ = [
     "must",
     "random_faults",
     "replay",
+    "replayed",
     "rows_of",
     "run_once",
     "table_text",

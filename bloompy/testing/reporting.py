@@ -11,6 +11,7 @@ from attrs import frozen
 from bloompy.base.display import counted
 from bloompy.pictures.spacetime import SpaceTime
 from bloompy.pictures.words import one_line
+from bloompy.sim.naming import Naming
 from bloompy.sim.schedule import Schedule
 from bloompy.sim.search.failures import is_ours
 from bloompy.sim.search.running import Outcome
@@ -97,6 +98,7 @@ def report_of(outcome: Outcome, origin: str, test: str, *, shrunk: str = "", und
         under_pytest: see `Report`.
     """
     skipped = sum(one.kind == "skip" for one in outcome.schedule.decisions)
+    named = Naming(outcome.sim.names).text
     return Report(
         origin=origin,
         shrunk=shrunk,
@@ -105,8 +107,8 @@ def report_of(outcome: Outcome, origin: str, test: str, *, shrunk: str = "", und
         test=test,
         operations=(outcome.sim.operation_count, skipped),
         diagram=diagram_of(outcome.sim, outcome.error),
-        why=why_lines(outcome.sim, outcome.error),
-        faults=faults.words(outcome.schedule, outcome.sim),
+        why=tuple(map(named, why_lines(outcome.sim, outcome.error))),
+        faults=tuple(map(named, faults.words(outcome.schedule, outcome.sim))),
         under_pytest=under_pytest,
     )
 
@@ -129,7 +131,8 @@ def diagram_of(sim: Simulation, error: BaseException | None = None) -> str:
         return ""
     failure = f"{type(error).__name__}: {error}" if error is not None else None
     width = max(60, min(shutil.get_terminal_size((110, 24)).columns, 160))
-    return SpaceTime(sim.trace, failure=failure).text(width)
+    naming = Naming(sim.names)
+    return SpaceTime(naming.trace(sim.trace), failure=failure and naming.text(failure)).text(width)
 
 
 def shorten(error: BaseException) -> None:

@@ -186,8 +186,9 @@ def check_tick(prover: Prover, tick: int | None) -> None:
     last = prover.replay.last
     if last == 0:
         raise UsageError(f"{prover.node} has not ticked yet", hint="there are no rows before the first tick")
-    if tick is not None and not 1 <= tick <= last:
-        raise UsageError(f"{prover.node} has no tick {tick}", hint=f"it has ticks 1 to {last}")
+    first = max(1, prover.replay.first)
+    if tick is not None and not first <= tick <= last:
+        raise UsageError(f"{prover.node} has no tick {tick}", hint=f"it has ticks {first} to {last}")
 
 
 def shown(prover: Prover | Machine, collection: str, given: Any) -> str:

@@ -80,7 +80,7 @@ def why_not(prover: Prover, collection: str, given: Any, tick: int | None = None
     check_tick(prover, tick)
     at = prover.replay.last if tick is None else tick
     known = known_of(schema_of(prover, collection), collection, given)
-    search = _Search(post or NoPost())
+    search = Search(post or NoPost())
     if (row := search.holding(prover, collection, known, at)) is not None:
         raise UsageError(f"{pattern_text(prover.program, collection, dict(enumerate(row)))} is there in tick {at}", hint="ask why")
     return search.lacking(prover, collection, known, at, DEPTH)
@@ -92,7 +92,7 @@ def _from_outside(attempt: Attempt, prover: Prover, tick: int, wanted: Wanted | 
 
 
 @frozen
-class _Search:
+class Search:
     """One question and those that follow from it."""
 
     post: Post

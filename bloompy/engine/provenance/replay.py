@@ -170,6 +170,7 @@ class Replay:
 
     def _resume(self, evaluator: Codegen) -> None:
         evaluator.resume(self.batches[0])
+        self.stored = stored_by(self.program, evaluator)
         self.ticks.append(Tick(self.first, self.batches[0].now, {}, lambda: ({}, {})))
         for name, timeline in self.timelines.items():
             if name not in self.restored:
@@ -183,6 +184,16 @@ class Replay:
         for name, rows in change.upserted.items():
             key_of = self.timelines[name].key_of
             self.stored.setdefault(name, {}).update((key_of(row), row) for row in rows)
+
+
+def stored_by(program: Program, evaluator: Telling) -> dict[str, dict[Key, PlainRow]]:
+    """What a store has after an evaluator's last tick: the durable tables, with the pending changes applied."""
+    found = {one.name: dict(evaluator.read(one.name)) for one in program.collections if one.durable}
+    for name, waiting in evaluator.waiting().items():
+        for key, one in waiting.items() if name in found else ():
+            found[name].pop(key, None)
+            found[name] |= {} if one.after is None else {key: one.after}
+    return found
 
 
 class Facts(Mapping[str, Rows]):

@@ -35,7 +35,7 @@ def stale(sim: Simulation, fact: Fact) -> str:
     first = machine.due(machine.clock())
     more = (evolve(first, step=first.step + number, changes={}, events={}) for number in range(1, _MORE))
     before = cluster_of(sim).prover(fact.node, fact.incarnation).replay
-    replay = Replay(before.program, before.environment, before.restored, [*run.batches, first, *more])
+    replay = Replay(before.program, before.environment, before.restored, [*run.batches, first, *more], resumed=before.first > 0)
     if replay.at(replay.last)[fact.collection].get(declared.schema.key_of(fact.row)) == fact.row:
         return ""
     end = host.paused_until(sim.now)

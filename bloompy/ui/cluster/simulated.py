@@ -79,7 +79,7 @@ class Simulated:
             key = key_of_json(schema, given.get("key", "[]"))
             prover = self._cluster.prover(node, run.incarnation)
             # Of the ticks at this time the last one that has it: some rows stand for one only.
-            same = takewhile(lambda number: run.times[number - 1] == run.times[step - 1], range(step, 0, -1))
+            same = takewhile(lambda number: run.time(number) == run.time(step), range(step, run.before, -1))
             last = next((number for number in same if asking.holding(prover, name, key, number)), step)
             return told(asking.why(prover, name, key, last, PAGE_FACTS))
         if question == "find":
@@ -141,11 +141,11 @@ class Simulated:
     def _then(self, node: str, time: float) -> tuple[Read, list[Tick], float]:
         """What a node held at a time, its ticks until then, and the time by its own clock."""
         run, step = self._moment(node, time)
-        now = run.ticks[step - 1].now + time - run.times[step - 1]
+        now = run.ticks[step - run.before - 1].now + time - run.time(step)
         host = self._sim.hosts[node]
         if time >= self._sim.now and host.up and self._sim.pool is None:
             return host.machine.evaluator.read, run.ticks, now
-        return self._cluster.prover(node, run.incarnation).replay.at(step).__getitem__, run.ticks[:step], now
+        return self._cluster.prover(node, run.incarnation).replay.at(step).__getitem__, run.ticks[: step - run.before], now
 
     # -- the trace
 

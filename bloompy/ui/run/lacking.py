@@ -78,7 +78,7 @@ def _forgotten(cluster: Cluster, ends: Mapping[str, Any]) -> Iterator[Lack]:
     """Rows that nodes held when they went down."""
     for (node, incarnation), run in cluster.runs.items():
         if node in ends and run.batches and run.ended is not None:
-            held = _tables(cluster, node, incarnation, len(run.batches))
+            held = _tables(cluster, node, incarnation, run.last)
             yield from ((node, name, row) for name, rows in held.items() for row in rows)
 
 
