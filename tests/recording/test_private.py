@@ -66,7 +66,7 @@ class Login(Bloom):
     @rule
     def rules(self):
         self.attempt <~ ((g.server, self.me, g.user, g.typed) for g in self.go)
-        self.verdict <~ ((a.client, a.user, a.typed == self.account[a.user].password or a.typed == self.master) for a in self.attempt)
+        self.verdict <~ ((a.client, a.user, a.typed == self.master or a.typed == self.account[a.user].password) for a in self.attempt)
         self.heard <= ((v.user, v.ok) for v in self.verdict)
         self.tried <= ((a.typed, a.user) for a in self.attempt)
         self.old <= ((f.typed,) for f in self.forgotten)
