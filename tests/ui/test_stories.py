@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from bloompy.runtime.diary import KEPT_S, Diary, Note
-from bloompy.ui.cluster.stories import Heard, Teller
+from bloompy.ui.cluster.stories.teller import Heard, Teller
 from bloompy.ui.cluster.stories.wording import lasting, rows_text
 
 ONE, NONE = {"text": "chunks have one copy left", "rank": 1}, {"text": "chunks have no copy left", "rank": 0}
@@ -156,6 +156,13 @@ def test_a_stopped_leader_is_never_down_and_never_back(scene: Scene) -> None:
     scene.n1.note("slow", 1_005.1, 1_009.1, slowest={"text": "stat /a", "s": 4.0})  # n3 may have answered it
     scene.look(4)
     assert scene.told() == ["n1, the leader, stood still for 4.0 s. It used almost no processor time. n3 became the leader about 0.4 s later."]
+
+
+def test_servers_that_stand_still_together_share_a_story(scene: Scene) -> None:
+    for one, at, until in ((scene.n1, 500, 505.1), (scene.d1, 500.1, 505.2), (scene.d2, 500, 505.1), (scene.n2, 500, 520)):
+        one.note("still", at, until, cpu_s=0.3 * (until - at), disk_s=0.0)
+    scene.look(1)
+    assert sorted(scene.told()) == ["3 servers stood still for 5.0 s. They are d1, d2 and n1.", "n2 stood still for 20.0 s."]
 
 
 def test_a_broken_connection_is_not_a_death(scene: Scene) -> None:

@@ -19,7 +19,7 @@ from bloompy.transports.addresses import own_address
 from bloompy.transports.tcp import TcpTransport
 from bloompy.ui.cluster.fetching import Server, fetched
 from bloompy.ui.cluster.roll import PATIENCE, REFUSED, Roll
-from bloompy.ui.cluster.stories import Heard, Teller
+from bloompy.ui.cluster.stories.teller import Heard, Teller
 from bloompy.ui.cluster.warming import LEADERS, Warming
 from bloompy.ui.cluster.who import Who, read_who
 from bloompy.ui.given import number

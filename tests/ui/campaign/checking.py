@@ -121,8 +121,19 @@ class Claims:
         return sum(one.began.meets(self.at, self.story["until"]) for one in self.truth.processes) >= int(count)
 
     @says("They are (.+)")
-    def they_are(self, names: str) -> bool:
-        return all(self._birth(name, self.at, self.story["until"]) for name in re.split(", | and ", names))
+    def they_are(self, names: str) -> bool | None:
+        each = re.split(", | and ", names)
+        if not self.story["title"].startswith(f"{len(each)} servers "):
+            return False
+        if found := re.fullmatch(r"\d+ servers stood still for (.+)", self.story["title"]):
+            stood = [self.stood_still(name, None, found[1]) for name in each]
+            return False if False in stood else None if None in stood else True
+        return all(self._birth(name, self.at, self.story["until"]) for name in each)
+
+    @says(r"\d+ servers stood still for TIME")
+    def several_stood_still(self, _: str) -> bool:
+        """The next sentence names them, and is checked for each."""
+        return bool(self.story["text"].startswith("They are"))
 
     @says("It was down for TIME")
     def was_down(self, time: str) -> bool:

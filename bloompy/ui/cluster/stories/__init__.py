@@ -3,7 +3,3 @@
 A story claims only what is known. Begin with `teller.py`, which takes in the facts. `outages.py` finds when servers were away, `reigns.py`
 who led, `spells.py` what programs declare; `telling.py` joins them into stories, with numbers as in `wording.py`.
 """
-
-from bloompy.ui.cluster.stories.teller import Heard, Teller
-
-__all__ = ["Heard", "Teller"]

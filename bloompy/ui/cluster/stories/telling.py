@@ -18,7 +18,7 @@ from bloompy.ui.cluster.stories.reigns import Reign, Reigns
 from bloompy.ui.cluster.stories.spells import Spell, spells_of
 from bloompy.ui.cluster.stories.wording import lasting
 
-_AT_ONCE_S = 1.0
+_SAME_S, _AT_ONCE_S = 0.25, 1.0
 _VACANT_S = 2.0
 """If nobody follows a leader for so long, it is a story that it ceased to lead."""
 _ONE_START_S = 30.0
@@ -83,7 +83,20 @@ class _Telling:
             for life in server.lives:
                 yield from self._of_spells(server, life)
                 yield from self._of_slow_requests(server, life)
-        yield from self._stories.values()
+        yield from self._of_outages()
+
+    def _of_outages(self) -> Iterator[Story]:
+        """Servers that stood still together, as when their machine did, share a story, unless more is known of one."""
+        groups: list[list[Outage]] = []
+        for outage, story in sorted(self._stories.items(), key=lambda one: one[0].at):
+            if outage.how != "still" or story.sentences != _happened(outage)[1]:
+                yield story
+            elif (group := next((one for one in groups[-_NAMED:] if _is_same_time(one[0], outage)), None)) is not None:
+                group.append(outage)
+            else:
+                groups.append([outage])
+        for group in groups:
+            yield self._stories[group[0]] if len(group) == 1 else _of_standstill(group, self._stories[group[0]].id)
 
     # -- starts
 
@@ -196,6 +209,21 @@ def _happened(outage: Outage) -> tuple[str, list[str]]:
     return "closed its connections", ["Nobody saw whether its process ended"]
 
 
+def _is_same_time(one: Outage, other: Outage) -> bool:
+    return max(abs(one.at - other.at), abs((one.until or 0.0) - (other.until or 0.0))) <= _SAME_S
+
+
+def _of_standstill(group: list[Outage], key: str) -> Story:
+    at, until = max(one.at for one in group), min(one.until or math.inf for one in group)
+    title, servers = f"{len(group)} servers stood still for {lasting(until - at)}", [one.server for one in group]
+    return Story(key, "down", at, until, title, _named(servers), [one.id for one in servers])
+
+
+def _named(servers: list[Server]) -> list[str]:
+    names = sorted(one.name for one in servers)
+    return [f"They are {', '.join(names[:-1])} and {names[-1]}"] if 1 < len(names) <= _NAMED else []
+
+
 def _used(note: Note, length_s: float) -> list[str]:
     """What a process did while it stood still, if it did one thing nearly all the time."""
     if note["disk_s"] >= 0.75 * length_s:
@@ -215,9 +243,9 @@ def _of_return(outage: Outage, life: Life) -> Story:
 
 
 def _of_start(group: list[tuple[Server, Life]]) -> Story:
-    (first, life), names = group[0], sorted(server.name for server, _ in group)
+    first, life = group[0]
     title = f"{first.name} started" if len(group) == 1 else f"{len(group)} servers started"
-    sentences = [f"They are {', '.join(names[:-1])} and {names[-1]}"] if 1 < len(group) <= _NAMED else []
+    sentences = _named([server for server, _ in group])
     nodes = [server.id for server, _ in group]
     return Story(f"start {first.id} {life.own_began}", "back", life.began, group[-1][1].began, title, sentences, nodes, False)
 
