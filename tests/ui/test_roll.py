@@ -9,8 +9,8 @@ import pytest
 from bloompy.errors import UsageError
 from bloompy.ui.cluster.history import KEPT
 from bloompy.ui.cluster.names import new_name
-from bloompy.ui.cluster.roll import FORGOTTEN_S
-from bloompy.ui.cluster.who import read_who
+from bloompy.ui.cluster.roll import FORGOTTEN_S, Roll
+from bloompy.ui.cluster.who import Half, Who, read_who
 from tests.ui.stage import START, Stage, shop
 
 
@@ -136,6 +136,17 @@ def test_of_many_servers_most_take_turns_and_no_moment_is_missed() -> None:
     assert all(len(one.moments) == max(one.moments) - min(one.moments) + 1 for one in stage.members.values())
     stage.kill("a:50")
     assert stage.roll.history.down() == ["a:50"]
+
+
+def test_a_client_that_left_just_before_anybody_looked_is_not_a_server_that_is_down() -> None:
+    roll = Roll(["boss:1"], lambda address: "")
+    roll.round(START)
+    halves = [Half(int(START / 0.5) - back, 1, {"client:1": 1}, 0, False) for back in range(16, 0, -1)]
+    for step in range(40):
+        now = START + step * 0.5
+        roll.heard("boss:1", Who("Boss", now, [] if step else halves, "boss:1", began=START - 60), now)
+        roll.round(now + 0.5)
+    assert list(roll.history.members) == ["boss:1"]
 
 
 def test_nothing_grows_while_clients_come_and_go_and_a_server_wanders() -> None:

@@ -132,7 +132,9 @@ class Roll:
 
     def _missed(self, address: str, contact: Contact) -> None:
         contact.asked, contact.missed = None, contact.missed + 1
-        if self.history.at(address) is None and address not in self._kept and contact.met - contact.since > _STRANGE_S:
+        # Others must have gone on sending after the question: else it may be a client that left before anybody looked.
+        is_wanted = contact.met - contact.since > _STRANGE_S and self._last - contact.met < PATIENCE * HALF_S
+        if self.history.at(address) is None and address not in self._kept and is_wanted:
             self.history.add(address).kind = contact.kind
         if (one := self._current(address)) is not None:
             one.goes_down(self._last_sign(contact) if contact.heard else contact.since)
