@@ -28,7 +28,7 @@ class Kind(IntEnum):
     COMPLETE = 3
     """Nothing. All pieces of the checkpoint are before it."""
     NOTES = 4
-    """What happened since the last such block, as `notes.py` says."""
+    """What happened since the last such block, as `notes.py` says: a list of notes for each tick."""
 
 
 class Block(NamedTuple):

@@ -1,4 +1,7 @@
-"""What a node calls to have its life recorded. It only takes notes; four times a second, the writer encodes them all at once."""
+"""What a node calls to have its life recorded. It takes notes, and has the writer encode them after each tick.
+
+To encode them later, all at once, costs twice as much: the rows have left the processor's cache, and the garbage collector looks at each.
+"""
 
 from __future__ import annotations
 
@@ -24,8 +27,8 @@ from bloompy.schema import Key
 
 EVERY_S = 0.25
 """Notes are written after so many seconds. A node that is killed loses those that were not."""
-WORK_S = 0.02
-"""They are also written when ticks have run for so long: their rows are then still in the processor's cache."""
+WORK_S = 0.05
+"""They are also written when ticks have run for so long, which keeps the blocks small."""
 CPU_S = 0.002
 """The processor time is read at most so often, since that takes a system call."""
 
@@ -63,7 +66,6 @@ class Recorder:
         self._carried = sorted({rule.head for rule in machine.program.rules if rule.operator in ("<+", "<+-")} - set(self._keys))
         self._unusual = bool(self._filled) or any(one.counts for one in machine.program.collections)
         self._notes: list[Note] = []
-        self._since = monotonic()
         self._cpu_s = self._cpu_at = 0.0
         self._room_s = 0.0  # how long ticks may run until the next write has to be planned
         self._timer: Timer | None = None
@@ -94,7 +96,9 @@ class Recorder:
             if rows := self._machine.evaluator.read(name):
                 carried = {**(carried or {}), name: (*rows.values(),)}
         events = batch.events
-        self._notes.append((TICK, batch.step, start, end, self._cpu_s, batch.now, batch.rand, events, changes, moved, carried, tick.sent))
+        notes, self._notes = self._notes, []
+        notes.append((TICK, batch.step, start, end, self._cpu_s, batch.now, batch.rand, events, changes, moved, carried, tick.sent))
+        self._attempt(self._writer.add, notes)
         self._given.update(events)
         self._room_s -= end - start
         if self._room_s <= 0:
@@ -163,11 +167,14 @@ class Recorder:
         self._write_checkpoint()
 
     def _write(self) -> None:
+        self._write_notes()
+        self._writer.turn(monotonic())
+
+    def _write_notes(self) -> None:
         notes, self._notes = self._notes, []
-        since, self._since = self._since, monotonic()
         if notes:
-            self._writer.write(notes, since, self._since)
-        self._writer.turn(self._since)
+            self._writer.add(notes)
+        self._writer.write()
 
     def _write_checkpoint(self) -> None:
         if self._attempt(self._writer.write_piece):
@@ -179,12 +186,12 @@ class Recorder:
         while self._attempt(self._writer.write_piece):
             pass
 
-    def _attempt(self, work: Callable[[], bool | None]) -> bool | None:
+    def _attempt(self, work: Callable[..., bool | None], *arguments: Any) -> bool | None:
         if self._stopped:
             self._notes = []
             return None
         try:
-            return work()
+            return work(*arguments)
         except Exception as error:  # a full disk, or a value that cannot be written: neither may end the node
             self._stopped = f"it could not write: {_text(error)}"
             _LOG.warning("%s no longer records: %s", self._machine.me, _text(error))
@@ -206,7 +213,7 @@ class Recorder:
             _LOG.error("%s has recorded its last minutes in %s", self._machine.me, self.directory)
 
     def _write_last(self) -> None:
-        self._writer.write(self._notes, self._since, monotonic())
+        self._write_notes()
         while self._writer.write_piece():
             pass
 

@@ -62,12 +62,31 @@ def dumps(value: Any, most_bytes: int = sys.maxsize, shared: bool = False) -> by
     return b"".join(sink.parts)
 
 
+class Lists:
+    """Lists, written one after the other as by `dumps(…, shared=True)`, but in half the time for a short one."""
+
+    def __init__(self) -> None:
+        self.file = io.BytesIO()
+        self._writer = _Writer(self.file, 5)
+
+    def add(self, values: list[Any], most_bytes: int) -> None:
+        """Write a list. If it needs more than `most_bytes`, raise TooLarge and keep nothing of it."""
+        start = self.file.tell()
+        self._writer.dump(values)
+        self._writer.clear_memo()
+        if self.file.tell() - start > most_bytes:
+            self.file.truncate(self.file.seek(start))
+            raise TooLarge
+
+
 def loads(data: bytes) -> Any:
-    """The value that `dumps` wrote. Raises WireError for other bytes."""
-    reader = _Reader(io.BytesIO(data))
+    """The value that `dumps` wrote. Lists that were written one after the other become one. Raises WireError for other bytes."""
+    file = io.BytesIO(data)
     try:
-        value = reader.load()
-        return _made(value) if reader.has_foreign or any(nan in data for nan in _NANS) else value
+        value = _Reader(file).load()
+        while file.tell() < len(data):
+            list.extend(value, _Reader(file).load())
+        return _made(value) if any(sign in data for sign in _SIGNS) else value
     except Exception as error:  # pickle promises no list of errors
         raise WireError(f"these bytes are not recorded rows: {type(error).__name__}: {error}") from None
 
@@ -158,17 +177,14 @@ def _fields(cls: Any) -> list[str] | None:
 
 # --- reading
 
-_NANS = (b"G\x7f\xf8\0", b"G\xff\xf8\0")
-"""Rows with a NaN are equal only if it is the same object. So all that are read become one."""
+_SIGNS = (b"bloompy.recording.values", b"G\x7f\xf8\0", b"G\xff\xf8\0")
+"""Bytes that may hold a `Foreign`, or a NaN. Rows with a NaN are equal only if it is the same object, so all that are read become one."""
 
 
 class _Reader(pickle.Unpickler):
-    has_foreign = False
-
     def find_class(self, module: str, name: str) -> Any:
         if (module, name) != ("bloompy.recording.values", "Foreign"):  # part of the format, wherever the class may move
             raise pickle.UnpicklingError(f"they name {module}.{name}")
-        self.has_foreign = True
         return lambda *parts: Foreign(*parts)  # not the class itself, whose attributes a pickle could set
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 import time
 from collections import deque
 from collections.abc import Iterator, Mapping
@@ -15,7 +16,7 @@ from bloompy.recording.blocks import MAGIC, Kind, block
 from bloompy.recording.header import Header
 from bloompy.recording.notes import Note, without_rows
 from bloompy.recording.ring import Ring
-from bloompy.recording.values import TooLarge, dumps
+from bloompy.recording.values import Lists, TooLarge, dumps
 from bloompy.recording.veil import Veil
 from bloompy.schema import Key, PlainRow
 
@@ -24,6 +25,8 @@ PIECE_ROWS = 2_000
 """So many rows of a checkpoint are written between two ticks."""
 SHARE_S = 10.0
 """The time over which the cost of encoding is measured."""
+TIMED_EVERY = 17
+"""Only one tick in so many is measured, since that takes system calls. The dearest does not count: it may be the only one of its kind."""
 REST_S = 30.0
 """For so long rows are left out when the node is too busy, or its tables are too large. Then it tries again."""
 SAMPLE_ROWS = 200
@@ -52,36 +55,49 @@ class Writer:
     def __init__(self, machine: Machine, header: Header, ring: Ring, share: float, veil: Veil | None = None) -> None:
         self._veil, header = veil, veil.header(header) if veil else header
         self._machine, self._header, self._ring, self._share = machine, header, ring, share
+        self._file_bytes = ring.most_bytes // FILES
         self._tables = [one.name for one in machine.program.collections if one.kind == "table"]
         self.given: set[str] = set()
         self.gaps: deque[tuple[float, float | None, str]] = deque(maxlen=20)
         self.leads, self.left_out = False, ""
         self._until = self._spent_s = self._checkpoint_s = 0.0
-        self._measured_since = time.monotonic()
-        self._step = machine.step  # the last tick that was written
+        self._since = self._measured_since = time.monotonic()
+        self._untimed, self._timed_s = 0, list[float]()
+        self._lists = Lists()
+        self._step = machine.step  # the last tick that was added
         self._next: Header | None = None  # of the file that the next block begins
         self._pieces: Iterator[tuple[str, list[PlainRow]]] | None = None
         self._checkpoint_bytes = 0
         self._plan_checkpoint(self._measured_since)
 
-    def write(self, notes: list[Note], since: float, until: float) -> None:
-        """Append the notes of some time, which end with the node's last tick."""
-        start, step = time.thread_time(), self._machine.step
+    def add(self, notes: list[Note]) -> None:
+        """Encode notes that end with the node's last tick, or later. `write` appends them to the file."""
+        self._untimed = (self._untimed + 1) % TIMED_EVERY
+        start = 0.0 if self._untimed else time.thread_time()
         if self._veil is not None:
             notes = [*map(self._veil.note, notes)]
         try:
-            content = dumps([*map(without_rows, notes)]) if self.left_out else dumps(notes, self._file_bytes, shared=True)
+            self._lists.add([*map(without_rows, notes)] if self.left_out else notes, sys.maxsize if self.left_out else self._file_bytes)
         except TooLarge:
-            self._leave_out(LARGE_TICK, 0.0, since)
-            content = dumps([*map(without_rows, notes)])
-        self._append(block(Kind.NOTES, content, step, since, until))
-        self._step, self._spent_s = step, self._spent_s + time.thread_time() - start
+            self._leave_out(LARGE_TICK, 0.0, self._since)
+            self._lists.add([*map(without_rows, notes)], sys.maxsize)
+        self._step = self._machine.step
+        if start:
+            self._timed_s.append(time.thread_time() - start)
+
+    def write(self) -> None:
+        """Append what was added, as one block."""
+        content, self._lists = self._lists.file.getvalue(), Lists()
+        if content:
+            start, since, self._since = time.thread_time(), self._since, time.monotonic()
+            self._append(block(Kind.NOTES, content, self._step, since, self._since))
+            self._spent_s += time.thread_time() - start
 
     def turn(self, now: float) -> None:
-        """Begin a new file if it is time. All notes must have been written."""
+        """Begin a new file if it is time. All notes must have been added."""
         if now >= self._measured_since + SHARE_S:
-            busy = self._spent_s > self._share * (now - self._measured_since)
-            self._measured_since, self._spent_s = now, 0.0
+            busy = self._spent_s + TIMED_EVERY * sum(sorted(self._timed_s)[:-1]) > self._share * (now - self._measured_since)
+            self._measured_since, self._spent_s, self._timed_s = now, 0.0, []
             if busy and not self.left_out:
                 self._leave_out(BUSY, REST_S, now)
         if now >= self._until if self.left_out else self._pieces is None and self._ring.size >= self._full_bytes:
@@ -113,13 +129,9 @@ class Writer:
         yield block(Kind.COMPLETE)
 
     @property
-    def _file_bytes(self) -> int:
-        return self._ring.most_bytes // FILES
-
-    @property
     def _full_bytes(self) -> int:
         """A file with a large checkpoint gets longer: else the node would write little else."""
-        return min(max(self._file_bytes, 2 * self._checkpoint_bytes), self._ring.most_bytes // 2)
+        return min(max(self._file_bytes, 5 * self._checkpoint_bytes), self._ring.most_bytes // 2)
 
     def _leave_out(self, why: str, for_s: float, since: float) -> None:
         """Write only times from now on; for so long that the next checkpoint stays within the share, too."""
@@ -141,6 +153,8 @@ class Writer:
 
     def _plan_file(self, left_out: str, since: float) -> None:
         """What is written next goes into a new file."""
+        self.write()
+        self._since = min(self._since, since)
         offset_s = time.time() - time.monotonic()
         if self.left_out:
             self.gaps[-1] = self.gaps[-1][0], since + offset_s, self.left_out
