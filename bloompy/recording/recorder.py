@@ -26,9 +26,7 @@ from bloompy.recording.writer import Writer
 from bloompy.schema import Key
 
 EVERY_S = 0.25
-"""Notes are written after so many seconds. A node that is killed loses those that were not."""
-WORK_S = 0.05
-"""They are also written when ticks have run for so long, which keeps the blocks small."""
+"""Notes are written after so many seconds at the latest. A node that is killed loses those that were not."""
 CPU_S = 0.002
 """The processor time is read at most so often, since that takes a system call."""
 
@@ -67,7 +65,6 @@ class Recorder:
         self._unusual = bool(self._filled) or any(one.counts for one in machine.program.collections)
         self._notes: list[Note] = []
         self._cpu_s = self._cpu_at = 0.0
-        self._room_s = 0.0  # how long ticks may run until the next write has to be planned
         self._timer: Timer | None = None
         self._stopped = ""
         COLLECTIONS.listen(self._collected)
@@ -98,10 +95,10 @@ class Recorder:
         events = batch.events
         notes, self._notes = self._notes, []
         notes.append((TICK, batch.step, start, end, self._cpu_s, batch.now, batch.rand, events, changes, moved, carried, tick.sent))
-        self._attempt(self._writer.add, notes)
         self._given.update(events)
-        self._room_s -= end - start
-        if self._room_s <= 0:
+        if self._attempt(self._writer.add, notes):
+            self._clock.call_soon(self.flush)  # not now: the messages of the tick leave first
+        elif self._timer is None:
             self._plan()
 
     def came(self, peer: str, frame: bytes | None, letters: list[tuple[str, list[PlainRow]]]) -> None:
@@ -152,17 +149,13 @@ class Recorder:
     # -- writing
 
     def _plan(self) -> None:
-        if self._timer is None:
-            self._timer = self._clock.call_at(self._clock.now() + EVERY_S, self.flush)
-        else:
-            self._clock.call_soon(self.flush)  # not now: the messages of the tick leave first
-        self._room_s = WORK_S
+        self._timer = self._clock.call_at(self._clock.now() + EVERY_S, self.flush)
 
     def flush(self) -> None:
         """Write the notes so far. Call it between ticks."""
         if self._timer is not None:
             self._timer.cancel()
-        self._timer, self._room_s = None, 0.0
+        self._timer = None
         self._attempt(self._write)
         self._write_checkpoint()
 

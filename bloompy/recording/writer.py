@@ -6,7 +6,7 @@ import sys
 import time
 from collections import deque
 from collections.abc import Iterator, Mapping
-from itertools import islice
+from itertools import chain, islice
 
 from attrs import evolve
 
@@ -21,8 +21,8 @@ from bloompy.recording.veil import Veil
 from bloompy.schema import Key, PlainRow
 
 FILES = 8
-PIECE_ROWS = 2_000
-"""So many rows of a checkpoint are written between two ticks."""
+PIECE_ROWS, PIECE_BYTES = 2_000, 100_000
+"""So much is written at once: it takes a fraction of a millisecond, and needs no fresh memory."""
 SHARE_S = 10.0
 """The time over which the cost of encoding is measured."""
 TIMED_EVERY = 17
@@ -70,8 +70,8 @@ class Writer:
         self._checkpoint_bytes = 0
         self._plan_checkpoint(self._measured_since)
 
-    def add(self, notes: list[Note]) -> None:
-        """Encode notes that end with the node's last tick, or later. `write` appends them to the file."""
+    def add(self, notes: list[Note]) -> bool:
+        """Encode notes that end with the node's last tick, or later. Returns whether there is enough for `write` to append a block."""
         self._untimed = (self._untimed + 1) % TIMED_EVERY
         start = 0.0 if self._untimed else time.thread_time()
         if self._veil is not None:
@@ -84,6 +84,7 @@ class Writer:
         self._step = self._machine.step
         if start:
             self._timed_s.append(time.thread_time() - start)
+        return self._lists.file.tell() >= PIECE_BYTES
 
     def write(self) -> None:
         """Append what was added, as one block."""
@@ -116,14 +117,14 @@ class Writer:
         return self._pieces is not None
 
     def _next_blocks(self, pieces: Iterator[tuple[str, list[PlainRow]]]) -> Iterator[bytes]:
-        rows = 0
+        rows, most_bytes = 0, self._checkpoint_bytes + PIECE_BYTES
         for piece in pieces:
             if self._veil is not None:
                 piece = piece[0], self._veil.rows(*piece)
             content = dumps(piece, self._ring.most_bytes // 3 - self._checkpoint_bytes, shared=True)
             self._checkpoint_bytes += len(content)
             yield block(Kind.ROWS, content)
-            if (rows := rows + len(piece[1])) >= PIECE_ROWS:
+            if (rows := rows + len(piece[1])) >= PIECE_ROWS or self._checkpoint_bytes >= most_bytes:
                 return
         self._pieces = None
         yield block(Kind.COMPLETE)
@@ -143,11 +144,11 @@ class Writer:
         """Take the tables now, as lists of their rows. They are encoded later, unless they would push all else out of the ring."""
         start = time.thread_time()
         tables = {name: _listed(self._machine.evaluator.read(name)) for name in self._tables}
-        fits = sum(map(_about_bytes, tables.values())) <= self._ring.most_bytes // 3
+        sizes = {name: _about_bytes(rows) for name, rows in tables.items()}
         self._checkpoint_s = time.thread_time() - start
-        if fits:
+        if sum(sizes.values()) <= self._ring.most_bytes // 3:
             self._plan_file("", now)
-            self._pieces = _pieces({name: rows.snapshot() if isinstance(rows, Pages) else iter(rows) for name, rows in tables.items()})
+            self._pieces = chain(*[_pieces(name, rows, sizes[name]) for name, rows in tables.items() if rows])
         else:
             self._leave_out(LARGE_TABLES, REST_S, now)
 
@@ -183,8 +184,7 @@ def _listed(rows: Mapping[Key, PlainRow]) -> list[PlainRow] | Pages:
     return rows if isinstance(rows, Pages) else list(rows.values())
 
 
-def _pieces(tables: dict[str, Iterator[PlainRow]]) -> Iterator[tuple[str, list[PlainRow]]]:
-    for name in list(tables):
-        rows = tables.pop(name)
-        while piece := list(islice(rows, PIECE_ROWS)):
-            yield name, piece
+def _pieces(table: str, rows: list[PlainRow] | Pages, size: int) -> Iterator[tuple[str, list[PlainRow]]]:
+    """The rows as they are now, in pieces."""
+    rest, count = rows.snapshot() if isinstance(rows, Pages) else iter(rows), min(PIECE_ROWS, PIECE_BYTES * len(rows) // size + 1)
+    return ((table, piece) for piece in iter(lambda: list(islice(rest, count)), []))
