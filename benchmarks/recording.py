@@ -1,12 +1,13 @@
 """What the recorder costs: CPU of the leader of three replicas for a commit, under full load, recording and not.
 
 Two runs of the same cluster differ by more than the recorder costs. So one cluster runs, and its recorders are switched on and off in
-turns. Each turn ends with writing all notes.
+turns. Each turn ends with writing all notes. A node that `recorded_share` makes leave rows out pays the figure for "only times".
 """
 
 from __future__ import annotations
 
 import asyncio
+import os
 import signal
 import tempfile
 import time
@@ -14,6 +15,7 @@ from pathlib import Path
 
 from benchmarks.measure import Figure, WrongResult, command
 from benchmarks.replicated_log import KEYS, OUTSTANDING, VALUE
+from bloompy.base.limits import LEAST_RECORDED_BYTES, RECORDED_BYTES
 from bloompy.recording.tape import Tape
 from bloompy.tools.servers import ProcessServer
 from bloompy_paxos.client import AsyncClient
@@ -68,20 +70,24 @@ async def cost_s(cluster: Cluster, leader: str, outstanding: int, turns: int) ->
     return {on: spent_s[on] / counted[on] for on in counted}
 
 
-def figures(small: bool = False) -> list[Figure]:
-    found = []
+def cost_figures(what: str, recorded_bytes: int, small: bool) -> list[Figure]:
+    """The ratios of a cluster whose ring has this size."""
+    found, rows = [], recorded_bytes > LEAST_RECORDED_BYTES
+    os.environ[RECORDED_BYTES] = str(recorded_bytes)
     with tempfile.TemporaryDirectory() as directory, Cluster(3, directory, processes=True) as cluster:
         leader = cluster.leader()
         for outstanding in OUTSTANDING[: 1 if small else None]:
-            cost = asyncio.run(cost_s(cluster, leader, outstanding, 2 if small else 80))
-            found += [
-                Figure(f"{outstanding} outstanding: the leader, not recording", cost[False] * 1e6, "µs of CPU a commit"),
-                Figure(f"{outstanding} outstanding: recording / not recording", cost[True] / cost[False], "times", GOAL),
-            ]
+            cost = asyncio.run(cost_s(cluster, leader, outstanding, 2 if small else 60))
+            found.append(Figure(f"{outstanding} outstanding, {what} / not recording", cost[True] / cost[False], "times", GOAL))
         files = [file for path in Path(directory).rglob("*.recording") for file in Tape(path).files()]
-        if not small and (cluster.leader() != leader or any(file.header.left_out for file in files)):
-            raise WrongResult("the leader changed, or a replica left rows out")
+        if not small and (cluster.leader() != leader or any(bool(file.header.left_out) == rows for file in files)):
+            raise WrongResult(f"the leader changed, or the replicas were not {what}")
     return found
+
+
+def figures(small: bool = False) -> list[Figure]:
+    found = cost_figures("recording all rows", 512_000_000, small)  # the log of 128 commands a slot is too large for the default
+    return found if small else found + cost_figures("recording only times", LEAST_RECORDED_BYTES, small)
 
 
 if __name__ == "__main__":

@@ -17,6 +17,7 @@ def _switchable() -> None:
         begin(driver, *arguments)
         recorder, loop = driver.recorder, asyncio.get_running_loop()
         assert recorder is not None
+        recorder._writer._share = 1.0  # else it would leave rows out, and seem cheap
 
         def switch(on: bool) -> None:
             recorder.flush()

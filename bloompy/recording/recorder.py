@@ -83,9 +83,16 @@ class Recorder:
 
     def ticked(self, batch: Batch, tick: Tick, start: float) -> None:
         """Note a tick that has just ended."""
-        end, moved, changes, carried = monotonic(), tick.ahead, None, None
+        end = monotonic()
         if end > self._cpu_at:
             self._cpu_s, self._cpu_at = thread_time(), end + CPU_S
+        if self._timer is None:
+            self._plan()
+        if self._writer.left_out:
+            self._notes.append((TICK, batch.step, start, end, self._cpu_s))
+            self._given.update(batch.events)
+            return
+        moved, changes, carried = tick.ahead, None, None
         if batch.changes or self._unusual or moved is None:
             batch = self._machine.with_counts(batch)
             moved, changes = self._moved(batch, tick), plain_changes(batch.changes)
@@ -98,12 +105,11 @@ class Recorder:
         self._given.update(events)
         if self._attempt(self._writer.add, notes):
             self._clock.call_soon(self.flush)  # not now: the messages of the tick leave first
-        elif self._timer is None:
-            self._plan()
 
     def came(self, peer: str, frame: bytes | None, letters: list[tuple[str, list[PlainRow]]]) -> None:
         """Note the rows that arrived in a frame, or without one from somebody in this process."""
-        self._notes.append((CAME, monotonic(), peer, 0 if frame is None else self._port.frame_no if self._port else ~crc32(frame), letters))
+        number = 0 if frame is None else self._port.frame_no if self._port else ~crc32(frame)
+        self._notes.append((CAME, monotonic(), peer, number, [(one[0], []) for one in letters] if self._writer.left_out else letters))
 
     def went(self, time: float, peer: str, frame: bytes | None, channels: Iterable[str]) -> None:
         """Note a frame that has just left. `time` is from before that, since the peer may have it before this call."""

@@ -14,7 +14,7 @@ from bloompy.engine.machine import Machine
 from bloompy.engine.rows.pages import Pages
 from bloompy.recording.blocks import MAGIC, Kind, block
 from bloompy.recording.header import Header
-from bloompy.recording.notes import Note, without_rows
+from bloompy.recording.notes import TICK, Note, without_rows
 from bloompy.recording.ring import Ring
 from bloompy.recording.values import Lists, TooLarge, dumps
 from bloompy.recording.veil import Veil
@@ -75,7 +75,7 @@ class Writer:
         self._untimed = (self._untimed + 1) % TIMED_EVERY
         start = 0.0 if self._untimed else time.thread_time()
         if self._veil is not None:
-            notes = [*map(self._veil.note, notes)]
+            notes = [self._veil.note(note) if len(note) > 5 or note[0] != TICK else note for note in notes]
         try:
             self._lists.add([*map(without_rows, notes)] if self.left_out else notes, sys.maxsize if self.left_out else self._file_bytes)
         except TooLarge:
