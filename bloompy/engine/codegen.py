@@ -50,7 +50,7 @@ _NO_NAMES = Scope({}, {})
 class Codegen:
     """See the module and `bloompy.engine.evaluator.Evaluator`.
 
-    Without `packs`, it keeps packed tables like all others: that takes more memory and less time.
+    One that is `brief` runs few ticks, so it neither packs tables nor writes the functions of whole ticks: these only pay in the long run.
 
     Attributes:
         renamed: ticks in which names around the program meant something else than in the tick before.
@@ -58,8 +58,8 @@ class Codegen:
         left: how many ticks the functions of whole ticks left to the general path, since something was wrong in them or seemed so.
     """
 
-    def __init__(self, program: Program, environment: Environment, packs: bool = True) -> None:
-        self.program, self.environment, self._packs = program, environment, packs
+    def __init__(self, program: Program, environment: Environment, brief: bool = False) -> None:
+        self.program, self.environment, self._brief = program, environment, brief
         self.on_violation: Callable[[InvariantViolation], None] | None = None
         self._constants = Constants()
         self._pending: dict[str, Pending] = {}
@@ -124,7 +124,7 @@ class Codegen:
             if schema.lattices:
                 relation.growing, relation.base = schema, self._relations.get(f"{relation.name}!")
         self._above = [one for one in self._relations.values() if isinstance(one, Transient) and one.base is not None]
-        for name in prepared.packed if self._packs else ():
+        for name in () if self._brief else prepared.packed:
             self._relations[name].packed = len(lowered.relations[name].schema.key_indexes)
         self._views = frozenset(name for name, one in lowered.relations.items() if one.kind is Kind.STANDING)
         self._schemas = prepared.schemas
@@ -324,7 +324,7 @@ class Codegen:
 
     def _beginning(self) -> float:
         """How many ticks the general path runs; all, where rules are to be looked at one by one."""
-        return math.inf if self.environment.debug or self.environment.profile else WARM
+        return math.inf if self._brief or self.environment.debug or self.environment.profile else WARM
 
     def _tick_whole(self, whole: Whole, batch: Batch, commit: Commit | None) -> Tick:
         """Run a tick by one function."""

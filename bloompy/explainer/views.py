@@ -19,6 +19,8 @@ from bloompy.recording.replaying import Difference, compared
 from bloompy.schema import Key, PlainRow
 
 IMPURE = "a function that the rules call gives other results than it did, or the program has changed"
+_TICK_ROWS = 50
+"""Reading the note of a tick takes as long as comparing so many rows."""
 
 
 class Views:
@@ -90,23 +92,38 @@ class Views:
         tables = {name: rows for name, rows in state.tables.items() if name in self._tables}
         if self._evaluator is None:
             environment = evolve(self._machine.environment, debug=False, profile=False)
-            self._evaluator = Codegen(self._machine.program, environment, packs=False)
+            self._evaluator = Codegen(self._machine.program, environment, brief=True)
             self._evaluator.on_violation = lambda violation: None  # these ticks happened, so the node only logged it
             self._evaluator.restore({name: list(rows.values()) for name, rows in tables.items() if rows})
             return {}
         had = self._state.tables if self._state is not None else {}
-        changed = (name for name, rows in tables.items() if rows is not had.get(name))
-        return {name: staged for name in changed if (staged := _staged(self._evaluator.read(name), tables[name]))}
+        changed = [name for name, rows in tables.items() if rows is not had.get(name)]
+        touched = self._touched(state.step, sum(len(tables[name]) for name in changed)) if had else None
+        keys = {name: None if touched is None else touched.get(name, ()) for name in changed}
+        return {name: staged for name in changed if (staged := _staged(self._evaluator.read(name), tables[name], keys[name]))}
+
+    def _touched(self, step: int, rows: int) -> dict[str, dict[Key, Any]] | None:
+        """The keys that the ticks on the way to another one touched. None if it is quicker to compare so many rows."""
+        assert self._state is not None
+        first, last = sorted((self._state.step, step))
+        if first < self._life.base or (last - first) * _TICK_ROWS > rows:
+            return None
+        found: dict[str, dict[Key, Any]] = {}
+        for tick in range(first + 1, last + 1):
+            for name, moved in self._life.moved(self._life.note(tick)).items():
+                found.setdefault(name, {}).update(moved)
+        return found
 
     def _known(self, events: Mapping[str, Iterable[PlainRow]]) -> dict[str, Any]:
         schemas = self._machine.program.schemas
         return {name: tuple(self._life.fit(name, rows)) for name, rows in events.items() if name in schemas}
 
 
-def _staged(old: Mapping[Key, PlainRow], new: dict[Key, PlainRow]) -> Staged:
+def _staged(old: Mapping[Key, PlainRow], new: dict[Key, PlainRow], keys: Iterable[Key] | None) -> Staged:
+    """What makes one table of another. They differ at these keys at most; None: anywhere."""
     staged, held = Staged(), old.get
-    come = [(key, row) for key, row in new.items() if held(key) != row]
-    if len(old) + sum(key not in old for key, _ in come) > len(new):
-        staged.changes = {key: Change([("delete", None)]) for key in old if key not in new}
-    staged.changes.update((key, Change([("upsert", row)])) for key, row in come)
+    if keys is None:
+        keys = [*(key for key in old if key not in new), *(key for key, row in new.items() if held(key) != row)]
+    changed = ((key, new.get(key)) for key in keys)
+    staged.changes = {key: Change([("delete" if row is None else "upsert", row)]) for key, row in changed if row != held(key)}
     return staged

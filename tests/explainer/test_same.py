@@ -13,7 +13,7 @@ from bloompy.engine.provenance import asking, lacking
 from bloompy.engine.provenance.answers import Derivation, Fact
 from bloompy.engine.provenance.proving import Prover
 from bloompy.errors import BloomError
-from bloompy.explainer import past, rows
+from bloompy.explainer import past, rows, views
 from bloompy.explainer.proving import Witness
 from bloompy.ir.nodes import Exists
 from bloompy.ir.walk import walk
@@ -99,6 +99,7 @@ def cramped(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(writer.Writer, "_full_bytes", property(lambda self: 0 if self._step % 3 == 0 else 10**9))
     monkeypatch.setattr(past, "_SMALL", 1)
     monkeypatch.setattr(rows, "_SCANS", 1)
+    monkeypatch.setattr(views, "_TICK_ROWS", 1)
 
 
 @pytest.mark.usefixtures("cramped")
