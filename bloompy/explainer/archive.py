@@ -13,6 +13,7 @@ from bloompy.engine.provenance.told import PAGE_FACTS, cells, told
 from bloompy.engine.provenance.typed import row_of_text, schema_named
 from bloompy.engine.tick import Tick
 from bloompy.errors import UsageError
+from bloompy.explainer.demanded import TooWide
 from bloompy.explainer.moments import Part, clock, moment, parts_of
 from bloompy.explainer.proving import Witness
 from bloompy.program import Bloom, machine_of
@@ -51,21 +52,11 @@ class Archive:
         """
         part, tick = moment(parts_of(self._tape), given.get("at", ""), lambda part: self._witness(part)[0].past.life)
         witness, notes = self._witness(part)
-        match question:
-            case "why" | "why_not":
-                found = _explained(witness, notes, question, tick, given)
-            case "tables" | "find":
-                found = _held(witness, question, tick, given)
-            case "rows":
-                found = _rows(witness, tick, given)
-            case "sizes":
-                tables = witness.past.states.after(tick).tables
-                found = {"columns": ["table", "rows"], "rows": [[name, len(rows)] for name, rows in sorted(tables.items()) if rows]}
-            case "prepare":
-                witness.prepare(tick)
-                found = {}
-            case _:
-                raise UsageError(f"the explainer cannot answer the question {question!r:.80}")
+        try:
+            found = _answer(witness, notes, question, tick, given)
+        except TooWide:
+            witness.prepare(tick)
+            found = _answer(witness, notes, question, tick, given)
         return {**found, "tick": tick, "at": witness.past.life.time(tick)}
 
     def _witness(self, part: Part) -> tuple[Witness, list[str]]:
@@ -89,6 +80,23 @@ def _compared(header: Header, machine: Machine) -> list[str]:
     today = sources_of(machine.program)
     changed = [*only_in(today, header.rules), *only_in(header.rules, today)] if header.rules and today != header.rules else []
     return [f"{one.label}, {one.place}, has changed since the node started. This answer uses today's rules." for one in changed[:1]]
+
+
+def _answer(witness: Witness, notes: list[str], question: str, tick: int, given: Mapping[str, str]) -> dict[str, Any]:
+    match question:
+        case "why" | "why_not":
+            return _explained(witness, notes, question, tick, given)
+        case "tables" | "find":
+            return _held(witness, question, tick, given)
+        case "rows":
+            return _rows(witness, tick, given)
+        case "sizes":
+            tables = witness.past.states.after(tick).tables
+            return {"columns": ["table", "rows"], "rows": [[name, len(rows)] for name, rows in sorted(tables.items()) if rows]}
+        case "prepare":
+            witness.prepare(tick)
+            return {}
+    raise UsageError(f"the explainer cannot answer the question {question!r:.80}")
 
 
 def _explained(witness: Witness, notes: list[str], question: str, tick: int, given: Mapping[str, str]) -> dict[str, Any]:

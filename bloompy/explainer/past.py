@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache, partial
 
 from attrs import evolve
 
 from bloompy.engine.machine import Machine
+from bloompy.engine.provenance.proving import Prover
 from bloompy.engine.provenance.replay import Facts, Replay
 from bloompy.engine.provenance.timeline import Rows
 from bloompy.engine.tick import Batch
-from bloompy.explainer.life import Life
+from bloompy.explainer.demanded import Budget, Demanded
+from bloompy.explainer.life import CARRIED, Life
 from bloompy.explainer.rows import Evaluated, Scanned
 from bloompy.explainer.states import States
 from bloompy.explainer.timelines import Looked, Recorded
@@ -23,6 +26,8 @@ _TICKS = 64
 """The rows of so many ticks stay at hand."""
 _SMALL = 500
 """A view of so few rows is copied, so that the evaluator need not come back for it."""
+_LARGE = 50_000
+"""With so many rows in tables, the evaluator starts only when a question needs it."""
 
 
 class Past(Replay):
@@ -34,6 +39,8 @@ class Past(Replay):
 
     Attributes:
         ran: the ticks whose views somebody has read.
+        prover: whose rules derive views on demand, while that saves starting the evaluator. None once it does not.
+        budget: for that.
     """
 
     def __init__(self, machine: Machine, files: Sequence[File]) -> None:
@@ -42,6 +49,8 @@ class Past(Replay):
         self.states = States(self.life)
         self.views = Views(machine, self.life, self.states)
         self.ran: set[int] = set()
+        self.prover: Prover | None = None
+        self.budget = Budget()
         self._moment = lru_cache(_TICKS)(partial(_Moment, self))
         self._batch = lru_cache(_TICKS)(self.life.batch)
         self._scanned: dict[str, list[Scanned]] = {}
@@ -70,6 +79,16 @@ class Past(Replay):
         kind = Recorded if declared.kind == "table" else Looked
         return kind(self.life, collection, declared.schema, lambda tick: self.at(tick)[collection])
 
+    def evaluate(self) -> None:
+        """From now on, take all views from the evaluator."""
+        if self.prover is not None:
+            self.prover = None
+            self._moment.cache_clear()
+
+    def placed(self, tick: int, name: str) -> Iterable[PlainRow]:
+        """The rows that a collection other than a table had in a tick before its rules ran."""
+        return self.life.fit(name, [*self.batch(tick).events.get(name, ()), *(self.life.note(tick)[CARRIED] or {}).get(name, ())])
+
     def table(self, name: str, tick: int) -> Rows:
         """The rows of a table. Ticks that did not change it share its indexes."""
         rows, known = self.states.after(tick).tables.get(name, {}), self._scanned.setdefault(name, [])
@@ -82,7 +101,7 @@ class _Moment(Facts):
     def __init__(self, past: Past, tick: int) -> None:
         super().__init__(past, tick)
         self._past = past
-        self._views: dict[str, Rows] | None = None
+        self._views: Mapping[str, Rows] | None = None
 
     def __getitem__(self, collection: str) -> Rows:
         if self._past.program.by_name[collection].kind == "table":
@@ -91,12 +110,18 @@ class _Moment(Facts):
             return Rows({})
         self._past.ran.add(self.tick)
         if self._views is None:
-            self._views = self._all_views()
-        return self._views[collection] if collection in self._views else Rows({})
+            self._views = self._on_demand() or self._all_views()
+        return self._views[collection]
+
+    def _on_demand(self) -> Demanded | None:
+        past, tick = self._past, self.tick
+        if past.prover is not None and sum(map(len, past.states.after(tick).tables.values())) >= _LARGE:
+            return Demanded(past.prover, tick, self.__getitem__, partial(past.placed, tick), past.budget)
+        return None
 
     def _all_views(self) -> dict[str, Rows]:
         there = partial(self._past.views.at, self.tick)
-        read, found = there().read, dict[str, Rows]()
+        read, found = there().read, defaultdict[str, Rows](lambda: Rows({}))
         for one in self._past.program.collections:
             rows: Mapping[object, PlainRow] = {} if one.kind == "table" else read(one.name)
             if rows:

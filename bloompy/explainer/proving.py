@@ -10,6 +10,7 @@ from bloompy.engine.provenance import asking, lacking
 from bloompy.engine.provenance.answers import Derivation, Fact, How, Message, Why, WhyNot, row_text, value_text
 from bloompy.engine.provenance.proving import Prover
 from bloompy.errors import UsageError
+from bloompy.explainer import demanded
 from bloompy.explainer.life import SENT, STEP
 from bloompy.explainer.past import Past
 from bloompy.explainer.timelines import NEAR
@@ -40,12 +41,14 @@ class Witness(asking.Alone):
         self.past = Past(machine, files)
         self.before: How = "earlier"
         self.only: _Prover = _Prover(self.past, machine.me, 1, self)
+        self.past.prover, self.past.budget.rows = self.only, demanded.ROWS
 
     def follow(self, files: Sequence[File], after_gap: bool) -> None:
         """Take the files as they are now. `after_gap` says that the node left out its rows before them."""
         first, self.before = self.past.first, "unrecorded" if after_gap else "earlier"
         self.past.life.follow(files)
         self.past.ran.clear()
+        self.past.budget.rows = demanded.ROWS
         self.only.forget(0 if self.past.first != first else _KNOWN)
 
     # -- questions
@@ -66,6 +69,9 @@ class Witness(asking.Alone):
 
     def prepare(self, tick: int) -> None:
         """Compute all views of a tick, after which other ticks cost only what changed."""
+        if self.past.prover is not None:
+            self.past.evaluate()
+            self.only.forget(0)
         self.past.views.at(tick)
 
     def why_not(self, collection: str, given: Any, tick: int) -> WhyNot:

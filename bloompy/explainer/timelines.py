@@ -85,7 +85,7 @@ class Recorded(Looked):
             if key in (moved := self._moved(note)):
                 if moved[key] != row:
                     return since
-                first, since = not since, note[STEP]
+                first, since = not since, int(note[STEP])
                 if first and self._rows(since - 1).get(key) != row:  # as it usually is: else it was only put there again
                     return since
         return self._life.base if not since or row in self._life.at_start(self._name, self._values(key)) else since

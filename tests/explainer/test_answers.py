@@ -13,7 +13,7 @@ import pytest
 from bloompy import Bloom, Node, interface, rule, table
 from bloompy.base.limits import Limits
 from bloompy.errors import UsageError
-from bloompy.explainer import explainer
+from bloompy.explainer import demanded, explainer, past
 from bloompy.explainer.archive import Archive
 from bloompy.explainer.programs import Made
 from bloompy.recording import writer
@@ -168,6 +168,21 @@ def test_a_gap_and_an_earlier_life_are_named(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match=r"did not record its rows from .* too busy"):
         text(archive, "why", "stock", "hidden", hidden)
     assert "stock('tea', 7)" in text(archive, "why", "scarce", "tea", repr(then))  # with the parameter of that life
+
+
+def test_large_tables_start_the_evaluator_only_for_a_question_that_reads_many_rows(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(past, "_LARGE", 100)
+    monkeypatch.setattr(demanded, "ROWS", 100)
+    node = Stepped(Shop("shop"), tmp_path)
+    node.program.stock.insert(*((f"n{number}", number) for number in range(200)))
+    put(node, "tea")
+    archive = archive_of(tmp_path, node.program)
+    narrow = text(archive, "why", "scarce", "tea")
+    ((witness, _),) = archive._witnesses.values()
+    assert witness.past.views._evaluator is None
+    assert sorted(archive.answer("rows", {"table": "scarce"})["rows"]) == [("n0",), ("n1",), ("n2",), ("tea",)]
+    assert witness.past.prover is None
+    assert text(archive, "why", "scarce", "tea") == narrow
 
 
 OFFSET = [0]

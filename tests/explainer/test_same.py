@@ -13,7 +13,7 @@ from bloompy.engine.provenance import asking, lacking
 from bloompy.engine.provenance.answers import Derivation, Fact
 from bloompy.engine.provenance.proving import Prover
 from bloompy.errors import BloomError
-from bloompy.explainer import past, rows, views
+from bloompy.explainer import demanded, past, rows, views
 from bloompy.explainer.proving import Witness
 from bloompy.ir.nodes import Exists
 from bloompy.ir.walk import walk
@@ -83,6 +83,15 @@ def random_run(seed: int, family: str, directory: Path) -> Counter[str]:
     known, witness = asking.prover_of(node.machine), Witness(machine_of(cls("n1")), files)
     facts = facts_of(known, witness.past.first, 40, random)
     counts = compare(known, witness, facts)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(past, "_LARGE", 0)
+        patch.setattr(demanded, "ROWS", 10**9)
+        lazy = Witness(machine_of(cls("n1")), files)
+        compare(known, lazy, facts[:15])
+        for tick in {one.tick for one in facts[:2]}:
+            held = [{name: dict(rows) for name, rows in one.at(tick).items()} for one in (known.replay, lazy.past)]
+            assert held[0] == held[1] or "nan" in repr(held[0])
+        assert lazy.past.views._evaluator is None
     for fact in facts[:8] if not witness.past.first else ():
         tick = random.randint(1, known.replay.last)
         if known.program.by_name[fact.collection].kind == "table" and fact.row not in known.replay.at(tick)[fact.collection].values():
@@ -103,7 +112,7 @@ def cramped(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("cramped")
-@pytest.mark.parametrize("seeds", [range(8), pytest.param(range(8, 200), marks=pytest.mark.slow)])
+@pytest.mark.parametrize("seeds", [range(4), pytest.param(range(4, 200), marks=pytest.mark.slow)])
 @pytest.mark.parametrize("family", ["programs", "views", "growing"])
 def test_random_programs(family: str, seeds: range, tmp_path: Path) -> None:
     counts = Counter[str]()

@@ -129,6 +129,10 @@ class Prover:
             known = self._queries[id(rule)] = Guided(rule, self.program, self.replay.environment)
         return known
 
+    def recursion(self, collection: str) -> frozenset[str]:
+        """The collections with which one depends on itself within a tick; empty if it does not."""
+        return self._recursive.get(collection, frozenset())
+
     def active(self, collection: str, operators: tuple[str, ...], tick: int) -> Iterator[Rule]:
         """The rules that fill a collection in a tick."""
         for rule in self.rules.get(collection, ()):

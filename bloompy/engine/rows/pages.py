@@ -112,7 +112,7 @@ class Pages(MutableMapping[Key, PlainRow]):
 
     def snapshot(self) -> Iterator[PlainRow]:
         """All rows as they are now, for later. Packed pages never change, so it unpacks them only when somebody reads on."""
-        pages = [page if type(page) is bytes else list(page) for page in (*self._pages, self._others.values())]
+        pages: list[Page] = [page if type(page) is bytes else list(page) for page in (*self._pages, self._others.values())]
         return chain.from_iterable(marshal.loads(page) if type(page) is bytes else page for page in pages)
 
     def beginning(self, columns: PlainRow) -> list[PlainRow]:
