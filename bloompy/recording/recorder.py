@@ -47,6 +47,7 @@ class Recorder:
 
     Attributes:
         life: as `Header.life` of its files.
+        on_failure: gets the error of each failed tick.
     """
 
     def __init__(
@@ -67,6 +68,7 @@ class Recorder:
         self._cpu_s = self._cpu_at = 0.0
         self._timer: Timer | None = None
         self._stopped = ""
+        self.on_failure: Callable[[BaseException], None] = lambda error: None
         COLLECTIONS.listen(self._collected)
 
     @property
@@ -127,6 +129,7 @@ class Recorder:
         input_ = batch.now, batch.rand, batch.events, plain_changes(batch.changes)
         self._notes.append((FAILED, batch.step, start, monotonic(), _text(error), *input_))
         self._given.update(batch.events)
+        self.on_failure(error)
 
     def led(self, leads: bool) -> None:
         """Note that the node has become the leader, or no longer is."""

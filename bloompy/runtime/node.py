@@ -23,6 +23,7 @@ from bloompy.program import Bloom, machine_of
 from bloompy.recording.recorder import Recorder
 from bloompy.recording.veil import veil_of
 from bloompy.runtime.about import About
+from bloompy.runtime.alarms import Alarms
 from bloompy.runtime.batching import Batching, batched
 from bloompy.runtime.blocking import LoopEnded, LoopThread, begun_in, done_in
 from bloompy.runtime.clock import LoopClock
@@ -112,6 +113,7 @@ class Node(Generic[P]):
         self._on_hang_up: Callable[[str], object] = lambda address: None
         self._recording = recording or _beside(self._store)
         self._recorder: Recorder | None = None
+        self._alarms: Alarms | None = None
         self._explainer: Explainer | None = None
         self._needs_explainer = bool(self._limits.recorded_bytes) and (listen is not None or transport is not None)
         self._codec = FrameCodec(self._machine.program, int(self._limits.frame_rows))
@@ -388,7 +390,7 @@ class Node(Generic[P]):
             machine.move(self._address)
         self._open_store()
         if self._on_invariant == "log":
-            machine.evaluator.on_violation = _log_violation
+            machine.evaluator.on_violation = self._log_violation
         clock, limits = LoopClock(machine.clock), self._limits
         if limits.recorded_bytes:
             self._recorder = Recorder(self.program, self._recording, limits, clock, self._transport, self.about.name)
@@ -406,6 +408,9 @@ class Node(Generic[P]):
         driver.replies = watch.requests.replies
         if self._recorder is not None:
             watch.noticing.on_reign = self._recorder.led
+        if self._recorder is not None and self._recording is not None:
+            self._alarms = Alarms(self._recorder, self._explainer, LoopClock(self._machine.clock), self._limits.recorded_bytes)
+            self._recorder.on_failure, watch.noticing.on_leader = self._alarms.failed, self._alarms.follows
         watch.start(LoopClock(self._machine.clock))
         if isinstance(self._transport, TcpTransport):
             own = self._transport.on_hang_up
@@ -442,6 +447,8 @@ class Node(Generic[P]):
             self._driver.calls.close(NodeStopped("the node was stopped"))
             self._driver.askers.close(NodeStopped("the node was stopped"))
         self._machine.on_stage = None
+        if self._alarms is not None:
+            self._alarms.stop()
         self._end_explainer()
         if self._recorder is not None:
             self._recorder.close(self._error)
@@ -450,6 +457,13 @@ class Node(Generic[P]):
         finally:
             if self._store is not None and self._has_store:
                 self._store.close()
+        if self._alarms is not None:
+            await self._alarms.close(self._error)
+
+    def _log_violation(self, violation: InvariantViolation) -> None:
+        _LOG.error("%s", violation)
+        if self._alarms is not None:
+            self._alarms.failed(violation)
 
     def _fail(self, error: BaseException) -> None:
         _LOG.error("node %s stops: %s: %s", self.program.me, type(error).__name__, error)
@@ -520,10 +534,6 @@ def _stopped_by(error: BaseException) -> NodeStopped:
     stopped = NodeStopped(f"the node stopped: {type(error).__name__}: {error}")
     stopped.__cause__ = error
     return stopped
-
-
-def _log_violation(violation: InvariantViolation) -> None:
-    _LOG.error("%s", violation)
 
 
 def _only(group: BaseExceptionGroup[BaseException], ending: BaseException | None) -> BaseException:

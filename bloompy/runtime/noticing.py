@@ -62,6 +62,7 @@ class Noticing:
         self._silent = tuple(getattr(declaring, "__silent__", {}).values())
         self._reign: Note | None = None
         self.on_reign: Callable[[bool], None] = lambda leads: None  # called when the node becomes the leader, or no longer is
+        self.on_leader: Callable[[str], None] | None = None  # called with the leader at each look
         self._begun: dict[str, tuple[float, int]] = {}
         self._open: dict[str, Note] = {}
         self._missed: dict[tuple[str, str], Note] = {}
@@ -102,6 +103,8 @@ class Noticing:
             self._diary.change(self._reign, until=at)
             self._reign = None
             self.on_reign(False)
+        if self.on_leader is not None:
+            self.on_leader(self._me if leads else self.leader)
         return leads
 
     def _has_rows(self, name: str, rows: int, at: float, now: float) -> None:

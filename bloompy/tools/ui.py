@@ -80,7 +80,7 @@ def _show(addresses: tuple[str, ...], listen: str, secret: bytes | None, opens: 
     Log()
     for address in addresses:
         split_address(address)
-    site = cluster_site(addresses, secret)
+    site = cluster_site(addresses, secret, opens=True)
     with closing(site):
         # What keeps it from connecting is said at once.
         _serve(site, listen, secret, opens, lambda: _tell_silent(site.cluster.silent()), locked=secret is not None)

@@ -43,7 +43,7 @@ LAYERS = [
     ["bloompy.stages.catalog", "bloompy.stages.__init__"],  # stages in rules are programs themselves
     ["bloompy.interfaces"],
     ["bloompy.recording"],
-    [f"bloompy.incidents.{name}" for name in ("__init__", "incident", "programs")],  # nodes save incidents; the rest draws them
+    [f"bloompy.incidents.{name}" for name in ("__init__", "incident", "programs", "keeping")],  # nodes save incidents; the rest draws them
     ["bloompy.transports", "bloompy.stores", "bloompy.runtime", "bloompy.explainer"],
     ["bloompy.web"],
     ["bloompy"],  # the public names

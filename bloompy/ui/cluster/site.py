@@ -3,18 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any
 
 from attrs import define
 
 from bloompy.ui.cluster.gathering import Gathering, Live
+from bloompy.ui.cluster.opening import Opening
 from bloompy.ui.cluster.views import NodesView, ProgramView, Source
 from bloompy.ui.site import Nothing, Site, View
 
 _EMPTY = {"files": "No node here has a file system.", "jobs": "No node here runs jobs."}
 _COMMANDS = {"files": "bloompy fs namenode --help", "jobs": "bloompy mr jobtracker --help"}
 
-_NO_RUN = Nothing("A running cluster does not record its runs. Simulations and failed tests do.", "bloompy tour")
+_NO_RUN = Nothing(
+    "No incident is open. In the view Nodes, select a story or a moment. Or save the last seconds of all servers:",
+    "bloompy incident save --connect HOST:PORT incident.run",
+)
 
 
 class ClusterViews(Mapping[str, View | Nothing]):
@@ -29,6 +34,10 @@ class ClusterViews(Mapping[str, View | Nothing]):
     def __init__(self, source: Source, run: View | Nothing, commands: Mapping[str, str] | None = None) -> None:
         self._source, self._commands = source, commands or {}
         self._always: dict[str, View | Nothing] = {"run": run, "nodes": NodesView(source)}
+
+    def __setitem__(self, name: str, view: View) -> None:
+        """Add a view, or replace one."""
+        self._always = {**self._always, name: view}
 
     def __getitem__(self, name: str) -> View | Nothing:
         if name in self._always:
@@ -64,15 +73,19 @@ class ClusterSite(Site):
         self.cluster.close()
 
 
-def cluster_site(addresses: Sequence[str], secret: str | bytes | None = None) -> ClusterSite:
+def cluster_site(addresses: Sequence[str], secret: str | bytes | None = None, *, opens: bool = False) -> ClusterSite:
     """The page of a running cluster, as the `answer` of a `WebServer`. It connects when it is first looked at, and asks while it is.
 
     Args:
         addresses: "host:port" of one or more nodes; they know the others.
         secret: of the cluster.
+        opens: whether the page opens and saves incidents. That takes seconds of this process, so it must not be a server of the cluster.
 
     Raises:
         UsageError: without an address.
     """
     live = Live(Gathering(addresses, secret))
-    return ClusterSite(addresses[0], f"live, {', '.join(addresses)}", True, ClusterViews(live, _NO_RUN, _COMMANDS), live)
+    views = ClusterViews(live, _NO_RUN, _COMMANDS)
+    if opens:
+        views["incident"] = Opening(live.incident, partial(views.__setitem__, "run"))
+    return ClusterSite(addresses[0], f"live, {', '.join(addresses)}", True, views, live)

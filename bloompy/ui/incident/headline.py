@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from bloompy.base.display import counted
+from bloompy.incidents.fates import SILENT_S
 from bloompy.incidents.joining import Joined
 from bloompy.pictures.words import cut, one_line
 from bloompy.sim.events import Event
@@ -31,7 +32,7 @@ def headline(joined: Joined, leads: Sequence[Lead]) -> Headline:
     downs = [one for one in joined.events if one.kind in ("crash", "stop")]
     if leader := next((one for one in downs if one.node in _leaders_before(leads, one)), None):
         return _leader_lost(joined, leader, leads)
-    return _down(joined, downs) if downs else _new_leader(joined, leads) or _calm(joined, leads)
+    return _down(joined, downs) if downs else _fell_silent(joined, leads) or _new_leader(joined, leads) or _calm(joined, leads)
 
 
 def _failed(event: Event, last: Event) -> Headline:
@@ -57,6 +58,20 @@ def _down(joined: Joined, downs: Sequence[Event]) -> Headline:
     text = f"{first.node} {_went(first)}" + (f", and was back {_lasting(back.time - first.time)} later" if back else "")
     others = {names[one.node] for one in downs} - {names[first.node]}
     return Headline("", text + (f"; {counted(len(others), 'more server')} went down" if others else ""), first)
+
+
+def _fell_silent(joined: Joined, leads: Sequence[Lead]) -> Headline | None:
+    """Of a server without a recording, the others only know that they went on sending to it, and heard no more."""
+    recorded = {life.name for life in joined.lives}
+    heard = {one.peer: one for one in joined.events if one.kind == "deliver" and one.incarnation and joined.names[one.peer] not in recorded}
+    called = {one.target: one.sent_at for one in joined.passages.values()}
+    silent = [one for peer, one in heard.items() if peer in joined.incident.missing and called.get(peer, 0.0) > one.time + SILENT_S]
+    if not silent:
+        return None
+    last = min(silent, key=lambda one: one.no)
+    after = next((one.event for one in leads if one.event.no > last.no and one.event.node in one.nodes), None)
+    then = f"; {after.node} leads {_lasting(after.time - last.time)} later" if after else ""
+    return Headline("", f"{last.peer} stopped answering{then}", after or last)
 
 
 def _went(down: Event) -> str:

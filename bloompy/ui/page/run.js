@@ -424,7 +424,7 @@ VIEWS.run = (() => {
       if (first && visited) { const place = visited; visited = null; return arrive(place); }
       const told = await ask("run/story", first || !whole ? {} : { since: whole.version });
       if (told.same || (!first && told.version === whole?.version)) return false; // the same answer may come twice: to an order, and to who only looks
-      if (first || !whole) { whole = run = told; fork = ""; open(); } else if (!fork) grow(told);
+      if (first || !whole || told.dotted) { whole = run = told; fork = ""; open(); } else if (!fork) grow(told);
     },
     said, draw, panel, go, choose(name) { choose(name); show(); },
     steps: () => run.moments.length, now: () => now, nodes: () => run.nodes, node: () => node,

@@ -19,7 +19,7 @@ function stamp(time) {
 /** One story of "What happened". */
 function storyItem(story) {
   const key = `story:${story.id}`, n = momentAt(story.at), old = n < told.first && my.item === key ? h("p", {}, `The picture reaches back only to ${clock(told.first * told.moment_s)}.`) : null;
-  return item(key, `story${story.wrong ? " wrong" : ""}`, n < told.first ? Infinity : n, stamp(story.at), h("span", { class: "sign" }, signOf(story)), h("div", {}, h("b", {}, plain(story.title)), h("p", {}, plain(story.text || "")), old));
+  return item(key, `story${story.wrong ? " wrong" : ""}`, n < told.first ? Infinity : n, stamp(story.at), h("span", { class: "sign" }, signOf(story)), h("div", {}, h("b", {}, plain(story.title)), h("p", {}, plain(story.text || "")), old, my.item === key ? incidentActs(key, story.at, story.until ?? story.at) : null));
 }
 
 const requestKey = (request) => `request:${request.server.id}:${request.moment}`;

@@ -17,7 +17,7 @@ function picture() {
 
 function panel() {
   if (!told?.nodes.size) return [];
-  return told.nodes.has(my.node) ? serverPanel(told.nodes.get(my.node)) : [whatHappened(), slowestRequests(servers()), unrecorded()];
+  return told.nodes.has(my.node) ? serverPanel(told.nodes.get(my.node)) : [whatHappened(), momentActs(), slowestRequests(servers()), unrecorded()];
 }
 
 /** The line at the bottom: requests, or else messages, and a cross wherever a server went down. */
