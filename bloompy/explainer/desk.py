@@ -45,7 +45,7 @@ class Desk:
         tape.wait_for_checkpoint()
         if request.question == "keep":  # only the node itself asks this
             given = request.given
-            return {"path": str(keep(tape, given["kind"], given["reason"], float(given["since"]), int(given["most_bytes"])))}
+            return as_json({"path": str(keep(tape, given["kind"], given["reason"], float(given["since"]), int(given["most_bytes"])))})
         if request.question == "window":
             return as_json(self._parcels.piece(tape, request.given))
         try:

@@ -67,7 +67,7 @@ def lives_of(incident: Incident) -> list[Life]:
     """All windows, by server and then by time."""
     names, counts = names_of(incident), Counter[str]()
     found: list[Life] = []
-    order = {name: place for place, name in enumerate(sorted(set(names.values()), key=_natural))}
+    order = {name: place for place, name in enumerate(sorted(set(names.values()), key=natural))}
     for window in sorted(incident.windows, key=lambda one: (order[names[one.header.address]], one.header.began, one.header.step)):
         name = names[window.header.address]
         counts[name] += 1
@@ -80,7 +80,7 @@ def lives_of(incident: Incident) -> list[Life]:
 def names_of(incident: Incident) -> dict[str, str]:
     """By address the names of all servers. One without a name is called after its kind, as on the cluster's page."""
     names = dict(incident.names)
-    headers = sorted((window.header for window in incident.windows), key=lambda one: (not one.name, _natural(one.address)))
+    headers = sorted((window.header for window in incident.windows), key=lambda one: (not one.name, natural(one.address)))
     for header in headers:
         if header.address not in names:
             names[header.address] = header.name or _numbered(header, set(names.values()))
@@ -94,6 +94,6 @@ def _numbered(header: Header, taken: set[str]) -> str:
     return next(name for number in count(1) if (name := f"{kind}{number}") not in taken)
 
 
-def _natural(name: str) -> tuple[str, int]:
+def natural(name: str) -> tuple[str, int]:
     """Puts node2 before node10."""
     return name.rstrip("0123456789"), int(name[len(name.rstrip("0123456789")) :][:18] or 0)

@@ -80,7 +80,7 @@ class Alarms:
 
     def _save_rest(self, error: BaseException | None) -> None:
         ending = [] if error is None else [_Alarm("error", f"{type(error).__name__} ended it", time.time() - BEFORE_S)]
-        for alarm in (*self._unsaved, *ending):
+        for alarm in ending or list(self._unsaved):
             if (directory := self._recorder.directory) is not None and is_due(directory, alarm.kind):
                 self._save(alarm, Tape(directory))
 

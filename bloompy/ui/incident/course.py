@@ -51,9 +51,15 @@ def dotted_of(joined: Joined) -> dict[str, list[Dotted]]:
     for life in joined.lives:
         found[life.name] += [one for one in _around(life) if max(0.0, one.since) < (joined.end_s if one.until is None else one.until)]
     for address, name in joined.names.items():
-        why = joined.incident.missing.get(address)
-        found.setdefault(name, [Dotted(0.0, None, f"The incident has no recording of {name}{f': {why}' if why else ''}".rstrip("."))])
+        found.setdefault(name, [Dotted(0.0, None, _lacking(name, address, joined.incident.missing.get(address)))])
     return found
+
+
+def _lacking(name: str, address: str, why: str | None) -> str:
+    """The host and the port stand apart, or the page would put the name in their place."""
+    host, _, port = address.rpartition(":")
+    text = f"The incident has no recording of {name}" + (f" (port {port} of {host})" if host and name != address else "")
+    return text if why is None else f"{text}{why and f': {why}'}. Add one with `bloompy incident save FILE.run DIRECTORY FILE.run`"
 
 
 def _around(life: Life) -> Iterator[Dotted]:

@@ -23,7 +23,7 @@ def story_of(joined: Joined, programs: Mapping[str, Program], without: Iterable[
         teller.take(event)
     story = teller.story(None, [])
     for arrow in story.arrows:
-        arrow.about = joined.passages[arrow.frame].about
+        arrow.about = joined.passages[arrow.frame].about or arrow.begin in (None, arrow.end)
     for last in [one for one in story.moments if one.kind == "fault"][-1:]:
         last.kind = "failure"
     return story

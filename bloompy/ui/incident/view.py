@@ -17,6 +17,7 @@ from bloompy.errors import UsageError
 from bloompy.incidents.explaining import Recorded
 from bloompy.incidents.incident import Incident
 from bloompy.incidents.joining import joined
+from bloompy.incidents.lives import natural
 from bloompy.pictures.story import Story
 from bloompy.sim.missed import missed, would_give
 from bloompy.ui.incident.course import dotted_of, leads_of
@@ -150,8 +151,9 @@ class IncidentTold(Told):
         """Servers first. Of the others only those with an arrow in the picture: there may be thousands of clients."""
         names = self._joined.names
         peers = [arrow[end] for arrow in told["arrows"] for end in "fg"]
-        addresses = [*(life.address for life in self._joined.lives), *self._joined.incident.missing, *peers]
-        return list({names.get(one, one) if ":" in one else one: None for one in addresses})
+        servers = [*(life.address for life in self._joined.lives), *self._joined.incident.missing]
+        named = [sorted({names.get(one, one) if ":" in one else one for one in some}, key=natural) for some in (servers, peers)]
+        return list(dict.fromkeys([*named[0], *named[1]]))
 
     def _failure(self, no: int) -> dict[str, Any]:
         event = self._joined.events[no - 1]
@@ -164,7 +166,7 @@ class IncidentTold(Told):
         ticks = sum(len(life.window.ticks) for life in joined.lives)
         figures = [["ticks", f"{ticks:,}", False], ["frames", f"{len(joined.passages):,}", False], ["lost", f"{lost:,}", False]]
         reason = f" The node saved it because {joined.incident.reason}." if joined.incident.reason else ""
-        below = [" ".join(self._lacks()), f" {joined.end_s:.3g} s from {when(joined)} on.{reason}"]
+        below = [" ".join(self._lacks()), f" It begins at {when(joined)} and lasts {joined.end_s:.3g} s.{reason}"]
         return {"head": [self._headline.wrong, self._headline.text, ""], "below": below, "figures": figures}
 
     def _lacks(self) -> Iterator[str]:

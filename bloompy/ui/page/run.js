@@ -115,7 +115,7 @@ VIEWS.run = (() => {
       until(total, down);
       for (const [from, to, why] of run.dotted?.[one] || []) {
         const y1 = from <= run.moments[0].t ? 0 : at(from), y2 = to === null ? total : at(to);
-        if (y2 > y1) found.push(s("line", { x1: x, x2: x, y1, y2, stroke: "var(--sheet)", "stroke-width": 9 }, s("title", {}, why)), s("line", { class: "life unknown", x1: x, x2: x, y1, y2 }));
+        if (y2 > y1) found.push(s("line", { x1: x, x2: x, y1, y2, stroke: "var(--sheet)", "stroke-width": 2.5 }, s("title", {}, why)), s("line", { class: "life unknown", x1: x, x2: x, y1, y2 }));
       }
     }
     run.lead.forEach(([time, who], k) => {

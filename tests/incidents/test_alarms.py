@@ -1,0 +1,105 @@
+"""A node saves an incident by itself: when, where, and how many."""
+
+from __future__ import annotations
+
+import os
+import tempfile
+import threading
+from pathlib import Path
+
+import pytest
+
+from bloompy import Bloom, Node, interface, invariant, rule, table
+from bloompy.errors import BloomError
+from bloompy.incidents import Incident
+from bloompy.incidents.keeping import FILES, keep, kept_in
+from bloompy.recording.tape import Tape
+from bloompy.runtime import alarms
+from bloompy.tools.servers import wait_for
+from bloompy.ui.incident.view import IncidentView
+from tests.incidents.shops import Trader, trader
+
+
+def kinds(directory: Path) -> list[str]:
+    return [path.stem.partition("-")[2] for path in kept_in(directory)]
+
+
+def poison(node: Node, times: int) -> None:
+    for pieces in range(times):
+        node.program.want.insert((node.address, "poison", pieces), (node.address, f"after {pieces}", 1))
+        wait_for(lambda pieces=pieces: (f"after {pieces}",) in node.program.got, "the next order")
+
+
+def test_the_explainer_saves_once_for_many_violations(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture) -> None:
+    monkeypatch.setattr(alarms, "AFTER_S", 0.0)
+    monkeypatch.setattr(alarms, "keep", lambda *arguments: pytest.fail("the node itself wrote the file"))
+    with trader(tmp_path, "shop") as shop:
+        poison(shop, 5)
+        wait_for(lambda: "saved an incident" in caplog.text, "the file")
+    [path] = kept_in(tmp_path / "shop.db.recording")
+    assert f"because the invariant Trader.no_poison was violated. Open it: bloompy ui {path}" in caplog.text
+    assert Incident.read(path).windows[0].failures
+
+
+def test_a_node_that_stops_first_saves_then_and_not_again_in_its_next_life(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(alarms, "AFTER_S", 600.0)
+    written = []
+    for _ in range(2):
+        with trader(tmp_path, "shop", on_invariant="log") as shop:
+            shop.program.booked.upsert(("poison", 1))
+            wait_for(lambda shop=shop: shop.program.step and len(shop.program.booked), "the tick")
+        written += [path.stat().st_ino for path in kept_in(tmp_path / "shop.db.recording")]
+    assert written == written[:1] * 2
+
+
+@pytest.mark.parametrize(("leaders", "saves"), [(["a:1", "b:1", "", "b:1"], False), (["a:1", "b:1", "", "a:1"], True)])
+def test_two_changes_of_the_leader_are_saved(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, leaders: list[str], saves: bool) -> None:
+    monkeypatch.setattr(alarms, "AFTER_S", 600.0)
+    seen, follows = [], alarms.Alarms.follows
+    monkeypatch.setattr(alarms.Alarms, "follows", lambda self, leader: (follows(self, leader), seen.append(leader)))
+    with trader(tmp_path, "shop") as shop:
+        for leader in leaders:
+            shop.program.boss.upsert((leader,))
+            wait_for(lambda leader=leader: seen[-1:] == [leader], "the node to notice")
+    assert kinds(tmp_path / "shop.db.recording") == ["leader"] * saves
+
+
+class Doomed(Bloom):
+    go = interface.input("n: int")
+    count = table("n: int", durable=True)
+
+    @rule
+    def rules(self):
+        self.count <+ self.go
+
+    @invariant
+    def small(self):
+        (one for one in self.count if one.n > 2)
+
+
+def test_a_node_that_an_error_ends_saves_it(tmp_path: Path) -> None:
+    with pytest.raises(BloomError), Node(Doomed(), store=tmp_path / "a.db", name="doomed") as node:  # noqa: PT012
+        node.program.go.insert((3,))
+        wait_for(lambda: "running" not in repr(node), "its end")
+    assert kinds(tmp_path / "a.db.recording") == ["error"]
+    told = IncidentView(Incident.read(kept_in(tmp_path / "a.db.recording")[0])).saved()["run/story"]
+    assert "ended by an error" in told["said"]["head"][0]
+    assert ["Doomed.small" in one["error"] for one in told["moments"] if one["k"] == "failure"] == [True]
+
+
+def test_a_node_without_a_directory_leaves_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    monkeypatch.setattr(alarms, "AFTER_S", 0.0)
+    with Node(Trader(), "127.0.0.1:0") as shop:
+        poison(shop, 1)
+        assert "bloompy incident" not in [one.name for one in threading.enumerate()]
+    assert os.listdir(tmp_path) == []
+
+
+@pytest.mark.parametrize(("most_bytes", "left"), [(10**6, FILES), (3_500, 4), (1, 1)])
+def test_the_oldest_files_go(tmp_path: Path, most_bytes: int, left: int) -> None:
+    for name in [*(f"200101{day:02}T000000Z-leader.run" for day in range(1, 13)), "mine.run"]:
+        (tmp_path / name).write_bytes(bytes(1_000))
+    new = keep(Tape(tmp_path), "error", "", 0.0, most_bytes)
+    assert [path.name[6:8] for path in kept_in(tmp_path)[:-1]] == [f"{day:02}" for day in range(14 - left, 13)]
+    assert (kept_in(tmp_path)[-1], (tmp_path / "mine.run").exists()) == (new, True)
