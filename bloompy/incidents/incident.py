@@ -15,7 +15,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from attrs import Factory, field, frozen
+from attrs import Factory, frozen
 
 from bloompy.base.garbage import without_collection
 from bloompy.errors import UsageError, WireError
@@ -54,7 +54,7 @@ class Incident:
     until: float = math.inf
     asked: bool = False
     reason: str = ""
-    programs: Sequence[type[Bloom]] = field(default=(), converter=tuple)
+    programs: Sequence[type[Bloom]] = ()
 
     def __repr__(self) -> str:
         nodes = sorted({self.name_of(window.header.address) for window in self.windows})
@@ -118,7 +118,7 @@ class Incident:
         import_own(plain["modules"])
         windows = [Window.from_plain(loads(one)) for one in plain["windows"]]
         about = float(plain["since"]), float(plain["until"]), bool(plain["asked"]), str(plain["reason"])
-        return cls(windows, dict(plain["names"]), dict(plain["missing"]), *about, programs)
+        return cls(windows, dict(plain["names"]), dict(plain["missing"]), *about, tuple(programs))
 
 
 def _content(path: Path) -> bytes:

@@ -72,7 +72,8 @@ def joined(incident: Incident) -> Joined:
 def _first_time(life: Life) -> float:
     """The tick that a replay starts from does not count: on an idle node it may be hours old."""
     window = life.window
-    firsts = [*(one.start for one in (*window.ticks[1:2], *window.failures[:1])), *(one.time for one in window.received[:1])]
+    firsts = [one.start for one in window.ticks[1:2]] + [one.start for one in window.failures[:1]]
+    firsts += [one.time for one in window.received[:1]]
     return min(firsts, default=life.until) if life.base else life.since
 
 

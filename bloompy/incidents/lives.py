@@ -53,7 +53,7 @@ class Life:
     def until(self) -> float:
         """The node's time of its last record."""
         window = self.window
-        ends = [one.end for one in (*window.ticks[-1:], *window.failures[-1:])]
+        ends = [one.end for one in window.ticks[-1:]] + [one.end for one in window.failures[-1:]]
         ends += [one.time for one in (*window.sent[-1:], *window.received[-1:])]
         return max([*ends, window.ended[0] if window.ended else -math.inf, window.header.began])
 

@@ -28,7 +28,7 @@ _NOTHING = """name a cluster, or the recordings of its servers:
   bloompy incident save DIRECTORY... FILE.run          reads the files of servers, also of killed ones"""
 
 
-class _Time(click.ParamType):
+class _Time(click.ParamType):  # type: ignore[type-arg]  # older versions of click take no argument
     """A time of day in this machine's zone, unless it names another. Without a date it is the last such time."""
 
     name = "time"

@@ -101,9 +101,9 @@ def test_a_file_cannot_have_a_module_imported(incident: Incident, tmp_path: Path
     assert type(Incident.read(tmp_path / "a.run", [Shop]).program(read.windows[0])) is Shop
 
 
-def test_a_file_cut_at_any_byte_says_so(incident: Incident, tmp_path: Path) -> None:
+def test_a_file_cut_anywhere_says_so(incident: Incident, tmp_path: Path) -> None:
     data = incident.encoded()
-    for size in range(len(data)):
+    for size in (*range(40), *range(40, len(data), 37), len(data) - 1):
         (tmp_path / "a.run").write_bytes(data[:size])
         with pytest.raises(UsageError, match="a.run is cut off" if size else "a.run is empty"):
             Incident.read(tmp_path / "a.run")

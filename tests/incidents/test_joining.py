@@ -79,7 +79,8 @@ def talk(one: Fake, other: Fake, since: float, until: float) -> None:
 @pytest.mark.parametrize("seed", range(5))
 def test_clocks_that_differ_and_drift_are_set_within_a_round_trip(seed: int) -> None:
     random = Random(seed)
-    clocks = [lambda time, by=random.uniform(-500, 500), rate=random.uniform(-1e-3, 1e-3): by + time * (1 + rate) for _ in range(3)]
+    wrong = [(random.uniform(-500, 500), random.uniform(-1e-3, 1e-3)) for _ in range(3)]
+    clocks = [lambda time, by=by, rate=rate: by + time * (1 + rate) for by, rate in wrong]
     nodes, true = [Fake("a:1"), *(Fake(f"{name}:1", clock) for name, clock in zip("bcd", clocks, strict=True))], []
     for time in (0.05 * step for step in range(1, 1200)):  # a chain: d is three links from a
         link = random.randrange(3)

@@ -38,13 +38,12 @@ ITEMS = ("secret-tea", "secret-milk", "secret-salt")
 def traded(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, float]:
     """The directory of two nodes, and a time after the first item. In the end the depot rejects an order, and stops."""
     directory = tmp_path_factory.mktemp("traded")
-    with trader(directory, "shop") as shop:
-        with trader(directory, "depot") as depot:
-            buy(shop, depot, ITEMS[0])
-            between = time.time()
-            buy(shop, depot, *ITEMS[1:])
-            shop.program.want.insert((depot.address, "poison", 987_654))
-            wait_for(lambda: any(one.failures for one in Tape(directory / "depot.db.recording").windows()), "the failed tick")
+    with trader(directory, "shop") as shop, trader(directory, "depot") as depot:
+        buy(shop, depot, ITEMS[0])
+        between = time.time()
+        buy(shop, depot, *ITEMS[1:])
+        shop.program.want.insert((depot.address, "poison", 987_654))
+        wait_for(lambda: any(one.failures for one in Tape(directory / "depot.db.recording").windows()), "the failed tick")
     return directory, between
 
 

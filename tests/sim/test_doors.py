@@ -97,7 +97,7 @@ ALLOWED = {
     "runtime/node.py", "runtime/clock.py", "runtime/console.py", "runtime/blocking.py", "runtime/peer.py",  # production's side
     "runtime/calls.py", "runtime/conversation.py",  # clients
     "runtime/questions.py", "runtime/looking.py", "runtime/reasons.py",  # and whoever watches that
-    "runtime/about.py", "runtime/figures.py", "runtime/watch.py",  # what only a live node measures of itself
+    "runtime/about.py", "runtime/figures.py", "runtime/watch.py", "runtime/alarms.py",  # what only a live node measures of itself
     "transports/tcp.py", "transports/udp.py", "transports/tls.py", "transports/memory.py", "transports/authentication.py",
     "transports/incoming.py", "transports/outgoing.py", "transports/framing.py", "transports/addresses.py",
     "stores/embedded.py", "stores/files.py", "stores/log.py", "stores/main_file.py", "stores/making.py", "stores/places.py",

@@ -112,7 +112,7 @@ class IncidentTold(Told):
 
     def story(self, focus: int | None = None) -> dict[str, Any]:
         """All but the reasons."""
-        opens = self._headline.event and self._headline.event.no
+        opens = self._headline.event.no if self._headline.event else None
         with without_collection(len(self._joined.events)):
             told = tell_story(self._story, self.case.past, self._numbered, opens if focus is None else focus)
         for moment in told["moments"]:
