@@ -22,7 +22,9 @@ from bloompy.sim.lineage import expect
 from bloompy.sim.travel import at, fork
 from bloompy.testing import lineage_driven, replayed, run_once
 from bloompy.ui import save
+from bloompy.ui.cluster.simulated import Simulated
 from tests.incidents.simulated import EPOCH, recorded
+from tests.recording.test_private import SECRET, Login
 
 
 class Ring(Bloom):
@@ -172,6 +174,39 @@ def test_a_node_that_was_down_has_its_disk(tmp_path: Path) -> None:
     assert set(sim["b"].seen) == set(at(real, "b", 0, 2)["seen"]) != set()
     assert "restored from disk" in str(sim.why("b", "seen", ("a", 1)))
     assert Simulation.resume(incident, at=-0.01)["b"].up
+
+
+def test_a_killed_node_is_down_once_others_have_heard_of_ticks_that_it_did_not_record(whole: tuple[Simulation, Incident]) -> None:
+    a, b, c = whole[1].windows
+    early = {name: [one for one in getattr(b, name) if one.time < EPOCH + 0.7] for name in ("sent", "received")}
+    incident = Incident([a, evolve(b, ticks=[one for one in b.ticks if one.start < EPOCH + 0.7], **early), c])
+    assert Simulation.resume(incident, at=0.72)["b"].up
+    with pytest.warns(UserWarning, match="b was killed before it recorded its last ticks"):
+        assert not Simulation.resume(incident, at=0.8)["b"].up
+    with pytest.raises(UsageError, match="the recording of b ends at"):
+        Simulation.resume(Incident([a, evolve(incident.windows[1], goes_on=True), c]), at=0.8)
+
+
+def test_private_values_go_on_as_their_hashes(tmp_path: Path) -> None:
+    def story(sim: Simulation) -> None:
+        server, user = sim.add(Login, "server"), sim.add(Login, "user")
+        server.account.insert(("ann", SECRET), ("bob", "other"))
+        sim.at(1.0, lambda: user.go.insert(("server", "ann", SECRET), ("server", "bob", SECRET)))
+        sim.run(until=2)
+
+    sim = Simulation.resume(recorded(tmp_path, story)[1], at=0.5)
+    sim.settle()
+    assert set(sim["user"].heard) == {("ann", True), ("bob", False)}
+    assert SECRET not in str(sim.trace)
+
+
+def test_the_nodes_page_has_the_tables_of_any_time(whole: tuple[Simulation, Incident]) -> None:
+    sim = Simulation.resume(whole[1], at=1.0)
+    sim.run(for_s=1)
+    page = Simulated(sim)
+    assert page.overview(0)
+    assert [page.ask("a", "tables", {"table": "beats", "at": time})["table"]["total"] for time in ("0", "0.5")] == [2, 4]
+    assert "rules" in str(page.ask("a", "why", {"collection": "beats", "key": "[3]", "at": "0.5"}))
 
 
 def test_a_server_without_rows_becomes_a_stand_in(whole: tuple[Simulation, Incident]) -> None:
