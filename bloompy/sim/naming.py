@@ -11,6 +11,7 @@ from attrs import evolve
 
 from bloompy.engine.tick import Tick
 from bloompy.sim.events import Event
+from bloompy.sim.simulation import Simulation
 from bloompy.sim.trace import Trace
 
 
@@ -18,17 +19,30 @@ class Naming:
     """Puts names in place of addresses of the form host:port.
 
     Args:
-        names: addresses by name.
+        names: by address.
     """
 
     def __init__(self, names: Mapping[str, str]) -> None:
-        self._names = {address: name for name, address in names.items() if ":" in address}
+        self._names = {address: name for address, name in names.items() if ":" in address}
         longest_first = sorted(self._names, key=len, reverse=True)
         self._address = re.compile(rf"(?<![\w.])(?:{'|'.join(map(re.escape, longest_first)) or '(?!)'})(?!\d)")
+
+    @classmethod
+    def of(cls, sim: Simulation) -> Naming:
+        """That of the nodes which a simulation has from an incident."""
+        return cls({address: name for name, address in sim.names.items()})
 
     def text(self, text: str) -> str:
         """A text with names."""
         return self._address.sub(lambda found: self._names[found[0]], text)
+
+    def answer(self, value: Any) -> Any:
+        """What a page is told, with names in all its texts."""
+        if isinstance(value, str):
+            return self.text(value) if ":" in value else value
+        if isinstance(value, dict):
+            return {self.answer(key): self.answer(one) for key, one in value.items()}
+        return [*map(self.answer, value)] if isinstance(value, list | tuple) else value
 
     def trace(self, trace: Trace) -> Trace:
         """A copy to draw, with names in its events and their rows."""

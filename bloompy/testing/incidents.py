@@ -135,7 +135,7 @@ def _replayed(today: Today, ignore: Collection[str]) -> Replayed:
     ticks, differences, failing = 0, dict[str, Difference](), list[str]()
     unchecked = [f"{today.incident.name_of(address)}: {why}" for address, why in today.incident.missing.items()]
     whole = joined(today.incident)
-    naming = Naming({name: address for address, name in whole.names.items()})
+    naming = Naming(whole.names)
     for life in whole.lives:
         window = life.window
         unchecked += _gaps(life)

@@ -98,7 +98,7 @@ def report_of(outcome: Outcome, origin: str, test: str, *, shrunk: str = "", und
         under_pytest: see `Report`.
     """
     skipped = sum(one.kind == "skip" for one in outcome.schedule.decisions)
-    named = Naming(outcome.sim.names).text
+    named = Naming.of(outcome.sim).text
     return Report(
         origin=origin,
         shrunk=shrunk,
@@ -131,7 +131,7 @@ def diagram_of(sim: Simulation, error: BaseException | None = None) -> str:
         return ""
     failure = f"{type(error).__name__}: {error}" if error is not None else None
     width = max(60, min(shutil.get_terminal_size((110, 24)).columns, 160))
-    naming = Naming(sim.names)
+    naming = Naming.of(sim)
     return SpaceTime(naming.trace(sim.trace), failure=failure and naming.text(failure)).text(width)
 
 

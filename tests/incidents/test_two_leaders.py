@@ -23,6 +23,7 @@ from bloompy.testing import random_faults, replayed
 from bloompy.testing.reporting import REPORT
 from bloompy.tools.incident import incident
 from bloompy.tools.servers import free_addresses, wait_for
+from bloompy.ui import save
 
 # --- the protocol -----------------------------------------------------------------------------------------------
 
@@ -135,6 +136,13 @@ def test_the_incident_happens_again(two_leaders: Path) -> None:
     assert len({fact.node for fact in sim.why("b", "leads", 2).facts}) > 1
 
 
+def test_the_page_of_a_resumed_run_has_names(two_leaders: Path, tmp_path: Path) -> None:
+    sim = Simulation.resume(two_leaders)
+    sim.settle()
+    save(sim, tmp_path / "run.html")
+    assert sim["a"].address not in (tmp_path / "run.html").read_text()
+
+
 def elections(sim: Simulation, file: Path, program: type[Election]) -> None:
     """From the beginning of the incident, when all nodes are up. The operator's commands come again, at their times."""
     sim.resume(file, program)
@@ -152,6 +160,7 @@ def test_one_lost_message_is_enough(two_leaders: Path) -> None:
     report = getattr(failure.value, REPORT)
     print(report)
     assert [fault.kind for fault in report.schedule.faults] == ["drop"]
+    assert "127.0.0.1" not in report.diagram + "".join(report.why)  # it has the names of the nodes
 
 
 @random_faults(runs=50, faults=Faults(drop=0.2, crashes=1))

@@ -20,6 +20,7 @@ from bloompy.incidents.joining import joined
 from bloompy.incidents.lives import natural
 from bloompy.pictures.story import Story
 from bloompy.sim.missed import missed, would_give
+from bloompy.sim.naming import Naming
 from bloompy.ui.incident.course import dotted_of, leads_of
 from bloompy.ui.incident.headline import headline, when
 from bloompy.ui.incident.story import story_of
@@ -103,8 +104,7 @@ class IncidentTold(Told):
         self._recorded, self._joined = recorded, recorded.joined
         self._leads = leads_of(self._joined)
         self._headline = headline(self._joined, self._leads)
-        addresses = sorted((one for one in self._joined.names if ":" in one), key=len, reverse=True)
-        self._address = re.compile(rf"(?<![\w.])(?:{'|'.join(map(re.escape, addresses)) or '(?!)'})(?!\d)")
+        self.named = Naming(self._joined.names).answer
 
     @cached_property
     def _story(self) -> Story:
@@ -138,14 +138,6 @@ class IncidentTold(Told):
             return super().would_give(frame)
         except UsageError:
             return []
-
-    def named(self, value: Any) -> Any:
-        """An answer with names in place of addresses, also in rows and sentences."""
-        if isinstance(value, str):
-            return self._address.sub(lambda found: self._joined.names[found[0]], value) if ":" in value else value
-        if isinstance(value, dict):
-            return {self.named(key): self.named(one) for key, one in value.items()}
-        return [*map(self.named, value)] if isinstance(value, list | tuple) else value
 
     def _nodes(self, told: Mapping[str, Any]) -> list[str]:
         """Servers first. Of the others only those with an arrow in the picture: there may be thousands of clients."""

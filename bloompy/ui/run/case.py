@@ -8,6 +8,7 @@ from attrs import field, frozen
 
 from bloompy.errors import UsageError
 from bloompy.program import Bloom
+from bloompy.sim.naming import Naming
 from bloompy.sim.provenance import Cluster, cluster_of
 from bloompy.sim.schedule import Schedule
 from bloompy.sim.search.running import Outcome, Test, traced
@@ -34,6 +35,7 @@ class Case:
         note: a further sentence, such as what shrinking did.
         supposed: of a run that was made to answer "what if", the if.
         alike: of such a run, whether it ends as the one without the if.
+        naming: of nodes that are from an incident.
     """
 
     past: Past
@@ -48,6 +50,7 @@ class Case:
     note: str = ""
     supposed: str = ""
     alike: bool = False
+    naming: Naming | None = None
 
 
 def case_of(run: Any, test: Test | None = None, cluster: Cluster | None = None, **more: Any) -> Case:
@@ -87,6 +90,7 @@ def _simulated(sim: Simulation, error: BaseException | None, cluster: Cluster | 
         checked=any(rule.kind == "invariant" for one in programs for rule in (*one.program_ir.rules, *one.cluster_ir.rules)),
         untraced=not len(sim.trace) and any(host.tick_count for host in sim.hosts.values()),
         end_s=sim.now,
+        naming=Naming.of(sim) if sim.names else None,
         **more,
     )
 

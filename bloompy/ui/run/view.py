@@ -258,4 +258,4 @@ def saved_answers(case: Case, forks: Forks | None = None, most: int = 0, without
     for name, number in names.items():
         assert forks is not None
         answers[f"run/story?fork={number}"] = Told(forks.run(name), without).saved()
-    return answers
+    return answers if case.naming is None else dict(case.naming.answer(answers))
