@@ -1,7 +1,7 @@
 """What a question about a node's past costs its explainer, and whether it costs a leader its ballot.
 
-The leader of three replicas gets 100 questions while a client keeps 32 puts in flight. Each is about another key, whose row came in the
-last second, or about the row that says who leads, or about a moment anywhere in the recording. A NameNode with 100,000 files is asked why
+The leader of three replicas gets 100 questions while a client keeps 32 puts in flight. Each is about another key,
+or about the row that says who leads, or about a moment of the last two seconds. A NameNode with 100,000 files is asked why
 files are there. "Cold" includes starting the process. "Prepared" is after the question `prepare`, which an open page sends by itself.
 Linux only, where the number of a process's clock follows from its id.
 """
@@ -11,10 +11,12 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import signal
 import statistics
 import tempfile
 import time
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple
@@ -33,26 +35,29 @@ from bloompy_paxos.client import AsyncClient
 from bloompy_paxos.cluster import LocalCluster
 
 OUTSTANDING = 32
+EARLIER_S = 2.0
+"""Under this load, a full recording reaches back only some seconds."""
 FIRST_S, NEXT_S, LARGE_S = 1.0, 0.1, 2.0
 
 Ask = Callable[[str, Mapping[str, str]], Awaitable[float]]
 
 
-def children_s(parent: int) -> float:
-    """CPU seconds of the processes that one has started: that is its explainer."""
-    found = 0.0
+def explainers(parent: int) -> Iterator[int]:
+    """The ids of the explainers that a process has started."""
     for path in Path("/proc").glob("[0-9]*/cmdline"):
-        try:
+        with suppress(OSError):  # it has ended meanwhile
             if b"bloompy.explainer" in path.read_bytes() and f"\nPPid:\t{parent}\n" in path.with_name("status").read_text():
-                found += time.clock_gettime(~int(path.parent.name) << 3 | 2)
-        except OSError:  # it has ended meanwhile
-            continue
-    return found
+                yield int(path.parent.name)
+
+
+def children_s(parent: int) -> float:
+    """Their CPU seconds."""
+    return sum(time.clock_gettime(~pid << 3 | 2) for pid in explainers(parent))
 
 
 def check(given: Mapping[str, str], answer: Any) -> None:
     """Raises WrongResult unless the answer to a question about a row has a rule, and no doubts."""
-    if "error" in answer or given and (not answer["rules"] or answer["notes"]):
+    if "error" in answer or "key" in given and (not answer["rules"] or answer["notes"]):
         raise WrongResult(f"{given}: {answer}")
 
 
@@ -69,9 +74,10 @@ def asker(nodes: Gathering, address: str, pid: int) -> Ask:
 
 
 class Questioned(NamedTuple):
-    """CPU seconds of the first answer, and of the others by kind; how often the ballot changed; the puts a second meanwhile."""
+    """CPU seconds of the first answer, cold and prepared, and of the others by kind; how often the ballot changed; the puts a second meanwhile."""
 
     first_s: float
+    prepared_s: float
     next_s: dict[str, list[float]]
     changes: int
     rate: float
@@ -101,26 +107,32 @@ async def question_leader(cluster: LocalCluster, questions: int, load_s: float) 
         kinds: dict[str, Callable[[], dict[str, str]]] = {
             "a key": lambda: {"collection": "kvs.store", "key": json.dumps([random.choice(KEYS)])},
             "who leads": lambda: {"collection": "log.leader", "key": "[]"},
-            "a key at an earlier moment": lambda: {**kinds["a key"](), "at": f"-{random.uniform(0, load_s / 2):.3f}"},
+            "a key at an earlier moment": lambda: {**kinds["a key"](), "at": f"-{random.uniform(0, min(EARLIER_S, load_s / 2)):.3f}"},
         }
         first_s, next_s = await ask("why", kinds["a key"]()), {kind: list[float]() for kind in kinds}
-        for number in range(1, questions):
+        for pid in explainers(server.process.pid):
+            os.kill(pid, signal.SIGKILL)
+        await asyncio.sleep(0.5)
+        await ask("prepare", {})
+        prepared_s = await ask("why", kinds["a key"]())
+        for number in range(2, questions):
             kind = list(kinds)[number % len(kinds)]
             next_s[kind].append(await ask("why", kinds[kind]()))
         rate, changes = (commits - counted) / (time.monotonic() - began), len(await ballots() - before)
         running = False
         await asyncio.gather(*tasks)
-    return Questioned(first_s, next_s, changes, rate)
+    return Questioned(first_s, prepared_s, next_s, changes, rate)
 
 
 def leader_figures(small: bool) -> list[Figure]:
-    count = 4 if small else 100
+    count = 5 if small else 100
     with tempfile.TemporaryDirectory() as directory, LocalCluster(3, directory, processes=True) as cluster:
-        found = asyncio.run(question_leader(cluster, count, 0.0 if small else 20.0))
+        found = asyncio.run(question_leader(cluster, count, 0.0 if small else 10.0))
     return [
         Figure(f"a leader under load: new ballots during {count} questions", found.changes, "ballots", 0),
         Figure("a leader under load: puts meanwhile", found.rate, "a second", rate=True),
         Figure("a leader under load: the first answer, cold", found.first_s, "s of CPU", FIRST_S),
+        Figure("a leader under load: the first answer, prepared", found.prepared_s, "s of CPU", FIRST_S),
         *(Figure(f"the next, median: {kind}", statistics.median(took), "s of CPU", NEXT_S) for kind, took in found.next_s.items()),
         Figure("the next, the slowest of all", max(map(max, found.next_s.values())), "s of CPU"),
     ]
@@ -173,13 +185,16 @@ def namenode_figures(files: int, requests: int) -> list[Figure]:
             if number % 50 == 0:
                 node.write()
         made = [("inode", [17, f"new {number}"]) for number in Random(1).sample(range(requests), 6)]
-        cold, prepared = answers_s(node, made[:1]), answers_s(node, [None, *made, ("copies", [CHUNK + 5]), ("fsize", [1_005])])
+        why = [("why", {"collection": name, "key": json.dumps(key)}) for name, key in (*made, ("copies", [CHUNK + 5]), ("fsize", [1_005]))]
+        cold = answers_s(node, [why[0], ("why_not", {"collection": "copies", "row": "_, 99"})])
+        prepared = answers_s(node, [("prepare", {}), *why])
         node.recorder.close()
     what = f"a NameNode with {files:,} files"
     return [
         Figure(f"{what}: its checkpoint", size / 1e6, "MB", Limits().recorded_bytes // 3 / 1e6),
         Figure(f"{what}: the longest pause for it", 1000 * node.pause_s, "ms of CPU"),
         Figure(f"{what}: the first answer, cold", cold[0], "s of CPU", LARGE_S),
+        Figure(f"{what}: the first answer that needs all views", cold[1], "s of CPU", LARGE_S),
         Figure(f"{what}: preparing", prepared[0], "s of CPU"),
         Figure(f"{what}: the first answer, prepared", prepared[1], "s of CPU", LARGE_S),
         Figure(f"{what}: the next, median", statistics.median(prepared[2:]), "s of CPU", LARGE_S),
@@ -187,13 +202,13 @@ def namenode_figures(files: int, requests: int) -> list[Figure]:
     ]
 
 
-def answers_s(node: Busy, rows: Sequence[tuple[str, list[Any]] | None]) -> list[float]:
-    """CPU seconds of a new explainer for why each of some rows is there; None is `prepare`."""
+def answers_s(node: Busy, questions: Sequence[tuple[str, dict[str, str]]]) -> list[float]:
+    """CPU seconds of a new explainer for each of some questions."""
     explainer, found = Explainer(node.namenode), []
     try:
-        for row in rows:
-            before, given = children_s(os.getpid()), {"collection": row[0], "key": json.dumps(row[1])} if row else {}
-            check(given, json.loads(explainer.pass_on(node.recorder, "why" if row else "prepare", given)()))
+        for question, given in questions:
+            before = children_s(os.getpid())
+            check(given, json.loads(explainer.pass_on(node.recorder, question, given)()))
             found.append(children_s(os.getpid()) - before)
     finally:
         explainer.close()

@@ -55,7 +55,7 @@ class Archive:
         try:
             found = _answer(witness, notes, question, tick, given)
         except TooWide:
-            witness.prepare(tick)
+            witness.evaluate()
             found = _answer(witness, notes, question, tick, given)
         return {**found, "tick": tick, "at": witness.past.life.time(tick)}
 

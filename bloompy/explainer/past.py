@@ -81,9 +81,8 @@ class Past(Replay):
 
     def evaluate(self) -> None:
         """From now on, take all views from the evaluator."""
-        if self.prover is not None:
-            self.prover = None
-            self._moment.cache_clear()
+        self.prover = None
+        self._moment.cache_clear()
 
     def placed(self, tick: int, name: str) -> Iterable[PlainRow]:
         """The rows that a collection other than a table had in a tick before its rules ran."""
@@ -115,7 +114,7 @@ class _Moment(Facts):
 
     def _on_demand(self) -> Demanded | None:
         past, tick = self._past, self.tick
-        if past.prover is not None and sum(map(len, past.states.after(tick).tables.values())) >= _LARGE:
+        if past.prover is not None and not past.views.started and sum(map(len, past.states.after(tick).tables.values())) >= _LARGE:
             return Demanded(past.prover, tick, self.__getitem__, partial(past.placed, tick), past.budget)
         return None
 

@@ -68,11 +68,13 @@ class Witness(asking.Alone):
         return any(True for _ in self.past.at(tick)[collection].find(known))
 
     def prepare(self, tick: int) -> None:
-        """Compute all views of a tick, after which other ticks cost only what changed."""
-        if self.past.prover is not None:
-            self.past.evaluate()
-            self.only.forget(0)
-        self.past.views.at(tick)
+        """Read the tables of a tick, and unless they are large compute its views. After that, other ticks cost only what changed."""
+        dict(self.past.at(tick))
+
+    def evaluate(self) -> None:
+        """From now on, take all views from the evaluator, however large the tables are."""
+        self.past.evaluate()
+        self.only.forget(0)
 
     def why_not(self, collection: str, given: Any, tick: int) -> WhyNot:
         """Why a row was missing in a tick. Raises UsageError if it was there."""

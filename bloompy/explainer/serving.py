@@ -41,7 +41,9 @@ def serve(made: Made | None, link: socket.socket) -> None:
     """Answer questions until the parent ends. Without a program, each request brings it."""
     from bloompy.explainer.desk import Desk  # a node loads this module, too, and has no use for provers
 
+    gc.freeze()
     gc.set_threshold(*_COLLECTIONS)
+    gc.enable()
     desk, parent = Desk(made), os.getppid()
     for request in _requests(link, parent, lambda: None):
         try:

@@ -43,6 +43,11 @@ class Views:
         self._given: set[str] = set()
         self.differences: dict[int, Difference] = {}
 
+    @property
+    def started(self) -> bool:
+        """Whether the evaluator has computed all views once, which is what takes long."""
+        return self._evaluator is not None
+
     def at(self, step: int) -> Codegen:
         """The evaluator, as a tick left it. Raises UsageError if the rules fail on the recorded rows."""
         if self._state is None or self._state.step != step:

@@ -18,7 +18,7 @@ _COMMANDS = {
     "config": ("bloompy.tools.configuring:config", "Show which options are set, and where."),
     "count": ("bloompy.tools.counting:count", "Count the rules and lines of a program."),
     "demo": ("bloompy.tools.demo.command:demo", "Start a small cluster, kill a server, and still count every word of a text."),
-    "explain": ("bloompy.tools.explaining:explain", "Show how a program is evaluated: strata, indexes, and the plan of each rule."),
+    "explain": ("bloompy.tools.explaining:explain", "Show how a program is evaluated, or what a node did and why."),
     "fs": ("bloompy_fs.commands:fs", "The file system: store and read files, run its servers."),
     "incident": ("bloompy.tools.incident:incident", "Save the last seconds of a cluster as a file that bloompy ui opens."),
     "mr": ("bloompy_mr.commands:mr", "MapReduce: run jobs and servers."),

@@ -177,11 +177,12 @@ def test_large_tables_start_the_evaluator_only_for_a_question_that_reads_many_ro
     node.program.stock.insert(*((f"n{number}", number) for number in range(200)))
     put(node, "tea")
     archive = archive_of(tmp_path, node.program)
+    archive.answer("prepare", {})
     narrow = text(archive, "why", "scarce", "tea")
     ((witness, _),) = archive._witnesses.values()
-    assert witness.past.views._evaluator is None
+    assert not witness.past.views.started
     assert sorted(archive.answer("rows", {"table": "scarce"})["rows"]) == [("n0",), ("n1",), ("n2",), ("tea",)]
-    assert witness.past.prover is None
+    assert witness.past.views.started
     assert text(archive, "why", "scarce", "tea") == narrow
 
 

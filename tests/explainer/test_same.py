@@ -91,7 +91,7 @@ def random_run(seed: int, family: str, directory: Path) -> Counter[str]:
         for tick in {one.tick for one in facts[:2]}:
             held = [{name: dict(rows) for name, rows in one.at(tick).items()} for one in (known.replay, lazy.past)]
             assert held[0] == held[1] or "nan" in repr(held[0])
-        assert lazy.past.views._evaluator is None
+        assert not lazy.past.views.started
     for fact in facts[:8] if not witness.past.first else ():
         tick = random.randint(1, known.replay.last)
         if known.program.by_name[fact.collection].kind == "table" and fact.row not in known.replay.at(tick)[fact.collection].values():

@@ -1,4 +1,4 @@
-"""Has the explainers of the few servers that somebody is likely to ask compute their views before the first question."""
+"""Has the explainers of the few servers that somebody is likely to ask read their recordings before the first question."""
 
 from __future__ import annotations
 
