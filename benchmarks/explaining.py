@@ -74,7 +74,7 @@ def asker(nodes: Gathering, address: str, pid: int) -> Ask:
 
 
 class Questioned(NamedTuple):
-    """CPU seconds of the first answer, cold and prepared, and of the others by kind; how often the ballot changed; the puts a second meanwhile."""
+    """CPU seconds of the first answer, cold and prepared, and of the others by kind; new ballots; puts a second meanwhile."""
 
     first_s: float
     prepared_s: float
