@@ -25,6 +25,8 @@ BEFORE_S, AFTER_S = 10.0, 2.0
 """A file has so many seconds before and after its cause."""
 CHANGES_S = 60.0
 """Two changes of the leader within this time are a cause."""
+ELECTION_S = 1.0
+"""Changes within this time are one: in an election, a node may follow several candidates."""
 
 _LOG = logging.getLogger("bloompy.node")
 
@@ -47,7 +49,7 @@ class Alarms:
 
     def __init__(self, recorder: Recorder, explainer: Explainer | None, clock: Clock, most_bytes: int) -> None:
         self._recorder, self._explainer, self._clock, self._most_bytes = recorder, explainer, clock, most_bytes
-        self._leader, self._changes = "", deque[float](maxlen=2)
+        self._leader, self._elections = "", deque[float](maxlen=3)
         self._raised: dict[str, float] = {}
         self._unsaved: list[_Alarm] = []
         self._timers: list[Timer] = []
@@ -61,10 +63,11 @@ class Alarms:
     def follows(self, leader: str) -> None:
         """The node has looked at who leads. Neither the first leader nor a time without one is a change."""
         if leader and leader != self._leader:
-            self._changes += [time.time()] if self._leader else []
-            self._leader = leader
-            if len(self._changes) == 2 and self._changes[1] - self._changes[0] < CHANGES_S:
-                self._raise(_Alarm("leader", "the leader changed twice within a minute", self._changes[0] - BEFORE_S))
+            self._leader, now = leader, time.time()
+            if not self._elections or now - self._elections[-1] >= ELECTION_S:
+                self._elections.append(now)
+                if len(self._elections) == 3 and now - self._elections[1] < CHANGES_S:
+                    self._raise(_Alarm("leader", "the leader changed twice within a minute", self._elections[1] - BEFORE_S))
 
     def stop(self) -> None:
         """Ask the explainer no more. `close` saves what it has not."""

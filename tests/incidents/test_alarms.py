@@ -52,13 +52,14 @@ def test_a_node_that_stops_first_saves_then_and_not_again_in_its_next_life(tmp_p
     assert written == written[:1] * 2
 
 
-@pytest.mark.parametrize(("leaders", "saves"), [(["a:1", "b:1", "", "b:1"], False), (["a:1", "b:1", "", "a:1"], True)])
-def test_two_changes_of_the_leader_are_saved(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, leaders: list[str], saves: bool) -> None:
+@pytest.mark.parametrize(("last", "election_s", "saves"), [("b:1", 0.0, False), ("a:1", 0.0, True), ("a:1", 600.0, False)])
+def test_two_changes_of_the_leader_are_saved(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, last: str, election_s: float, saves: bool) -> None:
+    monkeypatch.setattr(alarms, "ELECTION_S", election_s)
     monkeypatch.setattr(alarms, "AFTER_S", 600.0)
     seen, follows = [], alarms.Alarms.follows
     monkeypatch.setattr(alarms.Alarms, "follows", lambda self, leader: (follows(self, leader), seen.append(leader)))
     with trader(tmp_path, "shop") as shop:
-        for leader in leaders:
+        for leader in ("a:1", "b:1", "", last):
             shop.program.boss.upsert((leader,))
             wait_for(lambda leader=leader: seen[-1:] == [leader], "the node to notice")
     assert kinds(tmp_path / "shop.db.recording") == ["leader"] * saves
