@@ -207,7 +207,7 @@ class Looking:
         answer = self._pass_on(question, given)
         if question == "find":
             return answer
-        counts = {"rules": rules(self._machine.evaluator), "counts": busy_rules(self._machine)}
+        counts = {"rules": rules(self._machine.evaluator), "counts": busy_rules(self._machine) if self._can_count() else None}
         return lambda: as_json(msgspec.json.decode(answer()) | counts)
 
     def _view(self, given: Mapping[str, str]) -> Any:

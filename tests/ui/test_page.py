@@ -490,19 +490,19 @@ def test_a_cluster_is_seen_from_one_of_its_nodes(page: Page) -> None:
             expect(page.locator("tr.new td").nth(2)).to_contain_text("<b>&amp;")
             # a table that is wider than the panel scrolls in its place, and stays there when all is drawn anew
             assert page.evaluate(SCROLLED) == [30, True]
-            page.get_by_role("searchbox").fill("<b>")
+            page.get_by_placeholder("Find").fill("<b>")
             expect(page.locator("caption")).to_contain_text(re.compile(r"(\d+) of \1 rows"))
-            page.get_by_role("searchbox").fill("nowhere")
+            page.get_by_placeholder("Find").fill("nowhere")
             expect(page.locator("caption")).to_contain_text("0 of ")
-            page.get_by_role("searchbox").fill("")
+            page.get_by_placeholder("Find").fill("")
             # why a row is there, and what its rule costs
             page.locator("tr.new").last.click()
             expect(page.locator(".why .rule").first).to_contain_text("self.note <+- (row(t)")
             expect(page.locator(".why")).to_contain_text(re.compile(r"from (clerk|porter)\d at "))
             expect(page.locator(".meter").first).to_contain_text("Clerk.telling")
             # why a row is missing, and the tables of an earlier moment
-            page.get_by_label("A row that is missing").fill("note(-1)")
-            page.get_by_label("A row that is missing").press("Enter")
+            page.get_by_label("A row that is missing").press_sequentially("note(-1)", delay=100)  # the page is redrawn meanwhile
+            page.keyboard.press("Enter")
             expect(page.locator(".lacking")).to_contain_text("Clerk.")
             page.locator("h1").click()
             page.keyboard.press("ArrowUp")

@@ -82,14 +82,14 @@ async function explain(collection, key) {
 /** The answer to why or why not, or what went wrong. */
 function reasonOf(found) {
   const shown = found.said ? h("p", { class: "none" }, found.said, found.hint ? [": ", h("code", {}, found.hint)] : null)
-    : found.text ? h("pre", { class: "rule lacking", "data-key": "lacking", style: "overflow-x:auto;white-space:pre" }, found.text) : h("ul", { class: "why" }, why(found, found.root, { fold: 3, named: nameAt }));
+    : found.text ? h("pre", { class: "rule lacking across", "data-key": "lacking", style: "overflow-x:auto;white-space:pre" }, found.text) : h("ul", { class: "why" }, why(found, found.root, { fold: 3, named: nameAt }));
   return h("div", { class: "part" }, h("h3", {}, found.text ? "Why not" : "Why"), shown, (found.notes || []).map((text) => h("p", { class: "none remark" }, text)));
 }
 
 function whyNotField(table) {
   const example = `${table.name}(${table.columns.join(", ")})`, asked = (event) => { if (event.key === "Enter" && my.missing.trim()) explainMissing(table.name, my.missing.trim()); };
   return h("div", { class: "part" }, h("h3", {}, "Why not?", h("small", {}, "a row or its key, _ for any value")),
-    h("input", { class: "act", type: "text", style: "width:100%", "data-key": "missing", value: my.missing, placeholder: example, "aria-label": "A row that is missing", oninput: (event) => { my.missing = event.target.value; }, onkeydown: asked }));
+    h("input", { class: "act", type: "search", style: "width:100%", "data-key": "missing", value: my.missing, placeholder: example, "aria-label": "A row that is missing", oninput: (event) => { my.missing = event.target.value; }, onkeydown: asked }));
 }
 
 /** Ask for `name(values)`, or for values of the table that is shown. */
@@ -105,7 +105,7 @@ async function askServer() {
   const node = my.node, one = told?.nodes.get(node);
   if (!one || away(one, when())) return;
   const past = told.live && my.moment;
-  if (past && holding?.holds && holding.past === past && holding.node === node && holding.holds.table?.name === my.table) return; // the past does not change
+  if (past && holding?.holds?.counts && holding.past === past && holding.node === node && holding.holds.table?.name === my.table) return; // the past does not change
   let found;
   try { found = await ask("nodes/node", { node: one.address, ...theMoment(), table: my.table }); } catch (error) { if (error === null) return; if (error instanceof Error) throw error; found = { holds: null, error: error.said, hint: error.hint }; }
   if (node !== my.node) return;
