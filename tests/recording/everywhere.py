@@ -17,11 +17,15 @@ from typing import Any
 import pytest
 
 from bloompy.recording.recorder import Recorder
+from bloompy.recording.replaying import instance_of
 from bloompy.recording.tape import Tape
 from tests.recording.recorded import check_replays, simulations_record
 
 OPEN_LIVES = 300
 """A campaign starts thousands of nodes. When there are more than this, the oldest is checked: its run is over."""
+
+WITHOUT = ("tests/recording", "tests/incidents", "tests/explainer", "test_doors", "test_collecting")
+"""These record by themselves, forbid clocks and files, or count the objects that are left."""
 
 RESULTS = Path(os.environ.setdefault("BLOOMPY_REPLAYS", os.path.join(tempfile.gettempdir(), f"replays-{os.getpid()}.jsonl")))
 
@@ -41,7 +45,8 @@ class Lives:
         for window in Tape(recorder.directory).windows():
             self.counts.update(lives=1, recorded=len(window.ticks))
             try:
-                self.counts["replayed"] += check_replays(window, program, 2) if window.ticks else 0
+                again = instance_of(type(program), window.header) if window.header.private else program  # its params are hashes, too
+                self.counts["replayed"] += check_replays(window, again, 2) if window.ticks else 0
             except AssertionError as error:
                 self.differences.append(str(error)[:600])
         shutil.rmtree(recorder.directory, ignore_errors=True)
@@ -49,7 +54,7 @@ class Lives:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Iterator[None]:
-    if "tests/recording" in item.nodeid or "test_doors" in item.nodeid:  # these record themselves, or forbid clocks and files
+    if any(name in item.nodeid for name in WITHOUT):
         return (yield)
     lives = Lives()
     with tempfile.TemporaryDirectory() as directory, simulations_record(Path(directory), lives.started):
