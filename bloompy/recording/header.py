@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import sys
 import time
@@ -65,6 +66,7 @@ class Header:
         rules: those of the program. A reader shows them and compares them with its own, and never runs them.
         version: of bloompy, or "".
         declared: what the class says in `__kind__`, `__leader__` and `__leading__`, by these names without the underscores.
+            "requests" is its `__requests__` as JSON.
         offset_s: the time of day minus the monotonic clock, when the file began.
         step: the last tick before the file. The checkpoint has the tables as that tick left them.
         given: the collections that had got rows from outside by then. That changes what rules send: see "Standing and transient" in
@@ -110,7 +112,7 @@ class Header:
             rules=sources_of(machine.program),
             version=version(),
             origin=own_origin(kind),
-            declared={name: said for name in ("kind", "leader", "leading") if isinstance(said := getattr(kind, f"__{name}__", None), str)},
+            declared=_declared(kind),
         )
 
     @property
@@ -130,3 +132,11 @@ class Header:
         known["shapes"] = {name: Shape(*shape) for name, shape in plain["shapes"].items()}
         known["rules"] = tuple(Source(*rule) for rule in plain.get("rules", ()))
         return cls(**known)
+
+
+def _declared(kind: type[Bloom]) -> dict[str, str]:
+    found = {name: said for name in ("kind", "leader", "leading") if isinstance(said := getattr(kind, f"__{name}__", None), str)}
+    requests = getattr(kind, "__requests__", None)
+    if requests and isinstance(requests, Mapping):  # the node reports a wrong one
+        found["requests"] = json.dumps(dict(requests), skipkeys=True, default=repr)
+    return found

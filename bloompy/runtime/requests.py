@@ -51,6 +51,7 @@ class Kind:
         schema: that of the request.
         text: a format with columns of the request.
         of_request, of_reply: functions that return the columns by which the two are joined.
+        common: the names of those columns.
     """
 
     request: str
@@ -59,6 +60,7 @@ class Kind:
     text: str
     of_request: Key
     of_reply: Key
+    common: tuple[str, ...]
 
     def said(self, row: PlainRow) -> str:
         """A request in a few words. Clients can send anything, so the format may not fit."""
@@ -107,7 +109,11 @@ def kinds_of(declaring: type, program: Program) -> list[Kind]:
     Raises:
         UsageError: if they are not channels of the program, have no key column in common, or the text names a column that is not there.
     """
-    place, declared = f"{declaring.__qualname__}.__requests__", getattr(declaring, "__requests__", {})
+    return kinds_in(f"{declaring.__qualname__}.__requests__", getattr(declaring, "__requests__", {}), program)
+
+
+def kinds_in(place: str, declared: Any, program: Program) -> list[Kind]:
+    """The same, from the value of `__requests__`. Errors name the `place`."""
     if not isinstance(declared, Mapping):
         raise UsageError(f"{place} is {declared!r:.80}, not a dict", hint=_HINT)
     return [_kind(place, program, request, said) for request, said in declared.items()]
@@ -127,7 +133,7 @@ def _kind(place: str, program: Program, request: str, said: Any) -> Kind:
         if column not in asked.index:
             raise UsageError(f"{place}: the text {text!r} names {column!r}, which is not a column of {request!r} ({asked})", hint=_HINT)
     of_request, of_reply = (itemgetter(*(schema.index[name] for name in common)) for schema in (asked, answered))
-    return Kind(request, reply, asked, text, of_request, of_reply)
+    return Kind(request, reply, asked, text, of_request, of_reply, tuple(common))
 
 
 def _channel(place: str, program: Program, name: str) -> Schema:

@@ -11,7 +11,8 @@ from typing import Any
 from bloompy.pictures import look
 
 _NODES = tuple(f"nodes/{name}" for name in ("past", "columns", "rivers", "present", "verdict", "happened", "incident", "server", "view"))
-_SCRIPTS = (("base",), ("names",), ("hand",), ("run",), ("map",), _NODES, ("files",), ("jobs",), ("main",))
+_REQUEST = tuple(f"request/{name}" for name in ("picture", "panel", "view"))
+_SCRIPTS = (("base",), ("names",), ("hand",), ("run",), ("map",), _NODES, _REQUEST, ("files",), ("jobs",), ("main",))
 """The scripts of one view stand in a block of their own, so they share their names with each other only."""
 
 

@@ -122,6 +122,12 @@ class Gathering:
         """What all servers recorded between two times of this machine's clock."""
         return await fetched(await self.servers(), self.ask, since, until)
 
+    async def incident_at(self, address: str, since: float, until: float) -> Incident:
+        """The same between two times of one server's clock."""
+        servers = await self.servers()
+        behind_s = next((one.behind_s for one in servers if address in (one.address, *one.former)), 0.0)
+        return await fetched(servers, self.ask, since + behind_s, until + behind_s)
+
     async def ask(self, address: str, question: str, given: Mapping[str, str], timeout_s: float = _ANSWER_S) -> Any:
         """The answer of one node.
 
@@ -248,6 +254,10 @@ class Live(Blocking[Gathering]):
     def incident(self, since: float, until: float) -> Incident:
         """As of `Gathering`."""
         return self._run(self._client.incident, since, until)
+
+    def incident_at(self, address: str, since: float, until: float) -> Incident:
+        """As of `Gathering`."""
+        return self._run(self._client.incident_at, address, since, until)
 
     def links(self, moment: int) -> list[tuple[str, str, float]]:
         """As of `Gathering`."""

@@ -11,6 +11,7 @@ from bloompy.incidents.hiding import hidden
 from bloompy.incidents.incident import Incident
 from bloompy.ui.incident.view import IncidentView
 from bloompy.ui.page import page
+from bloompy.ui.request.view import RequestView
 from bloompy.ui.site import Nothing, Site
 
 _STATE = "recorded from a running cluster"
@@ -20,7 +21,9 @@ _OTHERS = dict.fromkeys(("nodes", "files", "jobs"), "An incident shows only the 
 def incident_site(incident: Incident, without: Iterable[str] = (), title: str = "") -> Site:
     """The site that shows an incident, for servers."""
     others = {name: Nothing(text) for name, text in _OTHERS.items()}
-    return Site(title or "an incident", _STATE, False, {"run": IncidentView(incident, without), **others})
+    has_requests = any("requests" in one.header.declared for one in incident.windows)
+    requests = RequestView(incident) if has_requests else Nothing("No program of this incident declares requests.")
+    return Site(title or "an incident", _STATE, False, {"run": IncidentView(incident, without), "request": requests, **others})
 
 
 def incident_page(incident: Incident, path: Path, without: Iterable[str] = (), title: str = "", *, hide_values: bool = False) -> Path:

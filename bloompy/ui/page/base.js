@@ -116,6 +116,10 @@ function columnsOf(all, matters, room, fill = false) {
 
 /** A length of time, as people say it. */
 const lasting = (s) => (s < 10 ? `${+s.toFixed(1)} s` : s < 120 ? `${Math.round(s)} s` : s < 7200 ? `${Math.round(s / 60)} min` : s < 172800 ? `${Math.round(s / 3600)} h` : `${Math.round(s / 86400)} days`);
+const took = (time) => (time < 0.00995 ? `${(time * 1000).toFixed(1)} ms` : time < 0.9995 ? `${Math.round(time * 1000)} ms` : lasting(time));
+/** The link to the path of a request, from what its node told of it. */
+const requestLink = ({ node, at, s: time, step, answered: last, key }) => `#request/${new URLSearchParams({ node, at, s: time, step, answered: last, key: key ?? "" })}`;
+const PATHS = new Map(); // by their links, the requests whose paths this page has seen
 const bytes = (n) => { let i = 0; while (n >= 1024 && i < 5) { n /= 1024; i++; } return `${n < 10 && i ? +n.toFixed(1) : Math.round(n)} ${["B", "KB", "MB", "GB", "TB", "PB"][i]}`; };
 
 /** Why a row of a node is there: its derivation, or what switches that on. */

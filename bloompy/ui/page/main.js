@@ -2,6 +2,7 @@
  * The page: some views in one frame. The server says which of them have something to show, and in which order (`about.views`).
  * A view is an object in VIEWS, by its name:
  *   title          of its tab. Only links lead to a view without one
+ *   under          the name of the view whose tab is marked while one without a title is shown (optional)
  *   load(first)    async: ask for what it shows. When it is entered (`first`), and again and again where the source is live; false if nothing is new
  *   said() draw() panel()   the answer in words, the picture, what is selected: each returns children for its place
  *   steps() now() go(i) label(i)   the moments, the one that is shown, show another, its time in words
@@ -75,7 +76,7 @@ function showTabs() {
   if (nav.dataset.shows === key) return; // a tab that is drawn again loses the focus, and a click
   nav.dataset.shows = key;
   const focused = nav.contains(document.activeElement) && document.activeElement.hash;
-  put(nav, all.map((one) => h("a", { href: `#${one}`, onclick: (event) => { event.preventDefault(); location.hash = one; }, "aria-current": one === name ? "page" : null }, VIEWS[one].title)));
+  put(nav, all.map((one) => h("a", { href: `#${one}`, onclick: (event) => { event.preventDefault(); location.hash = one; }, "aria-current": one === (all.includes(name) ? name : VIEWS[name]?.under) ? "page" : null }, VIEWS[one].title)));
   [...nav.children].find((one) => one.hash === focused)?.focus();
   nav.parentNode.hidden = INSIDE && all.length < 2 && all.includes(name);
   put($("digits"), all.length > 1 && [h("td", {}, all.map((_, i) => h("kbd", {}, String(i + 1)))), h("td", {}, all.map((one) => VIEWS[one].title).join(", "))]);

@@ -16,7 +16,7 @@ from bloompy.incidents.incident import Incident
 from bloompy.incidents.joining import joined
 from bloompy.incidents.lives import Life
 from bloompy.incidents.passages import Passage
-from bloompy.ui.incident.naming import Naming
+from bloompy.sim.naming import Naming
 from bloompy.ui.request.doings import IDLE, Doing
 from bloompy.ui.request.path import Path, Paths, Step
 from bloompy.ui.request.served import Served, served_in
@@ -45,7 +45,7 @@ class Requests:
             self._recorded = Recorded(self._joined)
             self._paths, self.served = Paths(self._recorded), served_in(self._recorded)
         self._known: dict[Served, Path] = {}
-        self._named = Naming(self._joined.names)
+        self._named = Naming(self._joined.names).answer
 
     def find(self, node: str, step: int, answered: int, at: float, key: str) -> Served:
         """The request that a node took in and answered in these ticks. `at` tells its lives apart, and `key` the requests of a tick.

@@ -23,10 +23,18 @@ function storyItem(story) {
 }
 
 const requestKey = (request) => `request:${request.server.id}:${request.moment}`;
+const hasPaths = () => about.views.request === true;
+/** Where the time of a request went, and why. Known only once somebody has opened its path, since the servers must send their recordings. */
+const pathOf = (request) => PATHS.get(requestLink(request));
+/** Show the path of a request. Whoever comes back finds the picture as it was. */
+function follow(request) { location.hash = requestLink(request); }
+
 /** One of the slowest requests: what its node told of it, with its `server` and `moment`. `longest` is the seconds of the slowest in its list. */
 function requestItem(request, longest) {
-  return item(requestKey(request), "request", request.moment, stamp(middle(request.moment)), h("code", { title: plain(request.text) }, plain(request.text)), h("span", { class: "none" }, plain(request.server.name)), h("span", { class: "n" }, took(request.s)),
-    h("i", { class: "length", style: `width:${(100 * request.s) / (longest || 1)}%` }));
+  const lines = pathOf(request)?.path.lines || [], text = h("code", { title: plain(request.text) }, hasPaths() ? h("a", { href: requestLink(request), "data-key": `to:${requestKey(request)}` }, plain(request.text)) : plain(request.text));
+  const cells = [stamp(middle(request.moment)), text, h("span", { class: "none" }, plain(request.server.name)), h("span", { class: "n" }, took(request.s)),
+    h("i", { class: `length${lines.length ? " whole" : ""}`, style: `width:${(100 * request.s) / (longest || 1)}%` }, lines.map((line) => h("i", { class: `went-${line.what}`, style: `flex:${1e6 * line.s}`, title: `${plain(line.label)}, ${took(line.s)}` })))];
+  return hasPaths() ? h("li", { class: "request", onclick: (event) => { if (!event.target.closest("a")) follow(request); } }, cells) : item(requestKey(request), "request", request.moment, cells);
 }
 
 const section = (title, note, ...children) => h("div", { class: "part" }, h("h3", {}, title, h("small", {}, note)), children);

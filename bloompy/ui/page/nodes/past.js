@@ -64,11 +64,10 @@ function size(one, what) {
 /** The slowest request of each moment, slowest first; each with its `server` and `moment`. */
 function slowest(some, from, to) {
   const found = [];
-  for (const server of some) if (server.serves) for (let n = from; n <= to; n++) { const request = server.moments.get(n)?.[SLOWEST]; if (request) found.push({ ...request, server, moment: n }); }
+  for (const server of some) if (server.serves) for (let n = from; n <= to; n++) { const request = server.moments.get(n)?.[SLOWEST]; if (request) found.push({ ...request, node: server.address, server, moment: n }); }
   return found.sort((a, b) => b.s - a.s);
 }
 const slowestLately = (some) => slowest(some, moment() - RECENT_S / told.moment_s + 1, moment())[0];
 
 const total = (numbers) => numbers.reduce((sum, one) => sum + one, 0);
 const whole = (n) => (n > 0 && n < 0.95 ? n.toFixed(1) : Math.round(n).toLocaleString("en"));
-const took = (time) => (time < 0.00995 ? `${(time * 1000).toFixed(1)} ms` : time < 0.9995 ? `${Math.round(time * 1000)} ms` : lasting(time));

@@ -20,9 +20,17 @@ function rivers(place, seen, height) {
     hatch, across("cursor", cursor - 9, 18), times(sheet), dots(sheet), place.groups.map((group) => group.columns.map(riverOf(sheet, group))), unseen, my.moment === null ? null : across("veil", cursor + 9, height - cursor - 9));
 }
 
-/** A click goes to its moment, and selects the server in whose river it is. */
-function clicked({ columns, lane, top, last, height }, event) {
-  const box = event.currentTarget.getBoundingClientRect(), column = columns.find((one) => !one.shared && Math.abs(event.clientX - box.left - one.x) < lane / 2);
+/** The slowest request of a moment, if its dot is near a place in the picture. Servers do not say which requests the other dots are. */
+function dotAt(sheet, x, y) {
+  const off = (one) => Math.hypot(cloudX(sheet, one.s) - x, sheet.y(middle(one.moment)) - y);
+  return slowest(servers(), sheet.top, sheet.last).filter((one) => off(one) < 7).sort((a, b) => off(a) - off(b))[0];
+}
+
+/** A click on a dot shows the path of its request. Any other goes to its moment, and selects the server in whose river it is. */
+function clicked(sheet, event) {
+  const { columns, lane, top, last, height } = sheet, box = event.currentTarget.getBoundingClientRect(), column = columns.find((one) => !one.shared && Math.abs(event.clientX - box.left - one.x) < lane / 2);
+  const request = hasPaths() && dotAt(sheet, event.clientX - box.left, event.clientY - box.top);
+  if (request) { follow(request); return; }
   if (column && column.id !== my.node) select(column.id);
   goTo(top + Math.floor(((event.clientY - box.top - 8) / (height - 16)) * (last - top + 1)));
 }

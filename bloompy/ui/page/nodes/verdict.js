@@ -44,6 +44,11 @@ function headline(found) {
   return missing.length ? `All is well, without ${count(missing.length, "server")}` : "All is well";
 }
 
+function slowText(slow) {
+  const name = strong(clip(plain(slow.text), 60)), known = pathOf(slow), reason = known && (known.usual || known.path).why[0];
+  return [name, ` took ${took(slow.s)}`, reason ? `: ${plain(reason)}. ` : hasPaths() ? [". ", h("a", { href: requestLink(slow), "data-key": "slow" }, "See why"), ". "] : ". "];
+}
+
 /** The sentences below the headline. */
 function details(found) {
   const { t, all, down, leaders, headless, cutOff, silent, missing, slow } = found, last = stories.find((one) => one.wrong && !one.open && (one.until ?? one.at) <= t);
@@ -52,7 +57,7 @@ function details(found) {
   const byLeader = gone && leaders.length === 1 && leaders[0].name === gone[0];
   const trouble = [down.length > 1 || headless.length ? each(down) : null, gone && !byLeader ? `${countedAsGone(down[0])}. ` : null, heard.length ? [strong(namesOf(heard)), ` still ${heard.length > 1 ? "answer" : "answers"} this page. `] : null,
     silent.map(([address, why]) => (why ? [strong(address), `: ${why.replace(/[^.?]$/, "$&.")} `] : null)), missing.slice(0, 2).map(([address, kind, gone_s]) => `${kind} ${address} is down for ${lasting(gone_s)}. `),
-    slow?.s >= SLOW_S ? [strong(clip(plain(slow.text), 60)), ` took ${took(slow.s)}. `] : null].flat(3).filter(Boolean);
+    slow?.s >= SLOW_S ? slowText(slow) : null].flat(3).filter(Boolean);
   const leading = leaders.length ? [strong(namesOf(leaders)), leaders.length > 1 ? " lead. " : byLeader ? ` leads, and ${countsAsGone(down[0])}. ` : " leads. "] : down.length ? (down.length < all.length && !headless.length ? "The others are up. " : "") : cutOff.length ? "" : all.length > 1 ? `${all.length > 2 ? `All ${all.length}` : "Both"} servers are up. ` : [strong(namesOf(all)), " is up. "];
   return within(told.unseen, t) || isUnknown(found) ? "A server remembers its last three minutes, and nothing from before it started." : [trouble, leading, last && !trouble.length && !down.length ? `${sinceThen(last.at)} ago: ${last.title}.` : null];
 }

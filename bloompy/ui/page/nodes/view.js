@@ -70,6 +70,8 @@ const NODES = VIEWS.nodes = {
     await Promise.all([askLinks(), askStories(), Promise.race([server, pause(500)])]);
     return true;
   },
+  /** For the view of a request: the slowest ones of which the servers have told. */
+  async slowest() { take(await ask("nodes/all", { after: told?.revision || 0 })); return slowest(servers(), told.first, told.last).slice(0, 12); },
   said: verdict, draw: picture, panel, marks: curve,
   steps: () => (told?.nodes.size ? told.last - told.first + 1 : 0), now: () => moment() - told.first, go: (i) => goTo(told.first + i),
   label: (i) => (told.live && told.first + i === told.last ? `now, ${clock(told.now)}` : clock((told.first + i + 1) * told.moment_s)),
