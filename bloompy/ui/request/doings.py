@@ -16,8 +16,8 @@ from bloompy.recording.records import Ticked, Wait
 IDLE = "idle"
 """No record says that it had anything to do."""
 
-_OVERDUE_S = 0.1
-"""A node stood still if it had no tick for two periods of its quickest timer, and this much longer."""
+_OVERDUE_S = 0.2
+"""A node stood still if it had no tick for two periods of its quickest timer, and this much longer. Idle replicas let timers wait 0.16 s."""
 
 
 class Doing(NamedTuple):
