@@ -19,11 +19,13 @@ class Cause(NamedTuple):
     Attributes:
         message: how it came, if it is a message of somebody else.
         ticks: those through which it led to the rule, the rule's own first.
+        depth: how many rows lie between it and the rule.
     """
 
     fact: Fact
     message: Message | None
     ticks: tuple[int, ...]
+    depth: int
 
 
 class Causes:
@@ -38,44 +40,45 @@ class Causes:
     def __init__(self, recorded: Recorded, life: Life, since: float) -> None:
         self._recorded, self._life, self._since = recorded, life, since
         self._prover: Prover = recorded.prover(life.address, life.incarnation)
-        self._open: list[tuple[int, int, Fact, tuple[int, ...]]] = []
+        self._open: list[tuple[int, int, int, Fact, tuple[int, ...]]] = []
         self._seen: set[Fact] = set()
         self._numbers = count()
 
     def of(self, derivation: Derivation, step: int) -> Iterator[list[Cause]]:
         """The causes of what a rule derived in a tick: those of one tick at a time, the latest tick first."""
-        self._follow(derivation, (step,))
+        self._follow(derivation, (step,), 0)
         while self._open:
             tick, found = self._open[0][0], []
             while self._open and self._open[0][0] == tick:
-                found += self._take(*heapq.heappop(self._open)[2:])
+                _, depth, _, fact, ticks = heapq.heappop(self._open)
+                found += self._take(fact, ticks, depth)
             if found:
                 yield found
 
-    def _take(self, fact: Fact, ticks: tuple[int, ...]) -> list[Cause]:
+    def _take(self, fact: Fact, ticks: tuple[int, ...], depth: int) -> list[Cause]:
         ticks = ticks if ticks[-1] == fact.tick else (*ticks, fact.tick)
         if self._is_input(fact):
             messages = self._recorded.messages(self._prover, fact)
             if not messages or messages[0].frame:
-                return [Cause(fact, messages[0] if messages else None, ticks)]
+                return [Cause(fact, messages[0] if messages else None, ticks, depth)]
         for derivation in self._prover.derivations(fact)[:1]:
             if derivation.how == "inserted":
-                return [Cause(fact, None, ticks)]
-            self._follow(derivation, (*ticks, fact.tick - 1) if derivation.how == "next" else ticks)
+                return [Cause(fact, None, ticks, depth)]
+            self._follow(derivation, (*ticks, fact.tick - 1) if derivation.how == "next" else ticks, depth + 1)
         return []
 
-    def _follow(self, derivation: Derivation, ticks: tuple[int, ...]) -> None:
-        self._add(derivation.premises, ticks)
+    def _follow(self, derivation: Derivation, ticks: tuple[int, ...], depth: int) -> None:
+        self._add(derivation.premises, ticks, depth)
         for absence in derivation.absences:
-            self._add(self._removers(absence), ticks)
+            self._add(self._removers(absence), ticks, depth)
 
-    def _add(self, facts: Iterable[Fact], ticks: tuple[int, ...]) -> None:
+    def _add(self, facts: Iterable[Fact], ticks: tuple[int, ...], depth: int) -> None:
         for fact in facts:
             if (fact.node, fact.incarnation) == (self._life.address, self._life.incarnation) and self._is_new(fact.tick):
                 first = self._first(fact)
                 if first not in self._seen and self._is_new(first.tick):
                     self._seen.add(first)
-                    heapq.heappush(self._open, (-first.tick, next(self._numbers), first, ticks))
+                    heapq.heappush(self._open, (-first.tick, depth, next(self._numbers), first, ticks))
 
     def _is_new(self, tick: int) -> bool:
         return tick > self._life.base and self._life.clock(self._life.window.tick(tick).end) >= self._since

@@ -17,7 +17,7 @@ IDLE = "idle"
 """No record says that it had anything to do."""
 
 _OVERDUE_S = 0.2
-"""A node stood still if it had no tick for two periods of its quickest timer, and this much longer. Idle replicas let timers wait 0.16 s."""
+"""A node stood still if it had no tick for a period of its quickest timer, and this much longer. Idle replicas let timers wait 0.16 s."""
 
 
 class Doing(NamedTuple):
@@ -105,4 +105,4 @@ def _patience_s(life: Life) -> float:
     timers = [name for name, shape in window.header.shapes.items() if shape.kind == "periodic"]
     fired = [[tick.start for tick in window.ticks if tick.batch.events.get(name)] for name in timers]
     periods = [median(b - a for a, b in pairwise(times)) for times in fired if len(times) > 3]
-    return 2 * min(periods, default=float("inf")) + _OVERDUE_S
+    return min(periods, default=float("inf")) + _OVERDUE_S

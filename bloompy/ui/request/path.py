@@ -148,7 +148,8 @@ class _Walk:
         except BloomError as error:
             self._path.lacks.append(error)
             derivation = None
-        self._path.steps.append(Step(what, message.source, message.target, fact.collection, message.sent, message.delivered, derivation, passage))
+        way = message.source, message.target, fact.collection, message.sent, message.delivered
+        self._path.steps.append(Step(what, *way, derivation, passage))
         self._path.ticks.add((self._life, message.tick))
         self._ready_since(self._start(message.tick))
         self._waits = Part(self._life.name, "unknown")
@@ -170,11 +171,15 @@ class _Walk:
             self._path.lacks.append(error)
         return None, 0
 
-    def _rank(self, cause: Cause) -> tuple[bool, bool, bool, float]:
-        """Of the causes in one tick: nothing counts beside the request's first arrival. Then come servers, and whoever was last."""
+    def _rank(self, cause: Cause) -> tuple[bool, bool, bool, int, float]:
+        """Of the causes in one tick, the request's first arrival counts. Then come servers, what is nearest to the rule, and what was last.
+
+        A heartbeat may share a tick with the message that a rule answers, and enter the derivation through some maximum.
+        """
         first = next((one for one in self._served.tries if one.life is self._life), None)
         is_first = first is not None and (first.step, first.row) == (cause.fact.tick, cause.fact.row)
-        return is_first, self._sender(cause) is not None, cause.message is not None, cause.message.delivered if cause.message else 0.0
+        arrived = cause.message.delivered if cause.message else 0.0
+        return is_first, self._sender(cause) is not None, cause.message is not None, -cause.depth, arrived
 
     def _sender(self, cause: Cause) -> tuple[Life, Passage, int] | None:
         """The window that has the tick which sent a message, its frame, and that tick."""

@@ -81,8 +81,8 @@ class Requests:
     def told(self, served: Served) -> dict[str, Any]:
         """All that the page shows at first."""
         path, fellows = self.path_of(served), self._fellows(served)
-        arrows, unrecorded = self._arrows(path), self._unrecorded(served)
-        lines = [{"what": one.what, "label": one.label, "topic": one.topic, "s": one.s, "within": one.within} for one in lines_of(path, unrecorded)]
+        arrows, unrecorded = self._arrows(path), self._unrecorded()
+        lines = [{name: getattr(one, name) for name in ("what", "label", "topic", "s", "within")} for one in lines_of(path, unrecorded)]
         times = sorted(one.took_s for one in fellows)
         columns = self._columns(path, arrows)
         return {
@@ -98,7 +98,7 @@ class Requests:
         others = [one for one in self._fellows(served) if one is not served]
         if len(others) < _USUAL:
             return None
-        middle_s, unrecorded = median(one.took_s for one in others), self._unrecorded(served)
+        middle_s, unrecorded = median(one.took_s for one in others), self._unrecorded()
         chosen = sorted(others, key=lambda one: abs(one.took_s - middle_s))[:_USUAL]
         topics: dict[str, float] = {}
         for line in (line for one in chosen for line in lines_of(self.path_of(one), unrecorded)):
@@ -120,8 +120,8 @@ class Requests:
         kind, reply = served.kind, served.answer.kind.reply
         return [one for one in self.served if one.answer.kind.reply == reply and one.kind == kind]
 
-    def _unrecorded(self, served: Served) -> list[str]:
-        """The servers without a recording. Nobody knows their programs, but those that sent the server nothing of its own cannot lead."""
+    def _unrecorded(self) -> list[str]:
+        """The servers without a recording. Any of them may have led."""
         return list(dict.fromkeys(map(self._name, self._joined.incident.missing)))
 
     def _name(self, address: str) -> str:
@@ -143,7 +143,7 @@ class Requests:
         """Those of the path. Beside them the other tries, and what the ticks on the path sent to others by the same channel."""
         served = path.served
         on = {one.passage: one.channel for one in path.steps if one.passage}
-        origins = {(one.sent.life, one.sent.frame.step, channel) for one, channel in on.items() if one.sent and channel != served.answer.kind.reply}
+        origins = {(one.sent.life, one.sent.frame.step, name) for one, name in on.items() if one.sent and one is not served.answer.passage}
         beside = {one.passage: one.kind.request for one in served.tries if one.passage}
         for one in self._joined.passages.values():
             for channel in one.sent.frame.rows if one.sent else ():

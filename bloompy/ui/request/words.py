@@ -25,7 +25,7 @@ _OWN = {
     "timer": ("{server} waited for its timer {name}", "."),
     "inserted": ("{server} waited for a row of {name}", ", which its own process inserted."),
     "client": ("passed until the client asked again", ". The answer does not rest on its earlier tries."),
-    "peer": ("{server} waited for {name}", ", of which there is no recording."),
+    "peer": ("{server} waited for {name}", ", whose side is not recorded."),
     "next": ("{server} waited for its next tick", "."),
     "leaderless": ("nobody led", "."),
     "unknown": ("{server} waited", ". The records do not say for what."),
@@ -77,7 +77,8 @@ def lines_of(path: Path, unrecorded: Sequence[str]) -> list[Line]:
     found: dict[str, Line] = {}
     for part, seconds in sorted(path.parts.items(), key=lambda one: -one[1]):
         is_other = part.server != path.served.answer.life.name and part.what not in _NOBODYS
-        label = f"waiting for {part.server}" if is_other else "no known leader" if part.what == "leaderless" and unrecorded else _label(part)
+        own = "no known leader" if part.what == "leaderless" and unrecorded else _label(part)
+        label = f"waiting for {part.server}" if is_other else own
         line = found.get(label, Line("server" if is_other else part.what, label, ()))
         found[label] = line._replace(parts=[*line.parts, (part, seconds)])
     return sorted(found.values(), key=lambda line: -line.s)

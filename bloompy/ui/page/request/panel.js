@@ -1,11 +1,13 @@
 /* ---- request: the panel. Where the time went, all requests of the kind, the steps with their rules, and other slow ones. */
 
+const LINES = 7;
 const part = (title, note, ...children) => h("div", { class: "part" }, h("h3", {}, title, note ? h("small", {}, note) : null), children);
 
 function timeWent({ path, usual }) {
-  const lines = path.lines.filter((line, i) => line.s >= 0.00005 || !i);
+  const small = path.lines.length > LINES ? path.lines.slice(LINES - 1) : [], rest = { what: "unknown", label: `${small.length} smaller parts`, s: small.reduce((sum, line) => sum + line.s, 0), within: [] };
+  const lines = small.length ? [...path.lines.slice(0, LINES - 1), rest] : path.lines;
   const within = (line) => line.within.filter(([, time]) => time >= 0.00005).map(([label, time]) => h("div", { class: "within" }, h("i"), h("span", {}, plain(label)), h("b", {}, took(time)), h("span", { class: "usual" })));
-  const usually = (line) => (usual ? `usually ${took(usual.topics[line.topic] || 0)}` : "");
+  const usually = (line) => (usual && line.topic ? `usually ${took(usual.topics[line.topic] || 0)}` : "");
   return part("Where the time went", "", h("div", { class: "whole" }, lines.map((line) => h("i", { class: `went-${line.what}`, style: `flex:${(1000 * line.s) / (path.s || 1)}`, title: `${plain(line.label)}, ${took(line.s)}` }))),
     h("div", { class: "went" }, lines.map((line, i) => [h("div", { class: i ? "" : "most" }, h("i", { class: `went-${line.what}` }), h("span", {}, plain(line.label)), h("b", {}, took(line.s)), h("span", { class: "usual" }, usually(line))), i ? null : within(line)])));
 }

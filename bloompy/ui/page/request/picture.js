@@ -51,7 +51,7 @@ function arrowOf({ x, y, lane, big, label }, path, way) {
   const far = !open && Math.abs(b - a) > lane, bow = far ? (way.on ? -16 : 16) : 0, kind = way.on ? " asked" : way.lost ? " lost" : open ? " waits" : "";
   const tip = way.lost ? s("path", { class: "cross", d: `M${b - 4} ${y2 - 4}l8 8m0 -8l-8 8` }) : s("path", { class: `tip${kind}`, transform: `translate(${b + side * 2},${y2}) rotate(${(Math.atan2((y2 - y1) / 2 - bow, (b - a) / 2) * 180) / Math.PI})`, d: "M0,0l-9,-3.5v7z" });
   const places = (far ? [0.3, 0.62, 0.2, 0.8] : [0.5, 0.3, 0.7]).map((at) => [a + (b - a) * at, y1 + (y2 - y1) * at + bow * 0.46 - 5, "middle"]);
-  return [[s("path", { class: `msg${kind}`, d: `M${a},${y1}Q${(a + b) / 2},${(y1 + y2) / 2 + bow} ${b},${y2}` }), tip], way.on || big ? label(plain(short(way.channel)), way.on ? "ask" : "dim", places) : null];
+  return [[s("path", { class: `msg${kind}`, d: `M${a},${y1}Q${(a + b) / 2},${(y1 + y2) / 2 + bow} ${b},${y2}` }), tip], way.on || (big && way === path.arrows.find((one) => !one.on && one.channel === way.channel)) ? label(plain(short(way.channel)), way.on ? "ask" : "dim", places) : null];
 }
 
 function timerOf({ x, y, label }, step) {
@@ -66,7 +66,7 @@ function legend() {
 
 function picture(path) {
   const stage = $("stage"), width = stage.clientWidth, big = width > 600, gutter = big ? 84 : 58, lane = (width - gutter - (big ? 20 : 4)) / path.columns.length;
-  const height = Math.max(wide() ? stage.clientHeight - 48 - 62 : 0, 440, 34 * path.steps.length), x = (name) => gutter + lane * (path.columns.indexOf(name) + 0.5);
+  const height = Math.max(wide() ? stage.clientHeight - 48 - (width > 860 ? 44 : 84) : 0, 440, 34 * path.steps.length), x = (name) => gutter + lane * (path.columns.indexOf(name) + 0.5);
   const sheet = { ...elastic(path, height), x, gutter, lane, big, label: labeller(gutter, width - 2) }, room = Math.max(3, Math.floor(lane / (big ? 8.6 : 7.3)) - (big ? 2 : 0));
   const fitted = (name) => (name.length > room ? `${name.slice(0, room - 3)}…${name.slice(-2)}` : name);
   const arrows = path.arrows.filter((way) => way.from !== way.to), on = arrows.filter((way) => way.on).map((way) => arrowOf(sheet, path, way));

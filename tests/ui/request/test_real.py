@@ -1,0 +1,201 @@
+"""The path of a request on real nodes, with delays that the tests cause. A busy machine can only add to those.
+
+Tests with processes are slow: `python -m pytest -m "slow or not slow" tests/ui/request`.
+"""
+
+from __future__ import annotations
+
+import getpass
+import time
+import urllib.request
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing, contextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from bloompy import Node
+from bloompy.stores.memory import MemoryStore
+from bloompy.tools.servers import free_addresses, wait_for
+from bloompy.ui.cluster.site import cluster_site
+from bloompy.ui.incident.site import incident_site
+from bloompy.ui.request.telling import Requests
+from bloompy.web.background import BackgroundServer
+from bloompy.web.server import WebServer
+from bloompy_fs import Client as Files
+from bloompy_fs import LocalCluster
+from bloompy_paxos import Client, ReplicatedKeyValueStore
+from bloompy_paxos.node import replica_node
+from tests.ui.browser import Page, browser, expect
+from tests.ui.campaign.running import NAMENODES, Cluster
+from tests.ui.request.scripted import Shop, incident_of, slow_tea
+
+EVIL = "<img src=x>"
+
+
+@pytest.fixture(scope="module")
+def page() -> Iterator[Page]:
+    with browser() as found:
+        found.set_default_timeout(30_000)
+        expect.set_options(timeout=30_000)
+        yield found
+
+
+def recorded(addresses: Sequence[str], since: float) -> Requests:
+    with closing(cluster_site(addresses)) as site:
+        return Requests(site.cluster.incident(since, time.time()))
+
+
+def told_of(requests: Requests, text: str) -> Any:
+    told = requests.told(max((one for one in requests.served if one.text == text), key=lambda one: one.took_s))
+    assert sum(one["s"] for one in told["lines"]) == pytest.approx(told["s"], abs=1e-5)
+    return told
+
+
+def channels(told: Any) -> list[str]:
+    return [one["channel"] for one in told["steps"]]
+
+
+def within_s(told: Any, label: str) -> float:
+    """Seconds that other servers spent on something."""
+    return sum(seconds for line in told["lines"] for name, seconds in line["within"] if name == label)
+
+
+def test_a_click_on_a_slow_request_opens_its_path_and_the_browser_goes_back(page: Page) -> None:
+    with Node(Shop(), "127.0.0.1:0", name="shop") as shop, Node(Shop(), "127.0.0.1:0") as me:
+        for no, item in enumerate(["cake", "cake", "cake", "glass"]):
+            me.call_sync("order", (shop.address, me.address, no, item), reply="receipt", timeout_s=60)
+        with closing(cluster_site([shop.address], opens=True)) as site, BackgroundServer(WebServer(site)) as server:
+            page.goto(server.url)
+            page.locator(".request", has_text="buy glass").click()
+            expect(page.locator("h1")).to_contain_text("buy glass took")
+            expect(page.locator(".went")).to_contain_text("no processor")
+            expect(page.locator(".aside")).to_contain_text("usually")
+            expect(page.locator("nav a[aria-current]")).to_have_text("Nodes")
+            link = page.url
+            page.go_back()
+            expect(page.locator(".request .went-blocked, .request .went-still")).to_have_count(1)
+            x, y = page.evaluate("document.querySelector('.dots.slow').getAttribute('d').slice(1).split('h')[0].split(' ').map(Number)")
+            page.locator(".rivers").click(position={"x": x, "y": y + 1})
+            expect(page.locator("h1")).to_contain_text("buy ")
+            page.goto("about:blank")
+            page.goto(link)
+            expect(page.locator(".others a[aria-current]")).to_have_count(1)
+            expect(page.locator("h1")).to_contain_text("buy glass took")
+            page.goto(link.replace("answered=", "answered=9"))
+            expect(page.locator("#said")).to_contain_text("the recording of shop does not have this request")
+            page.goto("about:blank")
+
+
+def test_an_incident_shows_its_requests_and_their_text_stays_text(page: Page) -> None:
+    with BackgroundServer(WebServer(incident_site(incident_of(*slow_tea(EVIL))))) as server:
+        page.goto(f"{server.url}#request")
+        expect(page.locator("nav a")).to_have_text(["Run", "Requests"])
+        expect(page.locator("#said p")).to_have_text("401 ms of it shop waited for bob, which waited 400 ms for its disk.")
+        expect(page.locator(".went .most")).to_have_text("waiting for bob401 msusually 3.0 ms")
+        expect(page.locator("svg.way .msg.asked")).to_have_count(4)
+        page.locator(".its-way summary").nth(1).click()
+        page.get_by_role("button", name="Why?").click()
+        expect(page.locator(".its-way .fact")).to_contain_text(["agree(", "check(", "order("])
+        page.keyboard.press("ArrowRight")
+        expect(page.locator("h1")).to_have_text(f"buy {EVIL} took 100 ms")
+        page.set_viewport_size({"width": 390, "height": 800})
+        page.wait_for_function("document.documentElement.scrollWidth <= 390")
+        assert page.locator("img").count() == 0
+        page.set_viewport_size({"width": 1440, "height": 900})
+        page.goto("about:blank")
+
+
+class SlowDisk(MemoryStore):
+    delay_s = 0.0
+
+    def sync(self) -> None:
+        time.sleep(self.delay_s)
+        super().sync()
+
+
+@pytest.mark.slow
+def test_commands_in_a_batch_wait_for_the_disk_of_a_follower() -> None:
+    members, disks = tuple(free_addresses(3)), [SlowDisk() for _ in range(3)]
+    with ExitStack() as stack:
+        programs = [ReplicatedKeyValueStore(one, members=members, election_s=3.0) for one in members]
+        for program, disk in zip(programs, disks, strict=True):
+            stack.enter_context(replica_node(program, listen=program.me, store=disk))
+        clients = [stack.enter_context(Client(members)) for _ in range(4)]
+        assert [one.get("nothing") for one in clients] == [None] * 4
+        since = time.time()
+        for program, disk in zip(programs, disks, strict=True):
+            disk.delay_s = 0.0 if len(program.log.leading) else 0.3
+        with ThreadPoolExecutor(4) as pool:
+            list(pool.map(lambda no: clients[no].put(f"k{no}", no), range(4)))
+        for disk in disks:
+            disk.delay_s = 0.0
+        requests = recorded(members, since)
+    for no in range(4):
+        told = told_of(requests, f"put k{no}")
+        assert channels(told)[-3:] == ["log.p2a", "log.p2b", "reply"]
+        assert within_s(told, "disk") >= 0.29
+
+
+@pytest.mark.slow
+def test_a_request_by_webhdfs_comes_from_the_process_of_the_namenode(tmp_path: Path) -> None:
+    with LocalCluster(1, tmp_path, web="127.0.0.1:0") as cluster:
+        since, opener = time.time(), urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        url = f"http://{cluster.web}/webhdfs/v1/new?op=MKDIRS&user.name={getpass.getuser()}"
+        opener.open(urllib.request.Request(url, method="PUT")).close()
+        requests = recorded([cluster.namenode], since)
+    told = requests.told(next(one for one in requests.served if one.text.endswith(" /new")))
+    assert [(one["from"], one["what"]) for one in told["steps"]] == [("client", "asks"), (told["server"], "answers")]
+    assert {"rules", "disk"} <= {one["what"] for one in told["lines"]}
+    assert not told["lacks"]
+
+
+@contextmanager
+def namenodes(directory: Path) -> Iterator[tuple[Cluster, Files, Callable[[], str]]]:
+    """Three processes, their client, and a function that names the leader."""
+    with closing(Cluster(directory, lambda *said, **more: None)) as cluster:  # type: ignore[arg-type]
+        cluster.start(*NAMENODES)
+        with Files(cluster.namenodes) as fs, closing(cluster_site(cluster.namenodes.split(","))) as site:
+
+            def leaders() -> list[str]:
+                return [one["name"] for one in site.cluster.overview(0)["nodes"] if one["leads"] and one["leads"][-1][1] is None]
+
+            def leader() -> str:
+                fs.stat("/")
+                wait_for(lambda: len(leaders()) == 1, "a leader", 60)
+                return leaders()[0]
+
+            yield cluster, fs, leader
+
+
+@pytest.mark.slow
+def test_replicated_namenodes_read_write_stand_still_and_lose_their_leader(tmp_path: Path) -> None:
+    with namenodes(tmp_path) as (cluster, fs, leader), ThreadPoolExecutor(1) as pool:
+        addresses, since, first = cluster.namenodes.split(","), time.time(), leader()
+        for no in range(10):
+            fs.mkdir(f"/{no}")
+            fs.stat(f"/{no}")
+        time.sleep(1.0)  # for the timers that later are overdue
+        for name in set(NAMENODES) - {first}:
+            cluster.signal(name, "stop")
+        made = pool.submit(fs.mkdir, "/stopped")
+        time.sleep(0.6)
+        for name in set(NAMENODES) - {first}:
+            cluster.signal(name, "continue")
+        made.result()
+        requests = recorded(addresses, since)
+        assert ["request", "log.p2a", "log.p2b", "response"] in [channels(told_of(requests, f"mkdir /{no}")) for no in range(10)]
+        assert ["request", "log.heartbeat", "log.alive", "response"] in [channels(told_of(requests, f"stat /{no}")) for no in range(10)]
+        told = told_of(requests, "mkdir /stopped")  # the leader may give up meanwhile
+        print(told['lines'], told['steps'])
+        assert within_s(told, "no processor") + sum(one["s"] for one in told["lines"] if one["what"] in ("leaderless", "client")) > 0.2
+
+        since, last = time.time(), leader()
+        cluster.signal(last, "kill")
+        fs.mkdir("/killed")
+        told = told_of(recorded([one for one in addresses if one != cluster.addresses[last]], since), "mkdir /killed")
+        assert told["server"] != last
+        assert [text for text, _ in told["lacks"] if text.startswith("No recording of ")]
+        assert "nobody led" not in [one["label"] for one in told["lines"]]  # nothing proves that the dead one did not
