@@ -32,7 +32,7 @@ To try it without either: bloompy tour network"""
 @click.argument("target", metavar="[FILE.py:TEST | FILE.run]", required=False)
 @click.option("--replay", metavar="TOKEN", help="Show the run with this replay token, from a failure report.")
 @click.option("--connect", "addresses", multiple=True, metavar="HOST:PORT", help="A node of a running cluster; repeat it to name several.")
-@click.option("--program", "programs", multiple=True, metavar="MODULE:CLASS", help="For an incident: a class of yours that its nodes ran.")
+@click.option("--program", "programs", multiple=True, metavar="MODULE:CLASS", help="A class of yours that the recorded nodes run.")
 @click.option("--listen", default="127.0.0.1:0", show_default=True, metavar="HOST:PORT", help="Address of the page; port 0: any free one.")
 @click.option("--no-browser", is_flag=True, help="Print the address, and open no browser.")
 @secret_option
@@ -55,13 +55,13 @@ def ui(
     open the page, too. It then asks for a password, which is the secret.
 
     FILE.run is an incident of a real cluster. Opening it runs no code from the file. To explain the rows of your own programs, bloompy
-    needs their classes: name each with --program, as MODULE:CLASS or FILE.py:CLASS.
+    needs their classes: name each with --program, as MODULE:CLASS or FILE.py:CLASS. So does the path of a request in a running cluster.
     """
     if bool(addresses) == (target is not None):
         raise click.UsageError(_NOTHING)
     is_incident = target is not None and (target.endswith(".run") or os.path.exists(target) and not target.endswith(".py"))
-    if programs and not is_incident:
-        raise click.UsageError("--program needs an incident: bloompy ui FILE.run --program MODULE:CLASS")
+    if programs and not (is_incident or addresses):
+        raise click.UsageError("--program needs an incident or --connect: bloompy ui FILE.run --program MODULE:CLASS")
     if replay is not None and (target is None or is_incident):
         raise click.UsageError("--replay needs a test: bloompy ui FILE.py:TEST --replay=TOKEN")
     if target is not None and is_incident:
@@ -69,18 +69,19 @@ def ui(
     elif target is not None:
         show_run(target, replay, listen, secret, not no_browser)
     else:
-        _show(addresses, listen, secret, not no_browser)
+        _show(addresses, programs, listen, secret, not no_browser)
 
 
-def _show(addresses: tuple[str, ...], listen: str, secret: bytes | None, opens: bool) -> None:
+def _show(addresses: tuple[str, ...], programs: Sequence[str], listen: str, secret: bytes | None, opens: bool) -> None:
     """Serve the page until Ctrl-C or SIGTERM."""
+    from bloompy.tools.loading import load_class
     from bloompy.transports.addresses import split_address  # here, since all this takes a while, and --help has no use for it
     from bloompy.ui.cluster.site import cluster_site
 
     Log()
     for address in addresses:
         split_address(address)
-    site = cluster_site(addresses, secret, opens=True)
+    site = cluster_site(addresses, secret, opens=True, programs=[*map(load_class, programs)])
     with closing(site):
         # What keeps it from connecting is said at once.
         _serve(site, listen, secret, opens, lambda: _tell_silent(site.cluster.silent()), locked=secret is not None)

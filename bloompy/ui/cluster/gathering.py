@@ -9,8 +9,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import count
 from typing import Any, Self
 
+from attrs import evolve
+
 from bloompy.errors import CallTimeout, UsageError
 from bloompy.incidents.incident import Incident
+from bloompy.program import Bloom
 from bloompy.runtime.blocking import Blocking
 from bloompy.runtime.pace import HALF_S
 from bloompy.runtime.peer import Peer
@@ -39,17 +42,18 @@ class Gathering:
     Args:
         addresses: "host:port" of some servers.
         secret: of the cluster, or None.
+        programs: as of `Incident`, for those that it fetches.
 
     Entering it raises TransportError where none of the addresses can be reached from this machine.
     """
 
-    def __init__(self, addresses: Sequence[str], secret: str | bytes | None) -> None:
+    def __init__(self, addresses: Sequence[str], secret: str | bytes | None, programs: Sequence[type[Bloom]] = ()) -> None:
         if not addresses:
             raise UsageError("there is no node to ask", hint='name one, as "127.0.0.1:7070"')
         self.named = tuple(dict.fromkeys(addresses))
         self._roll = Roll(self.named, lambda address: self._transport.trouble(address))  # noqa: PLW0108 - there is no transport yet
         self.history = self._roll.history
-        self._secret, self._teller = secret, Teller()
+        self._secret, self._programs, self._teller = secret, programs, Teller()
         self._numbers = count(-1, -1)  # the roll has the positive ones
         self._timer: asyncio.TimerHandle | None = None
         self._looked = 0.0
@@ -120,13 +124,12 @@ class Gathering:
 
     async def incident(self, since: float, until: float) -> Incident:
         """What all servers recorded between two times of this machine's clock."""
-        return await fetched(await self.servers(), self.ask, since, until)
+        return evolve(await fetched(await self.servers(), self.ask, since, until), programs=self._programs)
 
     async def incident_at(self, address: str, since: float, until: float) -> Incident:
         """The same between two times of one server's clock."""
-        servers = await self.servers()
-        behind_s = next((one.behind_s for one in servers if address in (one.address, *one.former)), 0.0)
-        return await fetched(servers, self.ask, since + behind_s, until + behind_s)
+        behind_s = next((one.behind_s for one in await self.servers() if address in (one.address, *one.former)), 0.0)
+        return await self.incident(since + behind_s, until + behind_s)
 
     async def ask(self, address: str, question: str, given: Mapping[str, str], timeout_s: float = _ANSWER_S) -> Any:
         """The answer of one node.

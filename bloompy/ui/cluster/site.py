@@ -8,9 +8,11 @@ from typing import Any
 
 from attrs import define
 
+from bloompy.program import Bloom
 from bloompy.ui.cluster.gathering import Gathering, Live
 from bloompy.ui.cluster.opening import Opening
 from bloompy.ui.cluster.views import NodesView, ProgramView, Source
+from bloompy.ui.request.view import RequestView
 from bloompy.ui.site import Nothing, Site, View
 
 _EMPTY = {"files": "No node here has a file system.", "jobs": "No node here runs jobs."}
@@ -73,19 +75,24 @@ class ClusterSite(Site):
         self.cluster.close()
 
 
-def cluster_site(addresses: Sequence[str], secret: str | bytes | None = None, *, opens: bool = False) -> ClusterSite:
+def cluster_site(
+    addresses: Sequence[str], secret: str | bytes | None = None, *, opens: bool = False, programs: Sequence[type[Bloom]] = ()
+) -> ClusterSite:
     """The page of a running cluster, as the `answer` of a `WebServer`. It connects when it is first looked at, and asks while it is.
 
     Args:
         addresses: "host:port" of one or more nodes; they know the others.
         secret: of the cluster.
-        opens: whether the page opens and saves incidents. That takes seconds of this process, so it must not be a server of the cluster.
+        opens: whether the page opens and saves incidents, and follows requests. That takes seconds of this process, so it must not be a
+            server of the cluster.
+        programs: classes of the user that the nodes run, to explain their recordings.
 
     Raises:
         UsageError: without an address.
     """
-    live = Live(Gathering(addresses, secret))
+    live = Live(Gathering(addresses, secret, programs))
     views = ClusterViews(live, _NO_RUN, _COMMANDS)
     if opens:
         views["incident"] = Opening(live.incident, partial(views.__setitem__, "run"))
+        views["request"] = RequestView(live.incident_at)
     return ClusterSite(addresses[0], f"live, {', '.join(addresses)}", True, views, live)

@@ -8,7 +8,7 @@ from typing import Any
 
 from bloompy.base.garbage import without_collection
 from bloompy.engine.provenance.answers import Derivation, Fact
-from bloompy.engine.provenance.asking import Latest
+from bloompy.engine.provenance.folding import Latest
 from bloompy.engine.provenance.told import Numbered
 from bloompy.errors import UsageError
 from bloompy.incidents.explaining import Recorded

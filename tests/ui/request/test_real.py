@@ -25,9 +25,11 @@ from bloompy.ui.request.telling import Requests
 from bloompy.web.background import BackgroundServer
 from bloompy.web.server import WebServer
 from bloompy_fs import Client as Files
-from bloompy_fs import LocalCluster
+from bloompy_fs.hdfs.settings import Hdfs
 from bloompy_paxos import Client, ReplicatedKeyValueStore
 from bloompy_paxos.node import replica_node
+from tests.fs.http import HERE, served
+from tests.fs.rpc import ByHand
 from tests.ui.browser import Page, browser, expect
 from tests.ui.campaign.running import NAMENODES, Cluster
 from tests.ui.request.scripted import Shop, incident_of, slow_tea
@@ -140,16 +142,19 @@ def test_commands_in_a_batch_wait_for_the_disk_of_a_follower() -> None:
 
 
 @pytest.mark.slow
-def test_a_request_by_webhdfs_comes_from_the_process_of_the_namenode(tmp_path: Path) -> None:
-    with LocalCluster(1, tmp_path, web="127.0.0.1:0") as cluster:
-        since, opener = time.time(), urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        url = f"http://{cluster.web}/webhdfs/v1/new?op=MKDIRS&user.name={getpass.getuser()}"
-        opener.open(urllib.request.Request(url, method="PUT")).close()
-        requests = recorded([cluster.namenode], since)
-    told = requests.told(next(one for one in requests.served if one.text.endswith(" /new")))
-    assert [(one["from"], one["what"]) for one in told["steps"]] == [("client", "asks"), (told["server"], "answers")]
-    assert {"rules", "disk"} <= {one["what"] for one in told["lines"]}
-    assert not told["lacks"]
+def test_requests_by_webhdfs_and_hdfs_come_from_the_process_of_the_namenode(tmp_path: Path) -> None:
+    with served(tmp_path, datanodes=1, hdfs=Hdfs(HERE)) as running:
+        server, since = next(iter(running.namenodes.values())).served, time.time()
+        making = urllib.request.Request(f"http://{server.web}/webhdfs/v1/web?op=MKDIRS&user.name={getpass.getuser()}", method="PUT")
+        urllib.request.build_opener(urllib.request.ProxyHandler({})).open(making).close()
+        with closing((hand := ByHand(server.hdfs)).socket):
+            hand.call(1, "mkdirs", src="/rpc", permission={"bits": 0o755}, parents=True)
+        requests = recorded([server.address], since)
+    for path in ("/web", "/rpc"):
+        told = requests.told(next(one for one in requests.served if one.text.endswith(path) and one.kind != "stat"))
+        assert [(one["from"], one["what"]) for one in told["steps"]] == [("client", "asks"), (told["server"], "answers")]
+        assert {"rules", "disk"} <= {one["what"] for one in told["lines"]}
+        assert not told["lacks"]
 
 
 @contextmanager
@@ -189,7 +194,6 @@ def test_replicated_namenodes_read_write_stand_still_and_lose_their_leader(tmp_p
         assert ["request", "log.p2a", "log.p2b", "response"] in [channels(told_of(requests, f"mkdir /{no}")) for no in range(10)]
         assert ["request", "log.heartbeat", "log.alive", "response"] in [channels(told_of(requests, f"stat /{no}")) for no in range(10)]
         told = told_of(requests, "mkdir /stopped")  # the leader may give up meanwhile
-        print(told['lines'], told['steps'])
         assert within_s(told, "no processor") + sum(one["s"] for one in told["lines"] if one["what"] in ("leaderless", "client")) > 0.2
 
         since, last = time.time(), leader()
