@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import shlex
 import time
 from collections.abc import Sequence
@@ -113,6 +114,8 @@ def _check_target(target: Path, hide_values: bool, may_replace: bool) -> None:
 def _times(last_s: float | None, since: float | None, until: float | None, now: float) -> tuple[float, float]:
     if since is not None and last_s is not None:
         raise click.UsageError("give --since or --last, not both")
+    if last_s is not None and math.isnan(last_s):
+        raise click.UsageError("--last is not a number: write --last 30")
     until = now if until is None else until
     if since is not None and since >= until:
         raise click.UsageError(f"--since {_clock(since)} is not before the end, {_clock(until)}")

@@ -155,6 +155,7 @@ def test_a_page_with_hidden_values_has_none(traded: tuple[Path, float], tmp_path
         ("gone a.run", "no recording at gone: it does not exist"),
         ("{d} a.run --since 25:00", "is not a time"),
         ("{d} a.run --since 30", "is not a time"),
+        ("{d} a.run --last nan", "not a number"),
         ("{d} a.run --since 1:00 --last 3", "not both"),
         ("{d} a.run --since 2999-01-01T10:00", "is not before the end"),
         ("{d} a.run --until 2001-01-01T10:00", "The recordings that you named go from"),

@@ -163,7 +163,7 @@ VIEWS.run = (() => {
       const line = lines.find((one) => one.arrow === arrow), end = line?.y ?? place[arrow.b], start = arrow.a === arrow.b ? end : place[arrow.a];
       if (start === undefined || end === undefined || x[arrow.f] === x[arrow.g]) return null;
       const x1 = x[arrow.f], goal = x[arrow.g], side = Math.sign(goal - x1), lost = arrow.w !== "arrived";
-      const x2 = goal - side * (lost ? lane * 0.22 : (line && !line.last) || run.moments[arrow.b].k !== "tick" || run.moments[arrow.b].n !== arrow.g ? 3 : 13), between = [...new Set(Object.values(x))].filter((one) => (one - x1) * side > 1 && (goal - one) * side > 1);
+      const x2 = goal - side * (lost ? lane * 0.22 : (line && !line.last) || run.moments[arrow.b].k !== "tick" || run.moments[arrow.b].n !== arrow.g ? 3 : Math.abs(end - start) < 30 ? Math.max(13, String(run.moments[arrow.b].s).length * 4 + 8) : 13), between = [...new Set(Object.values(x))].filter((one) => (one - x1) * side > 1 && (goal - one) * side > 1);
       const y = (bend, px) => { const t = (px - x1) / (goal - x1); return start + (end - start) * t + 2 * t * (1 - t) * bend; };
       const free = (bend) => between.every((one) => run.moments.every((moment, i) => x[moment.n] !== one || Math.abs(place[i] - y(bend, one)) > 17) && run.arrows.every((other) => other.w === "arrived" || x[other.g] !== one || Math.abs(place[other.b] - y(bend, one)) > 17)), bend = [0, -44, 44, -64, 64].find(free) ?? 0;
       return { arrow, x1, x2, side, lost, line, goal, rank: asked.frames.has(arrow.fr) ? 0 : lost ? 1 : 2, y: (px) => y(bend, px) };
