@@ -24,11 +24,6 @@ from bloompy.sim.traced import Run, Traced
 class Recorded(Traced):
     """The provers of an incident. Nodes go by their addresses. Call `read()` before the first question.
 
-        recorded = Recorded(joined(incident))
-        recorded.read()
-        run, tick = recorded.moment(address, 1.2, None)
-        asking.why(recorded.prover(address, run.incarnation), "inode", key, tick)
-
     Args:
         joined: the incident.
         refusal: if given, no window is explained, and this says why.

@@ -7,6 +7,7 @@ import pickle
 import sys
 import zlib
 from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 from attrs import evolve
@@ -18,6 +19,7 @@ from bloompy.incidents.incident import MAGIC
 from bloompy.incidents.programs import changes
 from bloompy.recording import sources
 from bloompy.recording.replaying import first_difference
+from bloompy.recording.values import dumps, loads
 from tests.recording.recorded import Stepped
 
 
@@ -125,3 +127,15 @@ def test_other_files_are_rejected_in_words(tmp_path: Path, content: bytes, said:
     (tmp_path / "a.run").write_bytes(content)
     with pytest.raises(UsageError, match=said):
         Incident.read(tmp_path / "a.run")
+
+
+class Point(NamedTuple):
+    x: int
+
+
+def test_a_process_without_a_class_passes_its_values_on(monkeypatch: pytest.MonkeyPatch) -> None:
+    data = dumps(Point(1))
+    with monkeypatch.context() as patch:
+        patch.delitem(sys.modules, __name__)
+        passed = dumps(loads(data))
+    assert loads(passed).x == 1
