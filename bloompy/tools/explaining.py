@@ -6,6 +6,7 @@ import os
 from typing import Any
 
 import click
+from click.core import ParameterSource
 
 from bloompy.errors import BloomError
 from bloompy.tools.groups import Command
@@ -23,8 +24,8 @@ from bloompy.tools.targets import Target
 @click.option("--why-not", nargs=2, metavar="COLLECTION ROW", help="Of a node: explain why this row was missing.")
 @click.option("--table", metavar="COLLECTION", help="Of a node: print the rows of a table or view.")
 @click.option("--at", metavar="MOMENT", help="A tick, a time such as 14:03:10, or seconds before the end such as -5.  [default: the end]")
-@click.option("--program", type=Target(), metavar="MODULE:CLASS", help="The class that the node ran, unless it is one of bloompy's own.")
-@click.option("--connect", metavar="HOST:PORT", help="Ask a running node instead of reading a DIRECTORY.")
+@click.option("--program", type=Target(), multiple=True, metavar="MODULE:CLASS", help="The class of yours that the node ran.")
+@click.option("--connect", multiple=True, metavar="HOST:PORT", help="Ask a running node instead of reading a DIRECTORY.")
 @secret_option
 @json_option
 @click.option("--html", is_flag=True, help="Print a web page instead of text.")
@@ -39,7 +40,7 @@ def explain(target: str | None, part: str | None, only_rules: bool, as_json: boo
     question, bloompy lists the lives of the node and their times. Write ROW as its values, or those of its key, separated by commas:
     a,c,3. An underscore matches any value.
     """
-    question = Question(**asked)
+    question = _typed(asked, target)
     if question.connect or target is not None and (os.path.exists(target) and not target.endswith(".py") or _is_path(target, question)):
         if part or only_rules or html:
             raise click.UsageError("PART, --rules and --html are for a class, not for a node")
@@ -51,6 +52,19 @@ def explain(target: str | None, part: str | None, only_rules: bool, as_json: boo
         raise click.UsageError(f"these options are for a node: give its DIRECTORY or --connect, not a class. {hint}")
     else:
         _explain_class(target, part, only_rules, as_json, html)
+
+
+def _typed(asked: dict[str, Any], target: str | None) -> Question:
+    """The options on the command line. Variables and files set some for other commands: to `bloompy paxos`, `at` names replicas."""
+    source = click.get_current_context().get_parameter_source
+    typed = {name: value for name, value in asked.items() if source(name) is ParameterSource.COMMANDLINE}
+    if target is None and asked["connect"]:
+        typed["connect"] = asked["connect"]
+    for name in typed.keys() & {"connect", "program"}:
+        if len(typed[name]) > 1:
+            raise click.UsageError(f"the question is about one node: give --{name} once")
+        typed[name] = typed[name][0]
+    return Question(**typed)
 
 
 def _is_path(target: str, question: Question) -> bool:

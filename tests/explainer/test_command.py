@@ -54,6 +54,15 @@ def test_a_node_is_explained_from_its_files(store: Path) -> None:
     assert json.loads(explain(store, "--why", "stock", "tea", "--json"))["facts"][0]["row"] == ["tea", 7]
 
 
+def test_settings_for_other_commands_change_nothing(store: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    before = explain(SHOP), explain(store)
+    (store.parent / "settings.toml").write_text('connect = ["127.0.0.1:9", "127.0.0.1:10"]\nprogram = ["other.py:Other"]\n')
+    monkeypatch.setenv("BLOOMPY_CONFIG", str(store.parent / "settings.toml"))
+    monkeypatch.setenv("BLOOMPY_AT", "127.0.0.1:9")
+    assert (explain(SHOP), explain(store)) == before
+    assert "give --connect once" in explain("--table", "stock", status=2)
+
+
 def test_mistakes_are_named(store: Path, tmp_path: Path) -> None:
     (tmp_path / "empty").mkdir()
     for words, status, said in [
