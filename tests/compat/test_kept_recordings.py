@@ -26,7 +26,7 @@ def test_a_recording(directory: Path) -> None:
         assert window.ended[1] == ""
     assert {key: (most, set(members)) for key, most, members in first.tables_after(2)["merged"].values()} == MERGED
     assert not any(first.tables.values())
-    assert [tick.came for tick in second.ticks] == [{"asked": [(7,)]}, {"answered": [(7,)]}]
+    assert [(tick.came.get("asked"), tick.came.get("answered")) for tick in second.ticks] == [([(7,)], None), (None, [(7,)])]
 
 
 def make(directory: str) -> None:
