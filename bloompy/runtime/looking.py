@@ -32,6 +32,9 @@ if TYPE_CHECKING:
 SHARE = 0.02
 """Of the time of a node, for questions that are asked again and again."""
 
+FEW_RULES = 100
+"""Python compiles with its global lock held. With the 900 rules of a NameNode, that alone can cost a busy leader its place."""
+
 _WATCHED_S = 10.0
 _ANSWERS = 32
 
@@ -135,12 +138,12 @@ class Looking:
         assert self._recent is not None
         program, evaluator = self._machine.program, self._machine.evaluator
         shown = tables(program, evaluator.read, self._recent, now, given.get("table", ""), self._own.veil)
-        return {**shown, "rules": rules(evaluator), "counts": busy_rules(self._machine) if self._can_count() else None}
+        return {**shown, "rules": rules(evaluator), "counts": busy_rules(self._machine) if self._can_count(given) else None}
 
-    def _can_count(self) -> bool:
-        """Whether the code that counts is compiled. A thread does that: it takes so long that a leader would lose its place."""
+    def _can_count(self, given: Mapping[str, str]) -> bool:
+        """Whether the code that counts is compiled. A thread does that; for a large program, only if somebody asks to `count`."""
         slow = self._machine.before_tally()
-        if slow is not None and self._compiling is None:
+        if slow is not None and self._compiling is None and (given.get("count") or len(self._machine.program.rules) <= FEW_RULES):
             self._compiling = Thread(target=slow, name="bloompy counts", daemon=True)
             self._compiling.start()
         return slow is None
@@ -207,7 +210,7 @@ class Looking:
         answer = self._pass_on(question, given)
         if question == "find":
             return answer
-        counts = {"rules": rules(self._machine.evaluator), "counts": busy_rules(self._machine) if self._can_count() else None}
+        counts = {"rules": rules(self._machine.evaluator), "counts": busy_rules(self._machine) if self._can_count(given) else None}
         return lambda: as_json(msgspec.json.decode(answer()) | counts)
 
     def _view(self, given: Mapping[str, str]) -> Any:

@@ -173,3 +173,20 @@ async def test_the_code_that_counts_is_compiled_beside_the_ticks(question: str, 
                 await anyio.sleep(0.01)
     assert threads
     assert threading.current_thread() not in threads
+
+
+async def test_a_large_program_counts_only_on_demand(monkeypatch: pytest.MonkeyPatch) -> None:
+    class Large(Shelf):
+        large = table("n: int")
+
+    monkeypatch.setattr(codegen, "WARM", 0)
+    monkeypatch.setattr("bloompy.runtime.looking.FEW_RULES", 0)
+    async with Node(Large(), "127.0.0.1:0") as node, Node(Shelf(), "127.0.0.1:0") as client, watching() as ask:
+        for number in range(3):
+            await client.call("put", (node.address, client.address, "n", number), reply="done")
+        assert (await ask(node.address, "tables"))["counts"] is None
+        assert "bloompy counts" not in [thread.name for thread in threading.enumerate()]
+        assert node.program._machine.before_tally() is not None
+        with anyio.fail_after(20):
+            while (await ask(node.address, "tables", count="1"))["counts"] is None:
+                await anyio.sleep(0.01)

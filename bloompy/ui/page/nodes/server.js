@@ -2,6 +2,7 @@
 
 const ROWS = 8;
 let holding = null; // the last answer of the selected server: {node, holds, error, hint}
+let counted = ""; // the server whose rules somebody wants counted
 let tables = { node: "", at: 0, names: [] };
 const addressOf = (id) => told.nodes.get(id)?.address;
 const nameAt = (address) => servers().find((one) => one.address === address)?.name || address;
@@ -44,7 +45,14 @@ function holdings(one) {
       all.length > shown.length ? h("button", { class: "act", "data-key": "act:more", style: "border-color:transparent;background:none", onclick: () => { my.many = true; show(); } }, h("span", { class: "none" }, `and ${all.length - shown.length} more`)) : null)),
     table ? h("div", { class: "part" }, rowsOf(table)) : null,
     told.live && table ? whyNotField(table) : null, my.why ? reasonOf(my.why) : null,
-    h("div", { class: "part" }, h("h3", {}, "Rules", h("small", {}, rules ? "by time" : "by new rows")), rules || counts ? meters(rules || counts) : h("p", { class: "none" }, "Counting begins in a moment."), rules ? null : h("p", { class: "none" }, "To see times, create the program with ", h("code", {}, "profile=True"), ", or start its command with ", h("code", {}, "--set profile=1"), "."))];
+    h("div", { class: "part" }, h("h3", {}, "Rules", h("small", {}, rules ? "by time" : "by new rows")), rules || counts ? meters(rules || counts) : countingOffer(one), rules ? null : h("p", { class: "none" }, "To see times, create the program with ", h("code", {}, "profile=True"), ", or start its command with ", h("code", {}, "--set profile=1"), "."))];
+}
+
+/** A large program counts only if somebody wants that, since the start holds its server up. */
+function countingOffer(one) {
+  if (counted === one.id) return h("p", { class: "none" }, "Counting begins in a moment.");
+  return [h("div", { class: "acts" }, h("button", { class: "act", "data-key": "act:count", onclick: () => { counted = one.id; refresh(); } }, "Count new rows")),
+    h("p", { class: "none" }, "To begin, the server may stand still for a few tenths of a second. A busy leader can lose its place by that.")];
 }
 
 function rowsOf(table) {
@@ -105,9 +113,9 @@ async function askServer() {
   const node = my.node, one = told?.nodes.get(node);
   if (!one || away(one, when())) return;
   const past = told.live && my.moment;
-  if (past && holding?.holds?.counts && holding.past === past && holding.node === node && holding.holds.table?.name === my.table) return; // the past does not change
+  if (past && holding?.holds && (holding.holds.counts || counted !== node) && holding.past === past && holding.node === node && holding.holds.table?.name === my.table) return; // the past does not change
   let found;
-  try { found = await ask("nodes/node", { node: one.address, ...theMoment(), table: my.table }); } catch (error) { if (error === null) return; if (error instanceof Error) throw error; found = { holds: null, error: error.said, hint: error.hint }; }
+  try { found = await ask("nodes/node", { node: one.address, ...theMoment(), table: my.table, ...(counted === node ? { count: 1 } : {}) }); } catch (error) { if (error === null) return; if (error instanceof Error) throw error; found = { holds: null, error: error.said, hint: error.hint }; }
   if (node !== my.node) return;
   if (my.found && Date.now() - my.found.at > 5000) search(my.table);
   holding = { ...found, node, past }; my.table = found.holds?.table?.name || "";
