@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from bloompy import param
+from bloompy_mr.jobs.questions import REQUESTS
 from bloompy_mr.rules.attempts import Attempts
 from bloompy_mr.rules.fcfs import Fcfs
 from bloompy_mr.rules.jobs import Jobs
@@ -15,14 +16,8 @@ class FcfsJobTracker(Jobs, Attempts, Trackers, Fcfs):
     """A JobTracker that serves first come, first served, and runs no task twice unless it must."""
 
     __views__ = {"jobs": "bloompy_mr.seen.jobs:jobs"}
-    __needs_store__ = False
+    __needs_store__, __requests__ = False, REQUESTS
     __known__, __silent__ = {"TaskTracker": "tracker"}, {"TaskTracker": "silent"}
-    __requests__ = {
-        "submit": ("submitted", "submit {name}"), "kill_job": ("job_killed", "kill job {jobid}"),
-        "set_priority": ("priority_set", "priority of job {jobid}"), "ask_status": ("job_status", "status of job {jobid}"),
-        "ask_attempts": ("attempt_list", "attempts of job {jobid}"), "ask_logs": ("log_list", "logs of job {jobid}"),
-        "ask_jobs": ("job_list", "jobs"), "ask_trackers": ("tracker_list", "trackers"),
-    }
 
 
 class LateJobTracker(FcfsJobTracker, Reasons):
