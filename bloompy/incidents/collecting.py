@@ -11,7 +11,7 @@ from attrs import evolve
 from bloompy.errors import UsageError
 from bloompy.incidents.incident import Incident
 from bloompy.incidents.lives import names_of
-from bloompy.recording.ring import files_of
+from bloompy.recording.ring import beside, files_of
 from bloompy.recording.tape import Tape
 from bloompy.recording.window import Window
 
@@ -23,13 +23,12 @@ def tapes_at(path: Path) -> list[Tape]:
         UsageError: there is none, or it cannot be read.
     """
     try:
-        near = [path, path.with_name(f"{path.name}.recording")] if path.name else [path]
-        found = [one for one in near if one.is_dir() and _is_recording(one)]
+        found = [one for one in (path, beside(path)) if one.is_dir() and _is_recording(one)]
         found = found or [one for one in sorted(path.glob("*recording")) if one.is_dir() and _is_recording(one)]
     except OSError as error:
         raise UsageError(f"cannot read {error.filename}: {error.strerror}", hint="run this as the user who runs the server") from None
     if not found:
-        hint = "name a server's store, its data directory, or the directory of its recording, such as names.db.recording"
+        hint = "name a server's store, its data directory, or the directory of its recording, such as names-db.recording"
         raise UsageError(f"there is no recording at {path}" + ("" if path.exists() else ": it does not exist"), hint=hint)
     return [*map(Tape, found)]
 

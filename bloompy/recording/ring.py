@@ -16,6 +16,12 @@ _ORPHANED_S = 3600.0
 """For so long the temporary recording of a process that was killed stays, for whoever wants to know what happened."""
 
 
+def beside(store: str | os.PathLike[str]) -> Path:
+    """The directory of the recording for a store: `state-db.recording`. Scripts that copy or delete `state.db*` must not meet it."""
+    path = Path(store)
+    return path.parent / f"{path.name.replace('.', '-')}.recording"
+
+
 def files_of(directory: Path) -> list[Path]:
     """The files of a recording, oldest first."""
     return sorted((path for path in directory.glob(f"*{SUFFIX}") if path.stem.isdecimal()), key=lambda path: int(path.stem))

@@ -101,7 +101,7 @@ class Tape:
 
         from bloompy.recording.tape import Tape
 
-        for window in Tape("replica.db.recording").windows():
+        for window in Tape("replica-db.recording").windows():
             print(window.header.address, len(window.ticks))
 
     Args:

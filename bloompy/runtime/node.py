@@ -21,6 +21,7 @@ from bloompy.explainer.explainer import Explainer
 from bloompy.interfaces import Store, Transport
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.recorder import Recorder
+from bloompy.recording.ring import beside
 from bloompy.recording.veil import veil_of
 from bloompy.runtime.about import About
 from bloompy.runtime.alarms import Alarms
@@ -72,7 +73,7 @@ class Node(Generic[P]):
         limits: how much the node accepts, holds and sends.
         batch: "all" lets a tick take all waiting messages, "message" only the oldest one.
         name: what the cluster's page calls this node, such as "shop1".
-        recording: the directory in which the node records its last minutes. By default it is beside the store, `state.db.recording`;
+        recording: the directory in which the node records its last minutes. By default it is beside the store, `state-db.recording`;
             without a store, a temporary one. `Limits(recorded_bytes=0)` switches the recording off.
 
     Raises:
@@ -525,9 +526,9 @@ def _store(given: Any) -> Store | None:
     return EmbeddedStore(given)
 
 
-def _beside(store: Store | None) -> str | None:
+def _beside(store: Store | None) -> os.PathLike[str] | None:
     path = getattr(store, "path", None)
-    return f"{os.fspath(path)}.recording" if isinstance(path, str | os.PathLike) else None
+    return beside(path) if isinstance(path, str | os.PathLike) else None
 
 
 def _stopped_by(error: BaseException) -> NodeStopped:

@@ -55,9 +55,9 @@ def explain_node(place: str | None, question: Question, secret: bytes | None, as
 
 def recording_at(path: Path) -> Path:
     """The directory of a recording, from itself, the store beside it, or the directory that has it. Raises UsageError."""
-    from bloompy.recording.ring import files_of
+    from bloompy.recording.ring import beside, files_of
 
-    for one in (path, Path(f"{path}.recording"), path / "recording"):
+    for one in (path, beside(path), path / "recording"):
         if one.is_dir() and files_of(one):
             return one
     found = sorted({one.parent for depth in ("*", "*/*") for one in path.glob(f"{depth}/*.rec") if files_of(one.parent)})

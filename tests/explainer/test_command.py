@@ -30,7 +30,7 @@ def explain(*words: Any, status: int = 0) -> str:
 def store(tmp_path: Path) -> Path:
     """Of a node that was killed, and then ran again and stopped."""
     for count in (1, 7):
-        node = Stepped(Shop("shop"), tmp_path / "shop.db.recording")
+        node = Stepped(Shop("shop"), tmp_path / "shop-db.recording")
         node.machine.deliver("put", ("shop", "client", "tea", count))
         for _ in range(3):
             node.program.tick()
@@ -41,7 +41,7 @@ def store(tmp_path: Path) -> Path:
 
 
 def test_a_node_is_explained_from_its_files(store: Path) -> None:
-    for place in (store, store.parent, f"{store}.recording"):
+    for place in (store, store.parent, store.with_name("shop-db.recording")):
         lives = json.loads(explain(place, "--json"))
         assert [(one["program"], one["last_tick"], one["end"]) for one in lives] == [("Shop", 3, "was killed"), ("Shop", 3, "stopped")]
     assert "1 to 3" in explain(store)

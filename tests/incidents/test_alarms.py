@@ -36,7 +36,7 @@ def test_the_explainer_saves_once_for_many_violations(tmp_path: Path, monkeypatc
     with trader(tmp_path, "shop") as shop:
         poison(shop, 5)
         wait_for(lambda: "saved an incident" in caplog.text, "the file")
-    [path] = kept_in(tmp_path / "shop.db.recording")
+    [path] = kept_in(tmp_path / "shop-db.recording")
     assert f"because the invariant Trader.no_poison was violated. Open it: bloompy ui {path}" in caplog.text
     assert Incident.read(path).windows[0].failures
 
@@ -48,7 +48,7 @@ def test_a_node_that_stops_first_saves_then_and_not_again_in_its_next_life(tmp_p
         with trader(tmp_path, "shop", on_invariant="log") as shop:
             shop.program.booked.upsert(("poison", 1))
             wait_for(lambda shop=shop: shop.program.step and len(shop.program.booked), "the tick")
-        written += [path.stat().st_ino for path in kept_in(tmp_path / "shop.db.recording")]
+        written += [path.stat().st_ino for path in kept_in(tmp_path / "shop-db.recording")]
     assert written == written[:1] * 2
 
 
@@ -62,7 +62,7 @@ def test_two_changes_of_the_leader_are_saved(tmp_path: Path, monkeypatch: pytest
         for leader in ("a:1", "b:1", "", last):
             shop.program.boss.upsert((leader,))
             wait_for(lambda leader=leader: seen[-1:] == [leader], "the node to notice")
-    assert kinds(tmp_path / "shop.db.recording") == ["leader"] * saves
+    assert kinds(tmp_path / "shop-db.recording") == ["leader"] * saves
 
 
 class Doomed(Bloom):
@@ -82,8 +82,8 @@ def test_a_node_that_an_error_ends_saves_it(tmp_path: Path) -> None:
     with pytest.raises(BloomError), Node(Doomed(), store=tmp_path / "a.db", name="doomed") as node:  # noqa: PT012
         node.program.go.insert((3,))
         wait_for(lambda: "running" not in repr(node), "its end")
-    assert kinds(tmp_path / "a.db.recording") == ["error"]
-    told = IncidentView(Incident.read(kept_in(tmp_path / "a.db.recording")[0])).saved()["run/story"]
+    assert kinds(tmp_path / "a-db.recording") == ["error"]
+    told = IncidentView(Incident.read(kept_in(tmp_path / "a-db.recording")[0])).saved()["run/story"]
     assert "ended by an error" in told["said"]["head"][0]
     assert ["Doomed.small" in one["error"] for one in told["moments"] if one["k"] == "failure"] == [True]
 

@@ -43,7 +43,7 @@ def traded(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, float]:
         between = time.time()
         buy(shop, depot, *ITEMS[1:])
         shop.program.want.insert((depot.address, "poison", 987_654))
-        wait_for(lambda: any(one.failures for one in Tape(directory / "depot.db.recording").windows()), "the failed tick")
+        wait_for(lambda: any(one.failures for one in Tape(directory / "depot-db.recording").windows()), "the failed tick")
     return directory, between
 
 

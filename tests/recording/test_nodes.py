@@ -41,8 +41,9 @@ def test_both_ends_give_a_frame_the_same_number(tmp_path: Path) -> None:
         for round_ in range(3):
             a.program.go.insert(*((b.address, 10 * round_ + n) for n in range(3)))
             wait_for(lambda round_=round_: len(a.program.heard) == 3 * round_ + 3, "the answers")
-        wait_for(lambda: Tape(tmp_path / "a.db.recording").windows(), "the timer of the recorder")
-    (mine,), (theirs,) = (Tape(tmp_path / f"{name}.db.recording").windows() for name in "ab")
+        wait_for(lambda: Tape(tmp_path / "a-db.recording").windows(), "the timer of the recorder")
+    (mine,), (theirs,) = (Tape(tmp_path / f"{name}-db.recording").windows() for name in "ab")
+    assert all(path.is_file() for path in tmp_path.glob("a.db*"))  # as scripts of backups expect
     for sender, receiver in ((mine, theirs), (theirs, mine)):
         assert [(one.number, one.rows) for one in sender.sent] == [(one.number, one.rows) for one in receiver.received]
         assert len({one.number for one in sender.sent if one.number > 0}) == 3
@@ -98,7 +99,7 @@ def test_the_recording_can_be_switched_off(tmp_path: Path) -> None:
             print(node.recorder and node.recorder._ring.most_bytes)
 
     assert CliRunner().invoke(serve, ["--set", "record=0"]).output == "None\n"
-    assert not (tmp_path / "a.db.recording").exists()
+    assert not (tmp_path / "a-db.recording").exists()
     assert CliRunner().invoke(serve, ["--set", "recorded_bytes=200000"]).output == "200000\n"
     assert CliRunner().invoke(serve, []).output == "64000000\n"
     assert "at least 100000" in CliRunner().invoke(serve, ["--set", "recorded_bytes=64MB"]).output

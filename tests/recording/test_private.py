@@ -93,11 +93,11 @@ def test_real_nodes_hide_values_alike_and_replay_their_joins(tmp_path: Path) -> 
         assert set(client.program.heard) == {("ann", True), ("bob", False)}
     assert SECRET.encode() in b"".join(file.read_bytes() for file in tmp_path.glob("server.db*") if file.is_file())
     for name in ("server", "client"):
-        found = bytes_in(tmp_path / f"{name}.db.recording")
+        found = bytes_in(tmp_path / f"{name}-db.recording")
         assert SECRET.encode() not in found
         assert b"of the cluster" not in found
         assert b"ann" in found
-    theirs, mine = (Tape(tmp_path / f"{name}.db.recording").windows()[-1] for name in ("server", "client"))
+    theirs, mine = (Tape(tmp_path / f"{name}-db.recording").windows()[-1] for name in ("server", "client"))
     assert [one.rows for one in mine.sent] == [one.rows for one in theirs.received] != []
     assert {row[0][:2] for row in theirs.tables_after(10**9)["log.entry"].values()} == {("login", "ann"), ("login", "bob")}
     assert {"master", "account.password", "log.entry.command"} <= set(theirs.header.private)
