@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import linecache
 import os
 import re
 from collections import Counter
@@ -45,7 +44,7 @@ def sources_of(program: Program) -> tuple[Source, ...]:
 
 def _text(rule: Rule, program: Program) -> str:
     span = rule.span
-    known = lines_of(span.file) or linecache.getlines(span.file)  # rules that came from the cache were not read from their file
+    known = lines_of(span.file)
     lines = [line.encode() for line in known[span.line - 1 : span.end_line]] if span.line and rule.scope else []
     if not lines:
         return rule_text(rule, program)
