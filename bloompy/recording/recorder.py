@@ -29,6 +29,8 @@ EVERY_S = 0.25
 """Notes are written after so many seconds at the latest. A node that is killed loses those that were not."""
 CPU_S = 0.002
 """The processor time is read at most so often, since that takes a system call."""
+IDLE_NOTES = 100
+"""A node that does nothing notes at most so many garbage collections of its process."""
 
 _LOG = logging.getLogger("bloompy.node")
 
@@ -112,6 +114,8 @@ class Recorder:
         """Note the rows that arrived in a frame, or without one from somebody in this process."""
         number = 0 if frame is None else self._port.frame_no if self._port else ~crc32(frame)
         self._notes.append((CAME, monotonic(), peer, number, [(one[0], []) for one in letters] if self._writer.left_out else letters))
+        if self._timer is None:  # no tick may follow
+            self._plan()
 
     def went(self, time: float, peer: str, frame: bytes | None, channels: Iterable[str]) -> None:
         """Note a frame that has just left. `time` is from before that, since the peer may have it before this call."""
@@ -129,6 +133,8 @@ class Recorder:
         input_ = batch.now, batch.rand, batch.events, plain_changes(batch.changes)
         self._notes.append((FAILED, batch.step, start, monotonic(), _text(error), *input_))
         self._given.update(batch.events)
+        if self._timer is None:
+            self._plan()
         self.on_failure(error)
 
     def led(self, leads: bool) -> None:
@@ -153,7 +159,8 @@ class Recorder:
         return moved
 
     def _collected(self, start: float, end: float) -> None:
-        self._notes.append((WAIT, start, end, "garbage"))
+        if self._timer is not None or len(self._notes) < IDLE_NOTES:  # any thread calls this, so it cannot set the timer
+            self._notes.append((WAIT, start, end, "garbage"))
 
     # -- writing
 

@@ -101,8 +101,14 @@ class Writer:
             self._measured_since, self._spent_s, self._timed_s = now, 0.0, []
             if busy and not self.left_out:
                 self._leave_out(BUSY, REST_S, now)
-        if now >= self._until if self.left_out else self._pieces is None and self._ring.size >= self._full_bytes:
+        if now >= self._until if self.left_out else self._pieces is None and self._needs_file:
             self._plan_checkpoint(now)
+        if self.left_out and self._needs_file:
+            self._plan_file(self.left_out, now)
+
+    @property
+    def _needs_file(self) -> bool:
+        return self._next is None and (self._ring.size >= self._full_bytes or self._ring.is_deleted)
 
     def write_piece(self) -> bool:
         """Write the next rows of the checkpoint. Returns whether there are more."""
@@ -157,9 +163,9 @@ class Writer:
         self.write()
         self._since = min(self._since, since)
         offset_s = time.time() - time.monotonic()
-        if self.left_out:
+        if self.left_out not in ("", left_out):
             self.gaps[-1] = self.gaps[-1][0], since + offset_s, self.left_out
-        if left_out:
+        if left_out not in ("", self.left_out):
             self.gaps.append((since + offset_s, None, left_out))
         self.left_out, self._pieces, self._checkpoint_bytes = left_out, None, 0
         header = evolve(self._header, offset_s=offset_s, step=self._step, given=frozenset(self.given))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import tempfile
 import time
 from pathlib import Path
@@ -12,6 +13,7 @@ import pytest
 
 from bloompy import Bloom, interface, rule, table
 from bloompy.base.limits import Limits
+from bloompy.engine.tick import Batch
 from bloompy.errors import UsageError
 from bloompy.recording import ring, writer
 from bloompy.recording.replaying import first_difference
@@ -157,10 +159,47 @@ def test_a_busy_node_keeps_only_times_for_a_while(tmp_path: Path, monkeypatch: p
 
 def test_tables_that_do_not_fit(tmp_path: Path) -> None:
     node = Stepped(Shelf(), tmp_path, SMALL)
-    for _ in range(30):
+    for _ in range(60):  # so long that the times alone need more than the limit
         run(node, 100, keys=10_000)
         assert size(tmp_path) <= 100_000
     assert "recorded_bytes" in node.recorder.state()["why"]
+    assert len(node.recorder.state()["gaps"]) == 1
+    (window,) = node.tape.windows()
+    assert 2_000 < window.header.step < window.ticks[-1].step == 6_000
+
+
+def test_a_directory_that_somebody_deletes_comes_back(tmp_path: Path) -> None:
+    node = Stepped(Shelf(), tmp_path / "recording")
+    run(node, 20)
+    assert node.tape.windows()
+    shutil.rmtree(tmp_path / "recording")
+    run(node, 30)
+    (window,) = node.tape.windows()
+    assert [tick.step for tick in window.ticks] == list(range(31, 51))
+    assert first_difference(window, node.program) is None
+
+
+def test_two_nodes_do_not_record_in_one_directory(tmp_path: Path) -> None:
+    first, second = Stepped(Shelf(), tmp_path, SMALL), Stepped(Shelf(), tmp_path, SMALL)
+    for _ in range(3):
+        run(first, 100)
+        run(second, 100)
+    assert f"another node records in {tmp_path}" in second.recorder.state()["why"]
+    assert second.recorder.directory is None  # or its explainer would answer from the other's files
+    assert [(window.header.life, len(window.ticks)) for window in first.tape.windows()] == [(first.recorder.life, 300)]
+
+
+@pytest.mark.parametrize("what", ["frames", "failures", "collections"])
+def test_notes_do_not_pile_up_without_ticks(tmp_path: Path, what: str) -> None:
+    recorder = Stepped(Shelf(), tmp_path).recorder
+    note = {
+        "frames": lambda: recorder.came("peer", b"", []),
+        "failures": lambda: recorder.failed(Batch(1, 0.0), ValueError(), 0.0),
+        "collections": lambda: recorder._collected(0.0, 1.0),
+    }[what]
+    for _ in range(1_000):
+        note()
+    assert recorder._timer is not None or len(recorder._notes) <= 100
 
 
 def test_a_full_disk_ends_only_the_recording(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture) -> None:
