@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
+from itertools import chain
 from typing import NamedTuple
 
 from attrs import Factory, define
@@ -22,6 +23,8 @@ from bloompy.ui.request.causes import Cause, Causes
 from bloompy.ui.request.doings import IDLE, Doings
 from bloompy.ui.request.served import Served, Sighting
 
+_CHOICES = 6
+"""So many messages of one tick are tried."""
 _PROMPT_S = 0.005
 """A node that has something to do begins within this time, if it gets a processor."""
 _LONG_S = 0.02
@@ -89,8 +92,13 @@ class Paths:
         recorded.read()
 
     def of(self, served: Served) -> Path:
-        """The path of one. Where no prover can tell, it has what the records alone show."""
-        return _Walk(self, served).path()
+        """The path of one. Where no prover can tell, it has what the records alone show.
+
+        One tick may take in the votes for several requests. Then it prefers a message that leads straight back to this request.
+        """
+        first = _Walk(self, served, 0)
+        walks = chain([first], (_Walk(self, served, choice) for choice in range(1, min(first.choices, _CHOICES))))
+        return next((one for one in walks if one.is_straight), first).path
 
     @cached_property
     def quickest_s(self) -> Mapping[tuple[str, str], float]:
@@ -119,15 +127,24 @@ class Paths:
 
 
 class _Walk:
-    """Goes back in time from the answer, and gives each second that it passes to one part."""
+    """Goes back in time from the answer, and gives each second that it passes to one part.
 
-    def __init__(self, paths: Paths, served: Served) -> None:
-        self._paths, self._recorded, self._served = paths, paths.recorded, served
-        self._path = Path(served)
+    Args:
+        choice: which message to follow in the first tick that has several of servers; 0 is the likeliest.
+
+    Attributes:
+        choices: how many that tick has.
+        is_straight: whether it came to the request, and met no message of another client.
+    """
+
+    def __init__(self, paths: Paths, served: Served, choice: int) -> None:
+        self._paths, self._recorded, self._served, self._choice = paths, paths.recorded, served, choice
+        self.path, self.choices, self.is_straight = Path(served), 1, False
         self._life, self._now = served.answer.life, served.answer.time
         self._waits = Part(self._life.name, "unknown")  # what the time before `_now` went to, back to the next cause
+        self._walk()
 
-    def path(self) -> Path:
+    def _walk(self) -> None:
         answer, first = self._served.answer, self._served.tries[0]
         fact = Fact(answer.life.address, answer.life.incarnation, answer.step, answer.kind.reply, answer.row, answer.time)
         target = answer.passage.target if answer.passage else _source(first)
@@ -136,21 +153,20 @@ class _Walk:
         while derivation is not None and self._now > self._served.since:
             derivation, step = self._stay(derivation, step)
         self._wait_since(self._served.since)
-        self._path.steps.append(_asking("asks", first))
-        self._path.steps.reverse()
-        self._path.ticks.add((first.life, first.step))
-        return self._path
+        self.path.steps.append(_asking("asks", first))
+        self.path.steps.reverse()
+        self.path.ticks.add((first.life, first.step))
 
     def _send(self, what: str, fact: Fact, message: Message, passage: Passage | None) -> Derivation | None:
         """Pass the tick that sent a message, and what the message waited for before it left. Return why the tick sent it."""
         try:
             derivation = next(self._recorded.prover(message.source, message.incarnation).sent(fact, message), None)
         except BloomError as error:
-            self._path.lacks.append(error)
+            self.path.lacks.append(error)
             derivation = None
         way = message.source, message.target, fact.collection, message.sent, message.delivered
-        self._path.steps.append(Step(what, *way, derivation, passage))
-        self._path.ticks.add((self._life, message.tick))
+        self.path.steps.append(Step(what, *way, derivation, passage))
+        self.path.ticks.add((self._life, message.tick))
         self._ready_since(self._start(message.tick))
         self._waits = Part(self._life.name, "unknown")
         return derivation
@@ -159,7 +175,7 @@ class _Walk:
         """Go back on one server, until a message of another one. Return why that was sent, and in which tick."""
         try:
             for causes in Causes(self._recorded, self._life, self._served.since).of(derivation, step):
-                cause = max(causes, key=self._rank)
+                cause = self._chosen(causes)
                 self._reach(cause)
                 if (sender := self._sender(cause)) is not None:
                     return self._cross(cause, *sender)
@@ -168,8 +184,16 @@ class _Walk:
                     break
                 self._outside(cause)
         except BloomError as error:  # today's program does not repeat a tick
-            self._path.lacks.append(error)
+            self.path.lacks.append(error)
         return None, 0
+
+    def _chosen(self, causes: Sequence[Cause]) -> Cause:
+        ranked = sorted(causes, key=self._rank, reverse=True)
+        sent = [one for one in ranked if self._sender(one)]
+        if self.choices > 1 or len(sent) < 2 or sent[0] is not ranked[0]:
+            return ranked[0]
+        self.choices = len(sent)
+        return sent[self._choice]
 
     def _rank(self, cause: Cause) -> tuple[bool, bool, bool, int, float]:
         """Of the causes in one tick, the request's first arrival counts. Then come servers, what is nearest to the rule, and what was last.
@@ -191,7 +215,7 @@ class _Walk:
 
     def _reach(self, cause: Cause) -> None:
         """Go back to the start of the tick that took in a cause."""
-        self._path.ticks.update((self._life, tick) for tick in cause.ticks)
+        self.path.ticks.update((self._life, tick) for tick in cause.ticks)
         if self._waits.what == "unknown" and len(set(cause.ticks)) > cause.ticks[0] - cause.ticks[-1]:
             self._waits = Part(self._life.name, "next")
         self._wait_since(self._life.clock(self._life.window.tick(cause.fact.tick).end))
@@ -202,16 +226,17 @@ class _Walk:
         network = Part(self._life.name, "network", cause.fact.collection)
         self._ready_since(passage.arrived_at)
         self._busy_since(passage.sent_at + self._paths.quickest_s[passage.source, passage.target], network)
-        self._path.parts[network] += self._back_to(passage.sent_at)
+        self.path.parts[network] += self._back_to(passage.sent_at)
         self._life = sender
         message = Message(sender.address, passage.target, passage.no, 0, passage.sent_at, passage.arrived_at, sender.incarnation, step)
         return self._send("sends", cause.fact, message, passage), step
 
     def _asked(self, own: Sighting) -> None:
+        self.is_straight = all(one.derivation or one.what != "sends" for one in self.path.steps)
         self._ready_since(own.time)
         self._waits = Part(self._life.name, "client")
         if own is not self._served.tries[0]:
-            self._path.steps.append(_asking("again", own))
+            self.path.steps.append(_asking("again", own))
 
     def _outside(self, cause: Cause) -> None:
         name, me = cause.fact.collection, self._life.address
@@ -219,11 +244,11 @@ class _Walk:
             source, time = cause.message.source, cause.message.delivered
             self._ready_since(time)
             self._waits = Part(self._life.name, "peer", self._paths.joined.names.get(source, source))
-            self._path.steps.append(Step("sends", source, me, name, time, time, None, self._paths.joined.passages[cause.message.frame]))
+            self.path.steps.append(Step("sends", source, me, name, time, time, None, self._paths.joined.passages[cause.message.frame]))
         else:
             is_timer = self._recorded.program_of(me).by_name[name].kind in ("periodic", "expired")
             self._waits = Part(self._life.name, "timer" if is_timer else "inserted", name)
-            self._path.steps.append(Step(self._waits.what, me, me, name, self._now, self._now))
+            self.path.steps.append(Step(self._waits.what, me, me, name, self._now, self._now))
 
     # -- giving time away
 
@@ -268,7 +293,7 @@ class _Walk:
     def _give(self, parts: Iterable[tuple[Part, float]]) -> None:
         for part, seconds in parts:
             if seconds > 0:
-                self._path.parts[part] += seconds
+                self.path.parts[part] += seconds
 
 
 def _source(one: Sighting) -> str:

@@ -19,6 +19,7 @@ from bloompy.recording.records import Frame, Ticked, Wait
 from bloompy.recording.window import Window
 
 BEGAN = 1_700_000_000.0
+WAITING = ("tea", "post", "key", "milk")
 CLERKS = ("ann", "bob", "cy")
 
 
@@ -29,7 +30,10 @@ def wrapped(item: str) -> str:
 
 
 class Shop(Bloom):
-    """It sells "tea" once two clerks agree, "post" at the next beat, and "key" when nobody has it. All else it sells at once."""
+    """It sells "tea" once two clerks agree, "post" at the next beat, and "key" when nobody has it.
+
+    It sells "milk" when Ann has agreed to this order or a later one, as a leader serves reads. All else it sells at once.
+    """
 
     __requests__, __leader__ = {"order": ("receipt", "buy {item}")}, "boss"
 
@@ -44,12 +48,14 @@ class Shop(Bloom):
     vote = table("client: str, no: int, clerk: str")
     lent = table("item: str")
     votes = scratch("client, no -> n")
+    latest = scratch("-> no")
     sold = scratch("client, no -> item")
 
     @rule
     def asking(self) -> None:
-        self.open <+ (row(o) for o in self.order if o.item in ("tea", "post", "key"))
+        self.open <+ (row(o) for o in self.order if o.item in WAITING)
         self.check <~ (row(o, clerk=one) for o in self.order(item="tea") for one in CLERKS)
+        self.check <~ (row(o, clerk="ann") for o in self.order(item="milk"))
 
     @rule
     def agreeing(self) -> None:
@@ -62,7 +68,9 @@ class Shop(Bloom):
         self.sold <= (row(o) for o in self.open(item="tea") for v in self.votes(o) if v.n >= 2)
         self.sold <= (row(o) for o in self.open(item="post") for b in self.beat)
         self.sold <= (row(o) for o in self.open(item="key") if o.item not in self.lent)
-        self.sold <= (row(o, item=wrapped(o.item)) for o in self.order if o.item not in ("tea", "post", "key"))
+        self.sold <= (row(o, item=wrapped(o.item)) for o in self.order if o.item not in WAITING)
+        self.latest <= (agg.max(a.no) for a in self.agree)
+        self.sold <= (row(o) for o in self.open(item="milk") for x in self.latest if x.no >= o.no)
         self.lent <+ (row(s) for s in self.sold(item="key"))
         self.lent <- (row(g) for g in self.give_back)
         self.open <- (o for s in self.sold for o in self.open(s))

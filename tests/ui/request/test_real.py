@@ -35,6 +35,11 @@ from tests.ui.campaign.running import NAMENODES, Cluster
 from tests.ui.request.scripted import Shop, incident_of, slow_tea
 
 EVIL = "<img src=x>"
+CLICK_A_DOT = """() => {  // in one step, since the dots move
+  const picture = document.querySelector(".rivers"), box = picture.getBoundingClientRect(), dots = picture.querySelector(".dots.slow");
+  const [x, y] = dots.getAttribute("d").slice(1).split("h")[0].split(" ").map(Number);
+  picture.dispatchEvent(new MouseEvent("click", { clientX: box.left + x, clientY: box.top + y }));
+}"""
 
 
 @pytest.fixture(scope="module")
@@ -79,8 +84,7 @@ def test_a_click_on_a_slow_request_opens_its_path_and_the_browser_goes_back(page
             link = page.url
             page.go_back()
             expect(page.locator(".request .went-blocked, .request .went-still")).to_have_count(1)
-            x, y = page.evaluate("document.querySelector('.dots.slow').getAttribute('d').slice(1).split('h')[0].split(' ').map(Number)")
-            page.locator(".rivers").click(position={"x": x, "y": y + 1})
+            page.evaluate(CLICK_A_DOT)
             expect(page.locator("h1")).to_contain_text("buy ")
             page.goto("about:blank")
             page.goto(link)

@@ -80,6 +80,22 @@ def test_only_overdue_timers_prove_that_a_server_stood_still(beats: bool, label:
     assert ("no processor" in told["why"][1]) == beats
 
 
+def test_of_the_messages_in_one_tick_it_follows_the_one_that_leads_back_to_the_request() -> None:
+    shop, ann = Scripted("shop"), Scripted("ann")
+    shop.order(10, 1, "milk")
+    shop.tick(10)
+    shop.send(11, ann, 12)
+    ann.tick(12)
+    shop.order(20, 2, "milk")
+    shop.tick(20)
+    ann.send(13, shop, 31)
+    shop.send(21, ann, 22)
+    ann.tick(22)
+    ann.send(23, shop, 32)
+    shop.tick(32)
+    assert way(ask(incident_of(shop, ann))) == ["client asks order", "shop sends check", "ann sends agree", "shop answers receipt"]
+
+
 def test_what_a_server_does_while_it_waits_for_a_timer_is_not_to_blame() -> None:
     shop = Scripted("shop")
     shop.order(0, 1, "post")

@@ -15,8 +15,9 @@ function elastic(path, height) {
 
 function axis({ knots, y, gutter, big }) {
   const end = y(knots.at(-1));
-  let last = -99;
-  return knots.filter((t) => (y(t) === end || (y(t) - last > 17 && end - y(t) > 17)) && (last = y(t))).map((t) => s("text", { class: "dim", x: gutter - (big ? 10 : 2), y: y(t) + 4, style: big ? null : "font-size:11px", "text-anchor": "end" }, t ? instant(t) : "0"));
+  const shown = [];
+  for (const t of knots) if (!shown.length || y(t) === end || (y(t) - y(shown.at(-1)) > 17 && end - y(t) > 17 && ![shown.at(-1), knots.at(-1)].map(instant).includes(instant(t)))) shown.push(t);
+  return shown.map((t) => s("text", { class: "dim", x: gutter - (big ? 10 : 2), y: y(t) + 4, style: big ? null : "font-size:11px", "text-anchor": "end" }, t ? instant(t) : "0"));
 }
 
 /** Writes a text at the first of some places [x, y, anchor] where it covers no other and stays in the picture. */
