@@ -19,9 +19,10 @@ LEAST_RECORDED_BYTES = 100_000
 
 def _recorded_bytes() -> int:
     text = os.environ.get(RECORDED_BYTES) or "64_000_000"
-    if not text.replace("_", "").isdecimal():
-        raise ValueError(f"{RECORDED_BYTES}={text}: give a number of bytes, or 0 for no recording")
-    return int(text)
+    size = int(digits) if (digits := text.replace("_", "")).isdecimal() else -1
+    if size != 0 and size < LEAST_RECORDED_BYTES:
+        raise ValueError(f"{RECORDED_BYTES}={text}: give a whole number of bytes, at least {LEAST_RECORDED_BYTES}, or 0 for no recording")
+    return size
 
 
 def _room_for_files(limits: Any, attribute: Any, value: int) -> None:

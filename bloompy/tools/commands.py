@@ -7,6 +7,8 @@ needs when it runs: all of these modules are imported to complete a word, or to 
 from __future__ import annotations
 
 import importlib
+import os
+from typing import Any
 
 import click
 
@@ -45,6 +47,14 @@ class _Lazy(Commands):
         command = getattr(importlib.import_module(module), attribute)
         assert isinstance(command, click.Command)
         return command
+
+    def invoke(self, context: click.Context) -> Any:
+        if os.environ.get("BLOOMPY_RECORDED_BYTES"):  # no option checks it, and modules of commands make `Limits` when they are imported
+            try:
+                importlib.import_module("bloompy.base.limits").Limits()
+            except ValueError as error:
+                raise click.ClickException(str(error)) from None
+        return super().invoke(context)
 
     def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
         with formatter.section("Commands"):

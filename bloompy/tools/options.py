@@ -166,6 +166,7 @@ def settings_option(about: str) -> Decorator:
             _record(context, size)
         return settings
 
+    about += " record=0 switches the recording off."
     return click.option("--set", "settings", multiple=True, metavar="NAME=VALUE", callback=parse, help=about)
 
 

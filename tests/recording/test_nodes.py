@@ -16,6 +16,7 @@ from bloompy.base.limits import Limits
 from bloompy.errors import BloomError, InvariantViolation
 from bloompy.recording.replaying import instance_of
 from bloompy.recording.tape import Tape
+from bloompy.tools.commands import main
 from bloompy.tools.options import settings_option
 from bloompy.tools.servers import wait_for
 from bloompy_paxos.cluster import LocalCluster
@@ -103,6 +104,28 @@ def test_the_recording_can_be_switched_off(tmp_path: Path) -> None:
     assert CliRunner().invoke(serve, ["--set", "recorded_bytes=200000"]).output == "200000\n"
     assert CliRunner().invoke(serve, []).output == "64000000\n"
     assert "at least 100000" in CliRunner().invoke(serve, ["--set", "recorded_bytes=64MB"]).output
+
+
+def test_servers_that_a_command_starts_do_not_record_either(tmp_path: Path) -> None:
+    @click.command()
+    @settings_option("")
+    def serve(settings: dict[str, int]) -> None:
+        with LocalCluster(1, tmp_path, processes=True) as cluster, cluster.client() as client:
+            client.put("key", 1)
+
+    CliRunner().invoke(serve, ["--set", "record=0"], catch_exceptions=False)
+    assert any(tmp_path.rglob("replica.db"))
+    assert not any(tmp_path.rglob("*.recording"))
+
+
+@pytest.mark.parametrize("text", ["abc", "5", "-1", "64MB", "_"])
+def test_a_wrong_size_in_the_environment_is_named(text: str, tmp_path: Path) -> None:
+    result = CliRunner().invoke(main, ["fs", "serve", str(tmp_path)], env={"BLOOMPY_RECORDED_BYTES": text}, catch_exceptions=False)
+    assert result.output.startswith(f"Error: BLOOMPY_RECORDED_BYTES={text}: give a whole number of bytes")
+
+
+def test_the_size_is_a_known_variable() -> None:
+    assert "RECORDED_BYTES" not in CliRunner().invoke(main, ["config"], env={"BLOOMPY_RECORDED_BYTES": "0"}, catch_exceptions=False).output
 
 
 def test_a_leader_that_is_killed_while_it_writes(tmp_path: Path) -> None:
