@@ -6,7 +6,9 @@ import compileall
 import gc
 import importlib
 import os
+import shutil
 import signal
+import tempfile
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
@@ -48,6 +50,12 @@ def pytest_configure(config: pytest.Config) -> None:
     if config.getoption("numprocesses", None) and not hasattr(config, "workerinput"):
         for package in ROOT.glob("bloompy*/"):
             compileall.compile_dir(package, quiet=2, workers=0)
+
+
+def pytest_unconfigure() -> None:
+    """Delete the temporary recordings of this process. A node keeps its own if an error ends it, and many tests bring that about."""
+    for path in Path(tempfile.gettempdir()).glob(f"bloompy-recording-{os.getpid()}-*"):
+        shutil.rmtree(path, ignore_errors=True)
 
 
 @pytest.hookimpl(wrapper=True)

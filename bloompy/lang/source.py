@@ -140,7 +140,7 @@ def exec_source(text: str, namespace: dict[str, Any] | None = None, name: str | 
 
 
 def lines_of(file: str) -> list[str]:
-    """The lines of a file from which rules were read, as they were then. Rules that came from the cache were not read: their file is now."""
+    """The lines of a file from which rules were read, as they were then. For rules from the cache, it reads their file now."""
     known = _texts.get(file)
     return known.lines if known is not None else linecache.getlines(file)
 

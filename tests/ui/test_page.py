@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import threading
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from copy import deepcopy
 from importlib.resources import files
 from pathlib import Path
@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from bloompy import Bloom, Node, interface, rule, table
+from bloompy import Bloom, Node, interface, periodic, rule, table
 from bloompy.notebook.questions import answer
 from bloompy.sim import Simulation
 from bloompy.tools.tour.protocols.network import wired
@@ -470,6 +470,27 @@ def test_of_many_servers_those_that_matter_have_columns_on_any_screen(page: Page
             assert page.evaluate("document.documentElement.scrollWidth") == 390
         finally:
             page.set_viewport_size({"width": 1440, "height": 900})
+
+
+def test_a_large_program_counts_new_rows_after_a_click(page: Page, monkeypatch: pytest.MonkeyPatch) -> None:
+    class Large(Bloom):
+        beat = periodic(0.05)
+        last = table("-> n: int")
+
+        @rule
+        def beating(self):
+            self.last <+- ((self.step,) for _ in self.beat)
+
+    monkeypatch.setattr("bloompy.engine.codegen.WARM", 0)
+    monkeypatch.setattr("bloompy.runtime.looking.FEW_RULES", 0)
+    with Node(Large(), "127.0.0.1:0") as node, closing(cluster_site([node.address])) as site, BackgroundServer(WebServer(site)) as server:
+        page.goto(server.url)
+        page.get_by_role("button", name=re.compile(f", {node.address}$")).click()
+        expect(page.locator("#panel")).to_contain_text("A busy leader can lose")
+        expect(page.locator(".meter")).to_have_count(0)
+        page.get_by_role("button", name="Count new rows").click()
+        expect(page.locator(".meter")).to_contain_text("Large.beating", timeout=30_000)
+        expect(page.get_by_role("button", name="Count new rows")).to_have_count(0)
 
 
 def test_a_cluster_is_seen_from_one_of_its_nodes(page: Page) -> None:
