@@ -17,14 +17,15 @@ from bloompy.recording.window import Window
 
 
 def tapes_at(path: Path) -> list[Tape]:
-    """The recordings that a path stands for: itself, the one beside a store, or those in the directory of a server.
+    """The recordings that a path stands for: itself, the one beside a store, or those in the directory of one server or several.
 
     Raises:
         UsageError: there is none, or it cannot be read.
     """
     try:
         found = [one for one in (path, beside(path)) if one.is_dir() and _is_recording(one)]
-        found = found or [one for one in sorted(path.glob("*recording")) if one.is_dir() and _is_recording(one)]
+        inside = sorted([*path.glob("*recording"), *path.glob("*/*recording")])  # `fs serve` and `paxos serve --local` have both
+        found = found or [one for one in inside if one.is_dir() and _is_recording(one)]
     except OSError as error:
         raise UsageError(f"cannot read {error.filename}: {error.strerror}", hint="run this as the user who runs the server") from None
     if not found:

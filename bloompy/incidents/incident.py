@@ -31,6 +31,9 @@ MAGIC = b"bloompy incident 1\n"
 
 _ANY_VERSION = re.compile(rb"bloompy incident (\d+)\n")
 
+NOT_RECORDING = "it does not record"
+"""How the reason in `Incident.missing` begins for a server that answers, but has no recording."""
+
 
 @frozen(eq=False, repr=False)
 class Incident:

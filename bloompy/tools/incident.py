@@ -27,6 +27,7 @@ LAST_S = 30.0
 _NOTHING = """name a cluster, or the recordings of its servers:
   bloompy incident save --connect HOST:PORT FILE.run   asks all servers; name any of them
   bloompy incident save DIRECTORY... FILE.run          reads the files of servers, also of killed ones"""
+_NAME_FILES = "To read the files of a server that is down, name its store or directory before FILE."
 
 
 class _Time(click.ParamType):  # type: ignore[type-arg]  # older versions of click take no argument
@@ -93,7 +94,7 @@ def save(
         times = min(one.since for one in earlier), max(one.until for one in earlier)
     else:
         times = _times(last_s, since, until, time.time() if addresses or not tapes else _end_of(tapes))
-    asked = _asked(addresses, secret, *times) if addresses else Incident([], since=times[0], until=times[1])
+    asked = _asked(addresses, secret, *times, alone=not sources) if addresses else Incident([], since=times[0], until=times[1])
     found = with_tapes(merged([asked, *earlier]), tapes)
     _check_any(found, tapes)
     _write(found, target, hide_values)
@@ -128,7 +129,7 @@ def _end_of(tapes: Sequence[Tape]) -> float:
     return min(max(times_of(tapes)[1], 0.0), time.time() + 86_400)
 
 
-def _asked(addresses: Sequence[str], secret: bytes | None, since: float, until: float) -> Incident:
+def _asked(addresses: Sequence[str], secret: bytes | None, since: float, until: float, alone: bool) -> Incident:
     from bloompy.transports.addresses import split_address
     from bloompy.ui.cluster.gathering import Gathering, Live
 
@@ -137,6 +138,8 @@ def _asked(addresses: Sequence[str], secret: bytes | None, since: float, until: 
     with closing(Live(Gathering(addresses, secret))) as cluster:
         for address, why in cluster.silent():
             click.echo(printable(f"{address} does not answer{f': {why}' if why else '.'}"), err=True)
+        if alone and not cluster.answers():
+            raise click.ClickException(f"no server answers, so nothing was saved\n{_NAME_FILES}")
         return cluster.incident(since, until)
 
 
@@ -148,7 +151,7 @@ def _check_any(found: Incident, tapes: Sequence[Tape]) -> None:
         lines = [f"no server has a recording from {_clock(found.since)} to {_clock(found.until)}, so nothing was saved"]
         lines += [f"The recordings that you named go from {_clock(first)} to {_clock(last)}."] if first <= last else []
         lines += [printable(f"{found.name_of(address)}: {why}") for address, why in found.missing.items()]
-        lines += [] if tapes else ["To read the files of a server that is down, name its store or directory before FILE."]
+        lines += _how_to_record(found) or ([] if tapes else [_NAME_FILES])
         raise click.ClickException("\n".join(lines))
 
 
@@ -177,10 +180,26 @@ def _report(found: Incident, target: Path, tapes: Sequence[Tape]) -> None:
     for address, why in found.missing.items():
         name = f"{names[address]} ({address})" if address in names else address
         click.echo(printable(f"The recording of {name} is missing{f': {why}' if why else ''}."), err=True)
-    if found.missing and target.suffix == ".run":
+    if _are_down(found) and target.suffix == ".run":
         click.echo(f"To add it, name that server's store or directory: bloompy incident save {file} DIRECTORY {file}", err=True)
         click.echo(f"Or ask it when it runs again: bloompy incident save --connect HOST:PORT {file} {file}", err=True)
+    for line in _how_to_record(found):
+        click.echo(line, err=True)
     click.echo(f"Open it: bloompy ui {file}" if target.suffix == ".run" else "Open it in a browser.")
+
+
+def _are_down(found: Incident) -> bool:
+    """Whether a server whose recording is missing may have one in its files."""
+    from bloompy.incidents.incident import NOT_RECORDING
+
+    return not all(why.startswith(NOT_RECORDING) for why in found.missing.values())
+
+
+def _how_to_record(found: Incident) -> list[str]:
+    from bloompy.incidents.incident import NOT_RECORDING
+
+    hint = "A server records after a restart without `--set record=0`, if it can write its directory."
+    return [hint] if any(why.startswith(NOT_RECORDING) for why in found.missing.values()) else []
 
 
 def _clock(seconds: float) -> str:

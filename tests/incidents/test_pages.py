@@ -14,6 +14,7 @@ from attrs import evolve
 from click.testing import CliRunner, Result
 
 from bloompy import rule
+from bloompy.base.limits import Limits
 from bloompy.engine.provenance.lacking import why_not
 from bloompy.errors import UsageError
 from bloompy.incidents import Incident, retracing
@@ -189,6 +190,30 @@ def test_the_command_says_whose_recording_is_missing_and_adds_it(lonely: tuple[P
     done = run(file, directory, file)
     assert ("of depot, shop" in done.output, "missing" in done.output) == (True, False)
     assert len(Incident.read(file).windows) == 2
+
+
+def test_the_directory_of_a_local_cluster_stands_for_all_its_servers(tmp_path: Path) -> None:
+    (tmp_path / "inner").mkdir()
+    with trader(tmp_path, "shop") as shop, trader(tmp_path / "inner", "depot") as depot:
+        buy(shop, depot, "tea")
+    assert "of depot, shop" in run(tmp_path, tmp_path / "a.run").output
+
+
+@pytest.mark.parametrize(("size", "why"), [(0, "it is switched off"), (10**6, "it could not write: FileExistsError")])
+def test_the_command_names_a_server_that_does_not_record(tmp_path: Path, size: int, why: str) -> None:
+    (tmp_path / "shop-db.recording").touch()
+    with trader(tmp_path, "shop", limits=Limits(recorded_bytes=size)) as shop:
+        wait_for(lambda: shop.recorder is None or not shop.recorder.state()["on"], "the first write")
+        done = run("--connect", shop.address, tmp_path / "a.run")
+    assert f"shop: it does not record ({why}" in done.output
+    assert ("--set record=0" in done.output, "name its store" in done.output) == (True, False)
+
+
+def test_a_wrong_secret_is_not_taken_for_a_missing_recording(tmp_path: Path) -> None:
+    with trader(tmp_path, "shop", secret="the right one") as shop:
+        done = run("--connect", shop.address, "--secret", "another one", tmp_path / "a.run")
+    assert "does not know the secret" in done.output
+    assert "Error: no server answers, so nothing was saved" in done.output
 
 
 def test_in_a_browser(incident: Incident, lonely: tuple[Path, str, str], tmp_path: Path) -> None:

@@ -6,9 +6,9 @@ import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, NamedTuple, TypeAlias
 
-from bloompy.errors import BloomError, CallTimeout
+from bloompy.errors import BloomError, CallTimeout, UsageError
 from bloompy.explainer.windows import windows_of_node
-from bloompy.incidents.incident import Incident
+from bloompy.incidents.incident import NOT_RECORDING, Incident
 from bloompy.recording.window import Window
 
 _WINDOW_S = 25.0
@@ -57,8 +57,16 @@ async def fetched(servers: Sequence[Server], ask: Ask, since: float, until: floa
 
 
 async def _windows(server: Server, ask: Ask, since: float, until: float) -> list[Window]:
-    began = (await ask(server.address, "who", {"after": str(2**62)}, _WINDOW_S / 5 if server.up else _DOWN_S)).get("began", 0.0)
-    windows = await windows_of_node(lambda question, given: ask(server.address, question, given, _WINDOW_S), since, until)
+    who = await ask(server.address, "who", {"after": str(2**62)}, _WINDOW_S / 5 if server.up else _DOWN_S)
+    began, off = who.get("began", 0.0), (who.get("recording") or {}).get("why")
+    try:
+        windows = await windows_of_node(lambda question, given: ask(server.address, question, given, _WINDOW_S), since, until)
+    except BloomError as error:
+        if not off or isinstance(error, CallTimeout):
+            raise
+        windows = []
+    if off and not windows:
+        raise UsageError(f"{NOT_RECORDING} ({off})")
     for last in windows[-1:]:  # it has just answered, however long ago its last tick was
         last.goes_on |= last.ended is None and last.header.address == server.address and last.header.began > began - 0.1
     return windows
