@@ -10,6 +10,7 @@ import shutil
 import statistics
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Callable
 from contextlib import ExitStack, closing
@@ -75,7 +76,9 @@ async def serve_workers(count: int, master: str) -> None:
 class _Process:
     def __init__(self, *arguments: object) -> None:
         line = [sys.executable, "-m", "benchmarks.page", *map(str, arguments)]
-        self._process = subprocess.Popen(line, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self._recordings = tempfile.TemporaryDirectory()  # nodes that are killed leave theirs behind
+        environment = os.environ | {"TMPDIR": self._recordings.name}
+        self._process = subprocess.Popen(line, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=environment)
 
     def line(self) -> str:
         assert self._process.stdout is not None
@@ -90,6 +93,7 @@ class _Process:
     def close(self) -> None:
         self._process.kill()
         self._process.wait()
+        self._recordings.cleanup()
 
 
 class _Page:

@@ -67,7 +67,7 @@ class Writer:
         self._step = machine.step  # the last tick that was added
         self._next: Header | None = None  # of the file that the next block begins
         self._pieces: Iterator[tuple[str, list[PlainRow]]] | None = None
-        self._checkpoint_bytes = 0
+        self._checkpoint_bytes = self._header_bytes = 0
         self._plan_checkpoint(self._measured_since)
 
     def add(self, notes: list[Note]) -> bool:
@@ -127,7 +127,7 @@ class Writer:
         for piece in pieces:
             if self._veil is not None:
                 piece = piece[0], self._veil.rows(*piece)
-            content = dumps(piece, self._ring.most_bytes // 3 - self._checkpoint_bytes, shared=True)
+            content = dumps(piece, self._room_bytes - self._checkpoint_bytes, shared=True)
             self._checkpoint_bytes += len(content)
             yield block(Kind.ROWS, content)
             if (rows := rows + len(piece[1])) >= PIECE_ROWS or self._checkpoint_bytes >= most_bytes:
@@ -136,9 +136,14 @@ class Writer:
         yield block(Kind.COMPLETE)
 
     @property
+    def _room_bytes(self) -> int:
+        """The most that a checkpoint may take."""
+        return self._ring.most_bytes // 3 - self._header_bytes
+
+    @property
     def _full_bytes(self) -> int:
-        """A file with a large checkpoint gets longer: else the node would write little else."""
-        return min(max(self._file_bytes, 5 * self._checkpoint_bytes), self._ring.most_bytes // 2)
+        """A file with a large header or checkpoint gets longer: else the node would write little else."""
+        return min(max(self._file_bytes, 5 * (self._header_bytes + self._checkpoint_bytes)), self._ring.most_bytes // 2)
 
     def _leave_out(self, why: str, for_s: float, since: float) -> None:
         """Write only times from now on; for so long that the next checkpoint stays within the share, too."""
@@ -152,7 +157,7 @@ class Writer:
         tables = {name: _listed(self._machine.evaluator.read(name)) for name in self._tables}
         sizes = {name: _about_bytes(rows) for name, rows in tables.items()}
         self._checkpoint_s = time.thread_time() - start
-        if sum(sizes.values()) <= self._ring.most_bytes // 3:
+        if sum(sizes.values()) <= self._room_bytes:
             self._plan_file("", now)
             self._pieces = chain(*[_pieces(name, rows, sizes[name]) for name, rows in tables.items() if rows])
         else:
@@ -173,10 +178,17 @@ class Writer:
 
     def _append(self, data: bytes) -> None:
         if self._next is not None:
+            header = self._encoded(self._next)
             self._ring.begin()
-            self._ring.write(MAGIC + block(Kind.HEADER, dumps(self._next.plain())))
-            self._next = None
+            self._ring.write(MAGIC + block(Kind.HEADER, header))
+            self._next, self._header_bytes = None, len(header)
         self._ring.write(data)
+
+    def _encoded(self, header: Header) -> bytes:
+        try:
+            return dumps(header.plain(), self._ring.most_bytes // 3)
+        except TooLarge:
+            raise OSError("its rules and params need more than a third of recorded_bytes") from None
 
 
 def _about_bytes(rows: list[PlainRow] | Pages) -> int:

@@ -11,7 +11,7 @@ from random import Random
 
 import pytest
 
-from bloompy import Bloom, interface, rule, table
+from bloompy import Bloom, interface, param, rule, table
 from bloompy.base.limits import Limits
 from bloompy.engine.tick import Batch
 from bloompy.errors import UsageError
@@ -166,6 +166,20 @@ def test_tables_that_do_not_fit(tmp_path: Path) -> None:
     assert len(node.recorder.state()["gaps"]) == 1
     (window,) = node.tape.windows()
     assert 2_000 < window.header.step < window.ticks[-1].step == 6_000
+
+
+@pytest.mark.parametrize("letters", [20_000, 200_000])
+def test_large_params_neither_exceed_the_limit_nor_begin_a_file_for_each_write(tmp_path: Path, letters: int) -> None:
+    class Labelled(Shelf):
+        label = param("")
+
+    node = Stepped(Labelled(label="x" * letters), tmp_path, SMALL)
+    run(node, 100)
+    assert size(tmp_path) <= 100_000
+    if letters < 100_000:
+        assert [path.name for path in files_of(tmp_path)] == ["00000001.rec"]
+    else:
+        assert "params need more than a third of recorded_bytes" in node.recorder.state()["why"]
 
 
 def test_a_directory_that_somebody_deletes_comes_back(tmp_path: Path) -> None:

@@ -52,7 +52,7 @@ function holdings(one) {
 function countingOffer(one) {
   if (counted === one.id) return h("p", { class: "none" }, "Counting begins in a moment.");
   return [h("div", { class: "acts" }, h("button", { class: "act", "data-key": "act:count", onclick: () => { counted = one.id; refresh(); } }, "Count new rows")),
-    h("p", { class: "none" }, "To begin, the server may stand still for a few tenths of a second. A busy leader can lose its place by that.")];
+    h("p", { class: "none" }, "To begin, the server may stand still for a few tenths of a second. A busy leader can lose its leadership by that.")];
 }
 
 function rowsOf(table) {
