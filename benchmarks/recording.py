@@ -12,10 +12,12 @@ import signal
 import tempfile
 import time
 from pathlib import Path
+from unittest.mock import patch
 
 from benchmarks.measure import Figure, WrongResult, command
 from benchmarks.replicated_log import KEYS, OUTSTANDING, VALUE
-from bloompy.base.limits import LEAST_RECORDED_BYTES, RECORDED_BYTES
+from benchmarks.switched_replica import ONLY_TIMES
+from bloompy.base.limits import RECORDED_BYTES
 from bloompy.recording.tape import Tape
 from bloompy.tools.servers import ProcessServer
 from bloompy_paxos.client import AsyncClient
@@ -23,6 +25,8 @@ from bloompy_paxos.cluster import LocalCluster
 
 TURN_S = 0.5
 GOAL = 1.03
+RING_BYTES = 512_000_000
+"""The log of 128 commands a slot is too large for the default."""
 
 
 class Cluster(LocalCluster):
@@ -70,24 +74,23 @@ async def cost_s(cluster: Cluster, leader: str, outstanding: int, turns: int) ->
     return {on: spent_s[on] / counted[on] for on in counted}
 
 
-def cost_figures(what: str, recorded_bytes: int, small: bool) -> list[Figure]:
-    """The ratios of a cluster whose ring has this size."""
-    found, rows = [], recorded_bytes > LEAST_RECORDED_BYTES
-    os.environ[RECORDED_BYTES] = str(recorded_bytes)
-    with tempfile.TemporaryDirectory() as directory, Cluster(3, directory, processes=True) as cluster:
+def cost_figures(what: str, rows: bool, small: bool) -> list[Figure]:
+    """The ratios of a cluster that records its rows, or only times."""
+    found, variables = [], {RECORDED_BYTES: str(RING_BYTES), ONLY_TIMES: "" if rows else "1"}
+    with patch.dict(os.environ, variables), tempfile.TemporaryDirectory() as directory, Cluster(3, directory, processes=True) as cluster:
         leader = cluster.leader()
         for outstanding in OUTSTANDING[: 1 if small else None]:
             cost = asyncio.run(cost_s(cluster, leader, outstanding, 2 if small else 60))
             found.append(Figure(f"{outstanding} outstanding, {what} / not recording", cost[True] / cost[False], "times", GOAL))
         files = [file for path in Path(directory).rglob("*.recording") for file in Tape(path).files()]
-        if not small and (cluster.leader() != leader or any(bool(file.header.left_out) == rows for file in files)):
+        if not small and (cluster.leader() != leader or not files or any(bool(file.header.left_out) == rows for file in files)):
             raise WrongResult(f"the leader changed, or the replicas were not {what}")
     return found
 
 
 def figures(small: bool = False) -> list[Figure]:
-    found = cost_figures("recording all rows", 512_000_000, small)  # the log of 128 commands a slot is too large for the default
-    return found if small else found + cost_figures("recording only times", LEAST_RECORDED_BYTES, small)
+    found = cost_figures("recording all rows", True, small)
+    return found if small else found + cost_figures("recording only times", False, small)
 
 
 if __name__ == "__main__":

@@ -3,11 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+import math
+import os
 import signal
+import time
 from typing import Any
 
+from bloompy.recording.writer import BUSY
 from bloompy.runtime.driver import Driver
 from bloompy_paxos.commands import paxos
+
+ONLY_TIMES = "BENCHMARK_ONLY_TIMES"
+"""With this environment variable, the replica records as one that is too busy."""
 
 
 def _switchable() -> None:
@@ -18,6 +25,8 @@ def _switchable() -> None:
         recorder, loop = driver.recorder, asyncio.get_running_loop()
         assert recorder is not None
         recorder._writer._share = 1.0  # else it would leave rows out, and seem cheap
+        if os.environ.get(ONLY_TIMES):
+            recorder._writer._leave_out(BUSY, math.inf, time.monotonic())
 
         def switch(on: bool) -> None:
             recorder.flush()
