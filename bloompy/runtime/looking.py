@@ -198,7 +198,8 @@ class Looking:
         if self._explainer.lacks:
             return UsageError(f"the explainer cannot get this node's program: {self._explainer.lacks}", hint=IMPORTABLE)
         why = self._recorder.state()["why"]
-        return UsageError(f"{self._machine.me} does not record its rows now: {why}") if why and not given.get("at") else None
+        hint = 'ask about an earlier moment; "The recording" in the manual says when a node records again'
+        return UsageError(f"{self._machine.me} does not record its rows now: {why}", hint=hint) if why and not given.get("at") else None
 
     @property
     def _keeps_batches(self) -> bool:
