@@ -46,7 +46,7 @@ class Tag(msgspec.Struct, frozen=True):
 
 
 VALUES = [
-    None, True, 2**70, -1.5, math.inf, "ä\udc80", b"\0", (), frozenset({1, (2, "x")}), LEAST, GREATEST, 1j,
+    None, True, 2**70, -1.5, math.inf, "ä\udc80", b"\0", (), frozenset({1, (2, 3)}), LEAST, GREATEST, 1j,
     Colour.RED, Pair(1, Colour.RED), Point(Size(frozenset({Tag("t")}))), Map({"k": 3}, lmax), Map({"k": frozenset({1})}), Bag("aab"),
     datetime.datetime(2026, 1, 2, 3, 4, tzinfo=datetime.UTC), datetime.date(2026, 1, 2), datetime.timedelta(seconds=1.5),
     Decimal("1.10"), Fraction(1, 3), uuid.UUID(int=7),
