@@ -64,10 +64,12 @@ def pytest_runtest_call(item: pytest.Item) -> Iterator[None]:
             while lives.open:
                 lives.check(*lives.open.popleft())
             with RESULTS.open("a", encoding="utf-8") as file:
-                print(json.dumps([item.nodeid, lives.counts, lives.differences]), file=file)
+                file.write(f"{json.dumps([item.nodeid, lives.counts, lives.differences])}\n")
 
 
 def pytest_terminal_summary(terminalreporter: Any) -> None:
+    if hasattr(terminalreporter.config, "workerinput"):
+        return
     total = Counter[str]()
     for test, counts, differences in map(json.loads, RESULTS.read_text(encoding="utf-8").splitlines() if RESULTS.exists() else ()):
         total.update(counts, differences=len(differences))
