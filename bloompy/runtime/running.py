@@ -43,7 +43,12 @@ def run_until_signal(server: AbstractAsyncContextManager[T], started: Callable[[
             loop.call_later(_SETTLED_S, gc.freeze)
             await stop.wait()
 
-    run(serve())
+    before = {number: signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM)}
+    try:
+        run(serve())
+    finally:  # uvloop leaves its handlers in place, which then swallow Ctrl-C
+        for number, handler in before.items():
+            signal.signal(number, signal.SIG_DFL if handler is None else handler)
 
 
 def _in_loop() -> bool:

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from bloompy import Bloom, Node
 from bloompy.runtime.interrupts import held_interrupts, let_interrupts_through
 from bloompy.tools.servers import wait_for
 
@@ -92,6 +93,18 @@ def test_signals_wait_until_they_are_let_through() -> None:
     assert (steps, ended.value.code) == (["after the signal", "to the end"], 143)
     assert (signal.getsignal(signal.SIGINT), signal.getsignal(signal.SIGTERM)) == before
     let_interrupts_through()  # nothing is held
+
+
+def test_a_node_that_has_run_gives_the_signals_back() -> None:
+    def own(number: int, frame: object) -> None:
+        pass
+
+    before = signal.getsignal(signal.SIGINT), signal.signal(signal.SIGTERM, own)
+    try:
+        Node(Bloom()).run(lambda node: signal.raise_signal(signal.SIGTERM))
+        assert (signal.getsignal(signal.SIGINT), signal.getsignal(signal.SIGTERM)) == (before[0], own)
+    finally:
+        signal.signal(signal.SIGTERM, before[1])
 
 
 def test_other_threads_hold_nothing_back() -> None:
