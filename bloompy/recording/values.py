@@ -47,23 +47,26 @@ class TooLarge(Exception):
     """A value needs more bytes than it may have."""
 
 
-def dumps(value: Any, most_bytes: int = sys.maxsize, shared: bool = False) -> bytes:
-    """A value as bytes.
-
-    Args:
-        value: any.
-        most_bytes: it raises TooLarge as soon as there are more.
-        shared: write an object only once, however often it occurs. A value in a message is often in several tables, too.
-    """
+def dumps(value: Any, most_bytes: int = sys.maxsize) -> bytes:
+    """A value as bytes, with each object only once. Raises TooLarge as soon as there are more than `most_bytes`."""
     sink = _Sink(most_bytes)
-    writer = _Writer(sink, 5)
-    writer.fast = not shared
-    writer.dump(value)
+    _Writer(sink, 5).dump(value)  # not with `fast`, which fails for some values with more than 50 frozensets
     return b"".join(sink.parts)
 
 
+def spelled(value: Any) -> str:
+    """A text that is the same for equal values of one class, in every process."""
+    if type(value) in (tuple, frozenset):
+        parts = [*map(spelled, value)]
+        return f"({','.join(parts)})" if type(value) is tuple else f"{{{','.join(sorted(parts))}}}"
+    if type(value) in (type(None), bool, int, float, str, bytes):
+        return ascii(value)
+    kind, cls, state = _parts(value)
+    return f"{kind} {cls.__qualname__} {spelled(state)}"
+
+
 class Lists:
-    """Lists, written one after the other as by `dumps(…, shared=True)`, but in half the time for a short one."""
+    """Lists, written one after the other as by `dumps`, but in half the time for a short one."""
 
     def __init__(self) -> None:
         self.file = io.BytesIO()

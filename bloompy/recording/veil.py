@@ -21,7 +21,7 @@ from bloompy.lattices import GREATEST, LEAST, Bag, Map
 from bloompy.program import Bloom
 from bloompy.recording.header import Header
 from bloompy.recording.notes import CAME, ENDED, FAILED, TICK, WENT, Note
-from bloompy.recording.values import dumps
+from bloompy.recording.values import spelled
 from bloompy.schema import Key, PlainRow
 
 _OWN_KEY = os.urandom(32)
@@ -159,7 +159,7 @@ class Veil:
             return Map.made({self._hash(key): self._hash(one) for key, one in value.items()}, value.of)
         if isinstance(value, Bag):
             return Bag({self._hash(one): count for one, count in value.counts().items()})
-        return f"private:{self._digest(b'o', dumps(value)).hex()}"
+        return f"private:{self._digest(b'o', spelled(value).encode()).hex()}"
 
     def _digest(self, kind: bytes, data: bytes) -> bytes:
         return blake2b(data, key=self._key, person=kind, digest_size=12).digest()

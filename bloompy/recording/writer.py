@@ -127,7 +127,7 @@ class Writer:
         for piece in pieces:
             if self._veil is not None:
                 piece = piece[0], self._veil.rows(*piece)
-            content = dumps(piece, self._room_bytes - self._checkpoint_bytes, shared=True)
+            content = dumps(piece, self._room_bytes - self._checkpoint_bytes)
             self._checkpoint_bytes += len(content)
             yield block(Kind.ROWS, content)
             if (rows := rows + len(piece[1])) >= PIECE_ROWS or self._checkpoint_bytes >= most_bytes:
@@ -194,7 +194,7 @@ class Writer:
 def _about_bytes(rows: list[PlainRow] | Pages) -> int:
     every = len(rows) // SAMPLE_ROWS + 1
     sample = rows.rows_at(range(0, len(rows), every)) if isinstance(rows, Pages) else rows[::every]
-    return len(dumps(sample, shared=True)) * len(rows) // len(sample) if sample else 0
+    return len(dumps(sample)) * len(rows) // len(sample) if sample else 0
 
 
 def _listed(rows: Mapping[Key, PlainRow]) -> list[PlainRow] | Pages:

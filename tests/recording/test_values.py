@@ -19,7 +19,7 @@ import pytest
 
 from bloompy.errors import WireError
 from bloompy.lattices import GREATEST, LEAST, Bag, Map, lmax
-from bloompy.recording.values import Foreign, TooLarge, dumps, loads
+from bloompy.recording.values import Foreign, TooLarge, dumps, loads, spelled
 
 
 class Colour(enum.IntEnum):
@@ -59,6 +59,17 @@ def test_a_value_comes_back(value: Any) -> None:
     assert (key, found, type(found), repr(found)) == (value, value, type(value), repr(value))
 
 
+def test_many_values_of_each_kind_come_back() -> None:
+    many = [[(value, frozenset({number})) for value in VALUES] for number in range(100)]
+    assert loads(dumps(many)) == many
+
+
+def test_equal_values_are_spelled_alike_and_others_not() -> None:
+    text = "".join(["a", "b"])
+    assert spelled(Point((text, text, frozenset({0, 8})))) == spelled(Point(("ab", "a" + text[1], frozenset({8, 0}))))
+    assert len({spelled(value) for value in VALUES}) == len(VALUES)
+
+
 def test_values_of_unknown_classes_stay_equal_and_apart() -> None:
     @dataclasses.dataclass(frozen=True)
     class Local:
@@ -88,4 +99,4 @@ def test_a_class_of_another_kind_is_not_called(kind: str, tmp_path: Path) -> Non
 
 def test_too_many_bytes() -> None:
     with pytest.raises(TooLarge):
-        dumps([b"x" * 1000] * 1000, 100_000)
+        dumps([b"%1000d" % number for number in range(1000)], 100_000)

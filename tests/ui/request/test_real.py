@@ -140,7 +140,7 @@ def test_commands_in_a_batch_wait_for_the_disk_of_a_follower() -> None:
             disk.delay_s = 0.0
         requests = recorded(members, since)
     for no in range(4):
-        told = told_of(requests, f"put k{no}")
+        told = requests.told(next(one for one in requests.served if one.text == f"put k{no}"))  # a later answer is to a forwarded copy
         assert channels(told)[-3:] == ["log.p2a", "log.p2b", "reply"]
         assert within_s(told, "disk") >= 0.29
 
