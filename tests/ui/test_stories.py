@@ -228,6 +228,19 @@ def test_a_page_that_is_opened_later_finds_what_the_others_noted(scene: Scene) -
     ]
 
 
+def test_a_server_that_was_seen_after_its_connections_ended_was_not_down_all_the_time(scene: Scene) -> None:
+    scene.n1.saw("hung up", scene.d1, 700)
+    scene.n1.saw("missed", scene.d1, 783, seen=780)  # it ran again, was stopped, and was killed when n1 had given it up
+    scene.start("d1", port=2, began=787)
+    del scene.all["d1:1"]
+    scene.look(1)
+    assert scene.told() == [
+        "d1 closed its connections. Nobody saw whether its process ended.",
+        "d1 went down. This is when it last answered; nobody saw it end.",
+        "d1 is back.",
+    ]
+
+
 def test_leaders_change_without_any_outage_and_groups_are_told_apart(scene: Scene) -> None:
     other = scene.start("n9", began=0.0)
     other.fellows = frozenset(["n9:1"])
@@ -249,7 +262,7 @@ def test_a_new_process_is_asked_for_all_its_notes_whatever_its_predecessor_had_t
     scene.look(1)
     scene.start("d1").note("still", 1_006.1, 1_007.3, cpu_s=0.0, disk_s=1.1)
     scene.look(2)
-    assert scene.told()[-1] == "d1 stood still for 1.2 s. It waited for its disk."
+    assert scene.told()[-1] == "d1 stood still for 1.2 s. It was in the middle of a write to its disk."
 
 
 def test_a_late_first_answer_does_not_move_a_start() -> None:

@@ -187,7 +187,11 @@ class Claims:
     def used_nothing(self) -> bool | None:
         return self._was_stopped() or None
 
-    @says("It was busy computing|It waited for its disk")
+    @says("It was in the middle of a write to its disk")
+    def was_writing(self) -> None:
+        """A signal may stop a process anywhere, and the log does not say where."""
+
+    @says("It was busy computing")
     def used_something(self) -> bool | None:
         return False if self._was_stopped() else None
 

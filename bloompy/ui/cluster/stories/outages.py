@@ -120,23 +120,23 @@ def _ends(server: Server, seen: Seen, life: Life | None, back: Life | None) -> I
     after, before = life.heard - _CLOCKS_S if life else -math.inf, back.began + _CLOCKS_S if back else math.inf
     own = [{"at": life.lost}] if life and life.lost else []
     ends = _together([note for note in (*seen.hung_up, *own) if after <= note["at"] <= before])
-    until = back.began if back else None
+    # Nobody notes the end of a connection of a server that is already missed. So a later sign of life is that of another process.
+    alive_after = ends[-1][0] + _TOGETHER_S if ends else after
+    signs = [note["seen"] for note in seen.missed if alive_after <= note["seen"] <= before]
+    unseen = [max([*signs, life.heard] if life else signs)] if signs or (life is not None and not ends) else []
+    times = [*(at for at, _ in ends), *unseen, back.began if back else None]
     for number, (at, led) in enumerate(ends):
+        is_last, until = number == len(ends) - 1 and not unseen, times[number + 1]
         if number == 0 and life is not None:
             silent_s = at - life.silent if life.silent is not None else 0.0
             outage = Outage(server, "down", at, until, str(life.own_began), life, silent_s=silent_s)
         else:
-            is_last = number == len(ends) - 1
             outage = Outage(server, "down" if is_last else "hung up", at, until if is_last else at, f"{at:.0f}", led=led)
-        if number == len(ends) - 1:
-            outage.back = back
-        elif outage.until != at:
-            outage.until = ends[number + 1][0]
+        outage.back = back if is_last else None
         yield outage
-    signs = [note["seen"] for note in seen.missed if after <= note["seen"] <= before]
-    if not ends and (life is not None or signs):
-        at = max([*signs, life.heard] if life else signs)
-        yield Outage(server, "down", at, until, str(life.own_began) if life else f"{at:.0f}", life, timed=False, back=back)
+    for at in unseen:
+        last = None if ends else life
+        yield Outage(server, "down", at, times[-1], str(last.own_began) if last else f"{at:.0f}", last, timed=False, back=back)
 
 
 def _of_stranger(server: Server, seen: Seen, refused: Container[str]) -> Iterator[Outage]:

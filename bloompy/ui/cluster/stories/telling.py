@@ -227,7 +227,7 @@ def _named(servers: list[Server]) -> list[str]:
 def _used(note: Note, length_s: float) -> list[str]:
     """What a process did while it stood still, if it did one thing nearly all the time."""
     if note["disk_s"] >= 0.75 * length_s:
-        return ["It waited for its disk"]
+        return ["It was in the middle of a write to its disk"]  # which may be slow; or somebody stopped the process just then
     if note["cpu_s"] >= 0.75 * length_s:
         return ["It was busy computing"]
     return ["It used almost no processor time"] if note["cpu_s"] + note["disk_s"] <= 0.1 * length_s else []
