@@ -125,8 +125,9 @@ async def question_leader(cluster: LocalCluster, questions: int, load_s: float) 
 
 
 def leader_figures(small: bool) -> list[Figure]:
+    """With the default `recorded_share`, a leader under this load would leave its rows out, and have nothing to explain."""
     count = 5 if small else 100
-    with tempfile.TemporaryDirectory() as directory, LocalCluster(3, directory, processes=True) as cluster:
+    with tempfile.TemporaryDirectory() as directory, LocalCluster(3, directory, processes=True, recorded_share=1) as cluster:
         found = asyncio.run(question_leader(cluster, count, 0.0 if small else 10.0))
     return [
         Figure(f"a leader under load: new ballots during {count} questions", found.changes, "ballots", 0),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 from typing import Any
 
 from attrs import field, frozen, validators
@@ -14,6 +15,8 @@ def _at_least_one(default: float) -> Any:
 
 RECORDED_BYTES = "BLOOMPY_RECORDED_BYTES"
 """The environment variable that sets the default of `Limits.recorded_bytes`, for a process and those that it starts."""
+RECORDED_SHARE = "BLOOMPY_RECORDED_SHARE"
+"""The same for `Limits.recorded_share`."""
 LEAST_RECORDED_BYTES = 100_000
 
 
@@ -23,6 +26,14 @@ def _recorded_bytes() -> int:
     if size != 0 and size < LEAST_RECORDED_BYTES:
         raise ValueError(f"{RECORDED_BYTES}={text}: give a whole number of bytes, at least {LEAST_RECORDED_BYTES}, or 0 for no recording")
     return size
+
+
+def _recorded_share() -> float:
+    text = os.environ.get(RECORDED_SHARE) or "0.03"
+    with suppress(ValueError):
+        if 0 < float(text) <= 1:
+            return float(text)
+    raise ValueError(f"{RECORDED_SHARE}={text}: give a share of a core, above 0 and at most 1, such as 0.2")
 
 
 def _room_for_files(limits: Any, attribute: Any, value: int) -> None:
@@ -54,7 +65,7 @@ class Limits:
         recorded_bytes: the most bytes in the files of the node's recording; by default 64 MB, or what `BLOOMPY_RECORDED_BYTES` says. With
             0, it records nothing.
         recorded_share: the share of a core that writing the recording may take. If it takes more for ten seconds, the node records only
-            times for a while, and no rows.
+            times for a while, and no rows. By default 0.03, or what `BLOOMPY_RECORDED_SHARE` says.
     """
 
     frame_bytes: int = _at_least_one(16 * 1024 * 1024)
@@ -71,4 +82,4 @@ class Limits:
     linger_s: float = field(default=0.0, validator=validators.ge(0))
     idle_linger_s: float = field(default=0.0, validator=validators.ge(0))
     recorded_bytes: int = field(factory=_recorded_bytes, validator=_room_for_files)
-    recorded_share: float = field(default=0.03, validator=validators.gt(0))
+    recorded_share: float = field(factory=_recorded_share, validator=validators.gt(0))

@@ -49,7 +49,8 @@ class _Lazy(Commands):
         return command
 
     def invoke(self, context: click.Context) -> Any:
-        if os.environ.get("BLOOMPY_RECORDED_BYTES"):  # no option checks it, and modules of commands make `Limits` when they are imported
+        # No option checks these variables, and modules of commands make `Limits` when they are imported.
+        if os.environ.get("BLOOMPY_RECORDED_BYTES") or os.environ.get("BLOOMPY_RECORDED_SHARE"):
             try:
                 importlib.import_module("bloompy.base.limits").Limits()
             except ValueError as error:

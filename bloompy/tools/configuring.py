@@ -9,7 +9,7 @@ import click
 from attrs import asdict, frozen
 
 from bloompy.base.display import closest, printable
-from bloompy.base.limits import RECORDED_BYTES
+from bloompy.base.limits import RECORDED_BYTES, RECORDED_SHARE
 from bloompy.tools.configuration import (
     Configuration,
     ConfigurationError,
@@ -147,7 +147,7 @@ def _files(configuration: Configuration) -> str:
 
 def _warn_of_others(main: click.Command) -> None:
     """Variables that look like ours and are not."""
-    known = _variables(main) | {RECORDED_BYTES}
+    known = _variables(main) | {RECORDED_BYTES, RECORDED_SHARE}
     for name in sorted(os.environ):
         if name.startswith("BLOOMPY_") and name not in known:
             close = closest(name, known)

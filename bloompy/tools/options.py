@@ -155,7 +155,7 @@ _POSITIONS = {"1": True, "true": True, "on": True, "yes": True, "0": False, "fal
 def settings_option(about: str) -> Decorator:
     """The option --set NAME=VALUE, which may be given many times: a dictionary with ints, floats and strings, and bools for `SWITCHES`.
 
-    `record` and `recorded_bytes` are not in it. They apply to all nodes of the command, also in processes that it starts.
+    `record`, `recorded_bytes` and `recorded_share` are not in it. They apply to all nodes of the command, also in processes that it starts.
     """
 
     def parse(context: click.Context, parameter: click.Parameter, given: tuple[str, ...]) -> dict[str, Any]:
@@ -164,6 +164,8 @@ def settings_option(about: str) -> Decorator:
         size = size if settings.pop("record", True) else 0
         if size is not None:
             _record(context, size)
+        if "recorded_share" in settings:
+            _share(context, settings.pop("recorded_share"))
         return settings
 
     about += " record=0 switches the recording off."
@@ -175,8 +177,20 @@ def _record(context: click.Context, size: Any) -> None:
 
     if not isinstance(size, int) or size != 0 and size < LEAST_RECORDED_BYTES:
         raise click.UsageError(f"--set recorded_bytes={size}: give a whole number of bytes, at least {LEAST_RECORDED_BYTES}")
-    before, os.environ[RECORDED_BYTES] = os.environ.get(RECORDED_BYTES, ""), str(size)
-    context.call_on_close(lambda: os.environ.update({RECORDED_BYTES: before}))
+    _export(context, RECORDED_BYTES, size)
+
+
+def _share(context: click.Context, share: Any) -> None:
+    from bloompy.base.limits import RECORDED_SHARE
+
+    if isinstance(share, str) or not 0 < share <= 1:
+        raise click.UsageError(f"--set recorded_share={share}: give a share of a core, above 0 and at most 1, such as 0.2")
+    _export(context, RECORDED_SHARE, share)
+
+
+def _export(context: click.Context, variable: str, value: Any) -> None:
+    before, os.environ[variable] = os.environ.get(variable, ""), str(value)
+    context.call_on_close(lambda: os.environ.update({variable: before}))
 
 
 def _setting(text: str) -> tuple[str, Any]:

@@ -20,7 +20,7 @@ from typing import Any
 
 from anyio import to_thread
 
-from bloompy.base.limits import RECORDED_BYTES
+from bloompy.base.limits import RECORDED_BYTES, RECORDED_SHARE
 from bloompy.runtime.blocking import LoopThread
 from bloompy.runtime.interrupts import let_interrupts_through
 from bloompy.tools.private import private_directory
@@ -31,7 +31,7 @@ _HOST, _PORTS = "127.0.0.1", (20_000, 32_000)
 _START_S = 60.0
 _STOP_S = 10.0
 _LINES_TOLD = 15
-_FOR_ALL = ("BLOOMPY_LOG_FORMAT", "BLOOMPY_LOG_LEVEL", RECORDED_BYTES)
+_FOR_ALL = ("BLOOMPY_LOG_FORMAT", "BLOOMPY_LOG_LEVEL", RECORDED_BYTES, RECORDED_SHARE)
 
 
 class ThreadServer:

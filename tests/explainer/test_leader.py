@@ -15,7 +15,7 @@ from bloompy_paxos.cluster import LocalCluster
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="it reads the clocks of other processes")
 def test_a_leader_under_load_answers_100_questions_and_keeps_its_ballot(tmp_path: Path) -> None:
-    with LocalCluster(3, tmp_path, processes=True) as cluster:
+    with LocalCluster(3, tmp_path, processes=True, recorded_share=1) as cluster:
         found = asyncio.run(question_leader(cluster, 100, load_s=3.0))
     assert found.changes == 0
     assert found.rate > 0

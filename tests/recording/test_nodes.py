@@ -128,6 +128,18 @@ def test_the_size_is_a_known_variable() -> None:
     assert "RECORDED_BYTES" not in CliRunner().invoke(main, ["config"], env={"BLOOMPY_RECORDED_BYTES": "0"}, catch_exceptions=False).output
 
 
+def test_a_command_sets_the_share_of_its_nodes() -> None:
+    @click.command()
+    @settings_option("")
+    def serve(settings: dict[str, int]) -> None:
+        print(Limits().recorded_share, settings)
+
+    assert CliRunner().invoke(serve, ["--set", "recorded_share=0.5"]).output == "0.5 {}\n"
+    assert CliRunner().invoke(serve, []).output == "0.03 {}\n"
+    for wrong in ("0", "20", "20%", "nan"):
+        assert "at most 1" in CliRunner().invoke(serve, ["--set", f"recorded_share={wrong}"]).output
+
+
 def test_a_leader_that_is_killed_while_it_writes(tmp_path: Path) -> None:
     with LocalCluster(1, tmp_path, processes=True) as cluster, cluster.client(timeout_s=2) as client:
 
