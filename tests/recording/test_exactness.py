@@ -25,6 +25,9 @@ from bloompy_paxos.protocol import Service
 from tests.random.campaign import case
 from tests.recording.recorded import Stepped, check_replays, simulations_record
 
+ENDLESS = {("growing", 223)}
+"""Its second tick doubles a negative `lmin` for ever, under every evaluator."""
+
 
 def one_nan(value: Any) -> Any:
     """Rows with a NaN are equal only if it is the same object."""
@@ -66,7 +69,7 @@ def random_run(seed: int, family: str, directory: Path, evaluator: str) -> Count
 @pytest.mark.parametrize("family", ["programs", "views", "growing"])
 def test_random_programs_go_on_from_any_tick(family: str, seeds: range, tmp_path: Path) -> None:
     counts = Counter[str]()
-    for seed in seeds:
+    for seed in (one for one in seeds if (family, one) not in ENDLESS):
         counts += random_run(seed, family, tmp_path / str(seed), "naive" if seed % 5 == 4 else "codegen")
     assert counts["ticks"] > 100
 
