@@ -82,4 +82,4 @@ class Limits:
     linger_s: float = field(default=0.0, validator=validators.ge(0))
     idle_linger_s: float = field(default=0.0, validator=validators.ge(0))
     recorded_bytes: int = field(factory=_recorded_bytes, validator=_room_for_files)
-    recorded_share: float = field(factory=_recorded_share, validator=validators.gt(0))
+    recorded_share: float = field(factory=_recorded_share, validator=validators.gt(0.0))

@@ -31,7 +31,7 @@ pytestmark = pytest.mark.anyio
 async def test_the_first_question_starts_it_and_the_end_of_the_node_ends_it(caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.INFO, "bloompy.node")
     shop, random = Shop(), Random(1)
-    names = {random.randbytes(50_000).hex() for _ in range(15)}
+    names = {random.randbytes(50_000).hex() for _ in range(25)}
     async with Node(shop, "127.0.0.1:0") as node, asking(node.address) as ask:
         shop.stock.insert(*((name, 1) for name in names))
         await until(lambda: len(shop.stock) == len(names))
