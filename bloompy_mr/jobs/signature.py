@@ -49,8 +49,10 @@ def is_forged(secret: bytes, code: bytes, settings: bytes, signature: bytes) -> 
     return not isinstance(secret, Withheld) and not is_signed(secret, code, settings, signature)
 
 
-def refusal(settings: bytes, maps: int, reduces: int, hosts: tuple[tuple[str, ...], ...]) -> str:
-    """Why a JobTracker does not take a submission that is signed; "" if it does."""
+def refusal(forged: bool, settings: bytes, maps: int, reduces: int, hosts: tuple[tuple[str, ...], ...]) -> str:
+    """Why a JobTracker does not take a submission; "" if it does. It reads the settings only if they are signed."""
+    if forged:
+        return "the job is not signed with this cluster's secret"
     found = terms_of(settings)
     if (len(found.splits), found.reduces, len(hosts)) != (maps, reduces, maps):
         return "the numbers of tasks do not match the signed settings"

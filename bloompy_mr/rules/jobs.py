@@ -45,9 +45,8 @@ class Jobs(Relations):
     @rule
     def submission_of_jobs(self) -> None:
         self.forged <= (row(s) for s in self.submit if is_forged(self.secret, s.code, s.settings, s.signature))
-        self.refused <= (row(f, error="the job is not signed with this cluster's secret") for f in self.forged)
-        self.refused <= (row(s, error=error) for s in self.submit if s not in self.forged
-                         for error in [refusal(s.settings, s.maps, s.reduces, s.hosts)] if error)
+        self.refused <= (row(s, error=error) for s in self.submit
+                         for error in [refusal(s in self.forged, s.settings, s.maps, s.reduces, s.hosts)] if error)
         self.wanted <= (row(s, output=x.output, early=x.early, run=x.run, fills=x.fills) for s in self.submit
                         if s not in self.submission and s not in self.refused for x in [terms_of(s.settings)])
         self.contested <= (row(w, jobid=agg.min(d.jobid)) for w in self.wanted for d in self.destination(output=w.output)

@@ -38,13 +38,11 @@ class JobTracker(FcfsJobTracker, LateForShortJobs, Reasons):
         launch_s: an attempt fails if its TaskTracker has not started it after this time. Such a TaskTracker can send, but not receive.
         expiry_s, check_s: a TaskTracker is lost after `expiry_s` without a heartbeat. The JobTracker checks that every `check_s`.
         remember_s: how long the cluster page shows a lost TaskTracker.
-        retire_s, keep_jobs: the JobTracker forgets the tasks of a finished job after `retire_s`, and the job itself after `keep_jobs` newer
-            ones.
+        retire_s, keep_jobs: the JobTracker forgets a finished job's tasks after `retire_s`, and the job after `keep_jobs` newer jobs.
         slow_start: the share of the map tasks that must be done before reduce tasks start.
         commit_slots: how many jobs can publish their output at once on one TaskTracker, in addition to its map and reduce slots.
         ahead_s: if the tasks of a job finish within this time, a slot gets several of them at once. With 0, it gets one at a time.
-        speculative_lag_s: how long an attempt must run before it can count as slow. With None, it is the time that half of the job's tasks
-            of this kind took.
+        speculative_lag_s: how long an attempt must run before it counts as slow. None: the median time of the job's tasks of its kind.
         slow_task_percentile, slow_node_percentile, speculative_cap: the parameters of LATE. The cap is a share of all slots of a kind.
         count_finished: whether to compare attempts with finished ones, too. The published LATE does not.
     """

@@ -1,8 +1,7 @@
 """Speculation as Hadoop had it before LATE (described in Zaharia et al., OSDI'08 §2.2).
 
 A task is a straggler if it has run for a minute, and its progress is 0.2 below the average of its job's tasks of that kind. A tracker
-that has nothing else to do gets one straggler with each heartbeat: the first of the first job. Nothing checks that this tracker is fast,
-and there is no cap.
+that has nothing else to do gets one straggler with each heartbeat: the first of the first job. That tracker may be slow. There is no cap.
 """
 
 from __future__ import annotations

@@ -262,7 +262,7 @@ def test_functions_of_another_python_are_refused_and_not_loaded(monkeypatch: pyt
         jobfile.load(own, b"secret")
     jobfile.load(imported, b"secret")
     for job, refused in ((own, True), (imported, False)):
-        why = refusal(job.settings, 1, jobfile.settings_of(job.settings).reduces, ((),))
+        why = refusal(False, job.settings, 1, jobfile.settings_of(job.settings).reduces, ((),))
         assert bool(re.search(both, why)) == refused
 
 
