@@ -57,7 +57,7 @@ def incident() -> None:
 @click.argument("sources", metavar="[SOURCE]...", nargs=-1, type=click.Path(path_type=Path))
 @click.argument("target", metavar="FILE", type=click.Path(path_type=Path))
 @click.option("--connect", "addresses", multiple=True, metavar="HOST:PORT", help="A node of the running cluster; it knows the others.")
-@click.option("--last", "last_s", type=click.FloatRange(0, min_open=True), metavar="N", help="Save the last N seconds.  [default: 30]")
+@click.option("--last-s", "--last", type=click.FloatRange(0, min_open=True), metavar="SECONDS", help="How many seconds.  [default: 30]")
 @click.option("--since", type=_Time(), help="Begin at this time, such as 14:03:10 or 2025-03-01T14:03:10.")
 @click.option("--until", type=_Time(), help="End at this time.  [default: now, or the end of the recordings]")
 @click.option("--hide-values", is_flag=True, help="Write a page, FILE.html, with names such as text7 in place of all values.")

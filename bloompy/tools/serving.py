@@ -45,7 +45,7 @@ def serving_options(command: Callable[..., Any]) -> Callable[..., Any]:
 
     path = click.Path(exists=True, dir_okay=False, path_type=Path)
     for option in reversed([  # help shows them in this order
-        click.option("--name", default="", envvar="BLOOMPY_SERVER_NAME", callback=_checked, help=_NAME),
+        click.option("--server-name", "--name", "name", default="", callback=_checked, help=_NAME),  # BLOOMPY_NAME is for `fs find`
         click.option("--web", metavar="HOST:PORT", help="Serve /metrics, /health, the cluster's page and, for files, WebHDFS here."),
         click.option("--web-secret-file", type=path, help="A file with the password for --web.  [default: the secret]"),
         click.option("--log-format", type=click.Choice(FORMS), default="text", show_default=True, help="Lines for people, or JSON."),

@@ -38,8 +38,7 @@ def test_every_command_has_help(name: str) -> None:
     if not any("-h" in one.opts for one in command.params):
         assert run(*path, "-h").output == shown.output
     for option in options_of(command):
-        own = "SERVER_" if name_of(option) == "name" and any("--log-level" in one.opts for one in command.params) else ""
-        assert option.envvar == f"BLOOMPY_{own}{name_of(option).upper()}"  # BLOOMPY_NAME is the pattern of `fs find`
+        assert option.envvar == f"BLOOMPY_{name_of(option).upper()}"
         assert option.is_flag or option.envvar in shown.output
         assert option.help, f"{option.opts} has no help"
         assert option.metavar != "SECONDS" or name_of(option).endswith("_s"), f"{option.opts} does not say by its name that it is seconds"
