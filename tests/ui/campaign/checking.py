@@ -188,8 +188,9 @@ class Claims:
         return self._was_stopped() or None
 
     @says("It was in the middle of a write to its disk")
-    def was_writing(self) -> None:
-        """A signal may stop a process anywhere, and the log does not say where."""
+    def was_writing(self) -> bool | None:
+        """A signal may stop a NameNode anywhere, and the log does not say where. The node of a DataNode has no store to write to."""
+        return None if self.server.startswith("namenode") else False
 
     @says("It was busy computing")
     def used_something(self) -> bool | None:
