@@ -55,17 +55,11 @@ def explain_node(place: str | None, question: Question, secret: bytes | None, as
 
 def recording_at(path: Path) -> Path:
     """The directory of a recording, from itself, the store beside it, or the directory that has it. Raises UsageError."""
-    from bloompy.recording.ring import beside, files_of
+    from bloompy.incidents.collecting import tapes_at
 
-    for one in (path, beside(path), path / "recording"):
-        if one.is_dir() and files_of(one):
-            return one
-    found = sorted({one.parent for depth in ("*", "*/*") for one in path.glob(f"{depth}/*.rec") if files_of(one.parent)})
+    found = [tape.directory for tape in tapes_at(path)]
     if len(found) > 1:
         raise UsageError(f"{path} has the recordings of {len(found)} nodes", hint=f"name one: {', '.join(map(str, found[:8]))}")
-    if not found:
-        hint = "name the store of a node, its data directory, or the directory with its .rec files"
-        raise UsageError(f"there is no recording in or beside {path}" if path.exists() else f"{path} does not exist", hint=hint)
     return found[0]
 
 
