@@ -8,10 +8,13 @@ import sys
 from types import FunctionType
 from typing import Any, NamedTuple
 
+from attrs import evolve
+
 from bloompy.errors import UsageError
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.header import Header
 from bloompy.recording.origin import class_from, has_name, origin_of
+from bloompy.recording.replaying import instance_of
 from bloompy.recording.values import is_whole
 
 
@@ -31,16 +34,8 @@ class Made(NamedTuple):
 
     def for_life(self, header: Header, present: bool) -> Bloom:
         """A new instance for a recorded life. An earlier one had its own parameters, and private ones are hashes like the rows."""
-        known = self.cls.program_ir.parameters
-        recorded = {name: one for name, one in header.parameters.items() if name in known and is_whole(one)}
-        taken = {name: one for name, one in recorded.items() if not present or name in header.private}
-        return Made(self.cls, self.parameters | taken).instance(header.address)
-
-    def instance(self, address: str) -> Bloom:
-        """A new one. The class's own `__init__` does not run: nobody knows its arguments, and rules read only parameters."""
-        program = object.__new__(self.cls)
-        Bloom.__init__(program, address, **self.parameters)
-        return program
+        taken = {name: one for name, one in header.parameters.items() if is_whole(one) and (not present or name in header.private)}
+        return instance_of(self.cls, evolve(header, parameters=self.parameters | taken))
 
 
 class NotPortable(Exception):

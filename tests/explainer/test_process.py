@@ -20,6 +20,7 @@ from bloompy.errors import UsageError
 from bloompy.explainer import child, explainer, windows
 from bloompy.explainer.programs import Made, NotPortable, packed, unpacked
 from bloompy.explainer.windows import windows_of_node
+from bloompy.recording.header import Header
 from bloompy.stages import staged, traced
 from bloompy_mr.policies import make_jobtracker
 from tests.explainer.asked import Shop, asking, exists, process_of
@@ -93,7 +94,7 @@ def test_classes_that_functions_join_need_no_fork() -> None:
         again = unpacked(packed(made))
         assert again.parameters == made.parameters
         assert again.cls.program_ir == made.cls.program_ir
-        assert again.instance("a")._machine.environment.parameters == program._machine.environment.parameters
+        assert again.for_life(Header.of(program), present=True)._machine.environment.parameters == program._machine.environment.parameters
 
     class Local(Shop):
         limit = 3
