@@ -37,6 +37,7 @@ def send(link: socket.socket, value: Any) -> None:
 
 def receive(link: socket.socket) -> Any:
     """The next value. Raises EOFError or OSError if the other end has gone, and TimeoutError after the socket's timeout."""
+    # Only the node and its own child have an end of this connection, so nobody else can write the pickle.
     return pickle.loads(_exactly(link, _LENGTH.unpack(_exactly(link, _LENGTH.size))[0]))
 
 

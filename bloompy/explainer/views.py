@@ -56,7 +56,7 @@ class Views:
                     self._resume(step)
             except UsageError:
                 raise
-            except Exception as error:
+            except Exception as error:  # rules may raise anything
                 raise UsageError(f"tick {step} fails when it runs again: {type(error).__name__}: {error}", hint=IMPURE) from None
         assert self._evaluator is not None
         return self._evaluator

@@ -77,7 +77,7 @@ class Rerun:
         tick, held = self._window.ticks[0], self._window.tables_after(first.step)
         try:
             self._evaluator.resume(first)
-        except Exception as error:
+        except Exception as error:  # rules may raise anything, and the report names it
             return Deviation(tick, error=error)
         now = {name: self._evaluator.read(name) for name in sorted(self._tables)}
         more = {name: [row for key, row in rows.items() if key not in held[name]] for name, rows in now.items()}
@@ -87,7 +87,7 @@ class Rerun:
         self._has_failed = isinstance(recorded, Failure)
         try:
             tick = self._evaluator.tick(recorded.batch)
-        except Exception as error:
+        except Exception as error:  # rules may raise anything, and the report names it
             if isinstance(recorded, Failure) and recorded.error.startswith(f"{type(error).__name__}:"):
                 self.failed.append(recorded)
                 return None

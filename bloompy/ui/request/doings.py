@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections import Counter
+from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import pairwise
 from statistics import median
@@ -52,13 +52,13 @@ class Doings:
             before, tick = ticks[at - 1] if at else None, ticks[at] if at < len(ticks) else None
             yield from (one for one in self._turn(before, tick) if one.end > since and one.start < until)
 
-    def spent(self, since: float, until: float) -> Counter[str]:
+    def spent(self, since: float, until: float) -> defaultdict[str, float]:
         """The seconds of a time by what it did. They add up to all of that time."""
-        found: Counter[str] = Counter()
+        found = defaultdict[str, float](float)
         for one in self.between(since, until):
             for what, share in one.shares.items():
-                found[what] += share * (min(one.end, until) - max(one.start, since))  # type: ignore[assignment]
-        found[IDLE] += max(0.0, until - since - sum(found.values()))  # type: ignore[assignment]
+                found[what] += share * (min(one.end, until) - max(one.start, since))
+        found[IDLE] += max(0.0, until - since - sum(found.values()))
         return found
 
     def _turn(self, before: Ticked | None, tick: Ticked | None) -> Iterator[Doing]:

@@ -116,9 +116,9 @@ def _sightings(recorded: Recorded) -> Iterator[tuple[float, bool, Sighting]]:
     went: _Frames = {}
     for passage in recorded.joined.passages.values():
         for frames, end in ((came, passage.received), (went, passage.sent)):
-            for name in names.intersection(end.frame.rows) if end else ():
-                for row in end.frame.rows[name]:  # type: ignore[union-attr]
-                    frames.setdefault((end.life, name, row), []).append(passage)  # type: ignore[union-attr]
+            if end is not None:
+                for key in ((end.life, name, row) for name in names.intersection(end.frame.rows) for row in end.frame.rows[name]):
+                    frames.setdefault(key, []).append(passage)
     for life, several in kinds.items():
         for tick in life.window.ticks[bool(life.base) :] if several else ():
             for kind in several:
