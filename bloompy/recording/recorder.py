@@ -189,12 +189,6 @@ class Recorder:
         if self._attempt(self._writer.write_piece):
             self._clock.call_soon(self._write_checkpoint)
 
-    def complete(self) -> None:
-        """Write the notes so far, and all that is left of a checkpoint: then a reader finds the last tick. Call it between ticks."""
-        self.flush()
-        while self._attempt(self._writer.write_piece):
-            pass
-
     def _attempt(self, work: Callable[..., bool | None], *arguments: Any) -> bool | None:
         if self._stopped:
             self._notes = []

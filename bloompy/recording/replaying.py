@@ -1,13 +1,12 @@
-"""Runs the ticks of a window again."""
+"""Where a replay of a window starts, and how a tick that ran again is compared with its record."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from attrs import evolve, frozen
+from attrs import frozen
 
-from bloompy.engine.codegen import Codegen
 from bloompy.engine.machine import Machine
 from bloompy.engine.provenance.replay import Replay
 from bloompy.engine.tick import Batch, Tick
@@ -76,32 +75,11 @@ class Difference:
         tick: the recorded tick.
         more: the rows that it sends or has in a table only now, by collection.
         fewer: those that it sent or had only then.
-        error: what it raises now, if anything.
     """
 
     tick: Ticked
     more: Rows
     fewer: Rows
-    error: Exception | None = None
-
-
-def first_difference(window: Window, program: Bloom) -> Difference | None:
-    """Run a window again, and compare the messages and tables of each tick. Raises UsageError if the window has no rows."""
-    machine = machine_of(program)
-    tables, first = start_of(window, machine)
-    evaluator = Codegen(machine.program, evolve(machine.environment, debug=False, profile=False))
-    evaluator.on_violation = lambda violation: None  # these ticks happened, so the node only logged it
-    evaluator.restore(tables)
-    names = {one.name for one in machine.program.collections if one.kind == "table"}
-    for recorded in window.ticks:
-        try:
-            if first is not None and recorded is window.ticks[0]:
-                evaluator.resume(first)
-            elif (found := compared(recorded, evaluator.tick(recorded.batch), names)) is not None:
-                return found
-        except Exception as error:
-            return Difference(recorded, {}, {}, error)
-    return None
 
 
 def compared(recorded: Ticked, tick: Tick, tables: set[str]) -> Difference | None:

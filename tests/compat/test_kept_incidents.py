@@ -13,9 +13,9 @@ from attrs import evolve
 from bloompy import Bloom, Node, channel, interface, rule, table
 from bloompy.incidents import Incident
 from bloompy.incidents.collecting import tapes_at, with_tapes
-from bloompy.recording.replaying import first_difference
 from bloompy.tools.servers import wait_for
 from bloompy.ui.incident.view import IncidentView
+from tests.recording.recorded import first_difference
 
 KEPT = sorted(Path(__file__).with_name("incidents").glob("*.run"))
 VALUES = (None, True, 2**40, 0.5, "é", b"\0", (1, ("a",)), frozenset({3}))

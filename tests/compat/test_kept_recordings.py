@@ -9,10 +9,10 @@ import pytest
 from attrs import evolve
 
 from bloompy.recording.header import Header
-from bloompy.recording.replaying import first_difference, instance_of
+from bloompy.recording.replaying import instance_of
 from bloompy.recording.tape import Tape
 from tests.compat.kept_programs import MERGED, ROWS, Ledger
-from tests.recording.recorded import Stepped
+from tests.recording.recorded import Stepped, first_difference
 
 KEPT = sorted(Path(__file__).with_name("recordings").glob("*/"))
 

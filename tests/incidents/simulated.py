@@ -30,6 +30,7 @@ def recorded(directory: Path, story: Callable[[Simulation], object], since: floa
         patch.setattr(header, "time", clock)
         story(sim)
         for _, one in recorders:
-            one.complete()
+            one.flush()
+            one._clock.run()
     tapes = [Tape(one.directory) for host, one in recorders if not host.address.startswith("client")]
     return sim, Incident([window for tape in tapes for window in tape.windows(EPOCH + since)])

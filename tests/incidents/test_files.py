@@ -19,9 +19,8 @@ from bloompy.incidents.incident import MAGIC
 from bloompy.incidents.programs import changes
 from bloompy.lang.written import written
 from bloompy.recording import sources
-from bloompy.recording.replaying import first_difference
 from bloompy.recording.values import dumps, loads
-from tests.recording.recorded import Stepped
+from tests.recording.recorded import Stepped, first_difference
 
 
 class Shop(Bloom):

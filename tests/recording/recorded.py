@@ -13,9 +13,9 @@ import pytest
 
 from bloompy import Bloom
 from bloompy.base.limits import Limits
+from bloompy.incidents.rerunning import Deviation, Rerun
 from bloompy.program import machine_of
 from bloompy.recording.recorder import Recorder
-from bloompy.recording.replaying import first_difference
 from bloompy.recording.tape import Tape
 from bloompy.recording.window import Window
 from bloompy.sim import host
@@ -72,6 +72,11 @@ def simulations_record(directory: Path, started: Callable[[Any, Recorder], None]
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(host._SimDriver, "__init__", recording)
         yield
+
+
+def first_difference(window: Window, program: Bloom) -> Deviation | None:
+    """The first tick that does something else when it runs again, as `replayed` finds it."""
+    return Rerun(window, program, ()).deviation
 
 
 def check_replays(window: Window, program: Bloom, starts: int) -> int:

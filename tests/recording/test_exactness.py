@@ -14,7 +14,7 @@ from bloompy import Bloom, bootstrap, channel, expired, interface, rule, scratch
 from bloompy.engine.provenance import asking
 from bloompy.errors import BloomError
 from bloompy.lang.source import exec_source
-from bloompy.recording.replaying import first_difference, instance_of, replay_of
+from bloompy.recording.replaying import instance_of, replay_of
 from bloompy.recording.tape import Tape
 from bloompy.recording.values import dumps, loads
 from bloompy.recording.window import Window
@@ -23,7 +23,7 @@ from bloompy.stages import traced
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
 from bloompy_paxos.protocol import Service
 from tests.random.campaign import case
-from tests.recording.recorded import Stepped, check_replays, simulations_record
+from tests.recording.recorded import Stepped, check_replays, first_difference, simulations_record
 
 ENDLESS = {("growing", 223)}
 """Its second tick doubles a negative `lmin` for ever, under every evaluator."""

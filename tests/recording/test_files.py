@@ -16,10 +16,9 @@ from bloompy.base.limits import Limits
 from bloompy.engine.tick import Batch
 from bloompy.errors import UsageError
 from bloompy.recording import ring, writer
-from bloompy.recording.replaying import first_difference
 from bloompy.recording.ring import Ring, files_of
 from bloompy.recording.tape import Tape
-from tests.recording.recorded import Stepped, check_replays
+from tests.recording.recorded import Stepped, check_replays, first_difference
 
 SMALL = Limits(recorded_bytes=100_000, recorded_share=1.0)
 
