@@ -186,7 +186,7 @@ def test_replicated_namenodes_read_write_stand_still_and_lose_their_leader(tmp_p
         for no in range(10):
             fs.mkdir(f"/{no}")
             fs.stat(f"/{no}")
-        time.sleep(1.0)  # for the timers that later are overdue
+        time.sleep(1.5)  # for the timers that later are overdue. After 1 s, followers would be in the fsync of their delayed tables
         for name in set(NAMENODES) - {first}:
             cluster.signal(name, "stop")
         made = pool.submit(fs.mkdir, "/stopped")
