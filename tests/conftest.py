@@ -24,12 +24,13 @@ from hypothesis import HealthCheck, Phase, settings
 from bloompy.base.os_compat import cores
 from tests.random.compare import lowered
 
+pytest_plugins = ["tests.campaigns.plugin"]
+
 # No test fails for being slow: the machine may be busy. All draw the same in every run: a rare dear example can take minutes.
 settings.register_profile(
     "bloompy", max_examples=40, deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow],
     phases=set(Phase) - {Phase.explain},  # which traces every line, and takes most of the time of tests that find a counterexample
 )  # fmt: skip
-settings.register_profile("long", settings.get_profile("bloompy"), max_examples=1_000, derandomize=False)
 settings.load_profile("bloompy")
 
 # Tests send these to processes that they start. A shell has what it starts in the background ignore them, as nohup does, and all that that
