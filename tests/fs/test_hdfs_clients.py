@@ -1,4 +1,4 @@
-"""Clients of HDFS, unmodified, do all that they can do. With `-m slow` a real HDFS 2.7.3 gets the same tests, so they expect what HDFS does.
+"""Clients of HDFS, unmodified, do all that they can do. `.ci/foreign` gives a real HDFS 2.7.3 the same tests, so they expect what it does.
 
 | client | how to get it |
 | hdfs-native | pip install -e '.[clients]' |
@@ -7,7 +7,7 @@
 | Java 2.7.3, and the real HDFS | HDFS_JARS, see `benchmarks/hdfs.py` |
 | Java 3.4.2, Spark | Java 17 and pip install 'pyspark==4.1.*', or SPARK_HOME |
 
-    python -m pytest -m 'slow or not slow' tests/fs/test_hdfs_clients.py
+    .ci/foreign tests/fs/test_hdfs_clients.py
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ STORIES = stories(Path(__file__).with_name("hdfs-clients.txt"))
 WORDS, LARGE = b"some words\nmore words\n", random.Random(0).randbytes(2_500_000)
 
 
-@pytest.fixture(scope="module", params=["bloompy", pytest.param("HDFS", marks=pytest.mark.slow)])
+@pytest.fixture(scope="module", params=["bloompy", pytest.param("HDFS", marks=pytest.mark.foreign)])
 def address(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     """Of a NameNode with one DataNode."""
     directory = tmp_path_factory.mktemp("fs")
@@ -91,7 +91,7 @@ def test_snakebite(address: str, folder: Path, native: Any) -> None:
     assert (folder / "back.bin").read_bytes() == LARGE
 
 
-@pytest.mark.slow
+@pytest.mark.foreign
 @pytest.mark.parametrize("version", hadoop.JAVAS)
 def test_java(address: str, folder: Path, version: str) -> None:
     with hadoop.java_shell(version, folder, address) as run:

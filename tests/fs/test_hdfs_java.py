@@ -1,6 +1,6 @@
 """Hadoop's own client in Java while DataNodes fail. HDFS_JARS names its jars (`benchmarks/hdfs.py`); then
 
-    python -m pytest -m slow tests/fs/test_hdfs_java.py
+    .ci/foreign tests/fs/test_hdfs_java.py
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ import pytest
 from benchmarks import hdfs
 from bloompy_fs.servers.supervisor import LOOPBACK, ServedDirectory
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(not hdfs.installed(), reason="a Java, or the jars of HDFS")]
+pytestmark = [pytest.mark.foreign, pytest.mark.skipif(not hdfs.installed(), reason="a Java, or the jars of HDFS")]
 
 
 @pytest.mark.parametrize("policy", ["NEVER", "ALWAYS"])

@@ -2,7 +2,7 @@
 
 `test_hdfs_clients.py` says how to get the clients; then
 
-    python -m pytest -m slow tests/fs/test_hdfs_leaders.py
+    .ci/foreign tests/fs/test_hdfs_leaders.py
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from tests.docs.pages import ROOT, blocks
 
 from . import hadoop
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.foreign
 
 PAGE = (ROOT / "docs" / "files.md").read_text(encoding="utf-8")
 

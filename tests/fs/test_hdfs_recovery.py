@@ -190,7 +190,7 @@ public class Writer {
 """
 
 
-@pytest.mark.slow
+@pytest.mark.foreign
 @pytest.mark.parametrize("killed", ["nobody", "the writer", "one DataNode", "all DataNodes", "the leader"])
 @pytest.mark.parametrize("version", hadoop.JAVAS)
 def test_java_is_recovered_while_it_writes(version: str, killed: str, tmp_path: Path) -> None:

@@ -2,7 +2,7 @@
 
 The query has Spark's default settings for checkpoints. `test_hdfs_clients.py` says how to get Spark; then
 
-    python -m pytest -m slow tests/fs/test_hdfs_streaming.py
+    .ci/foreign tests/fs/test_hdfs_streaming.py
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from bloompy_fs import Client
 from . import hadoop
 from .test_hdfs_leaders import kill_leader, three_namenodes
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.foreign
 
 FILES = 10
 """Each file of the source is one batch."""
