@@ -1,6 +1,6 @@
 """TaskTrackers on Ray and Dask. The quick tests need neither.
 
-With both, on loopback: pip install -e '.[ray,dask]' && python -m pytest -m slow tests/mr/test_hosted.py
+With both, on loopback: .ci/foreign tests/mr/test_hosted.py
 """
 
 from __future__ import annotations
@@ -204,7 +204,7 @@ class Totals(Flow):
         self.total <= (row(s, amount=agg.sum(s.amount)) for s in self.sales)
 
 
-@pytest.mark.slow
+@pytest.mark.foreign
 def test_jobs_and_flows_run_while_workers_die_and_join(system: System, tmp_path: Path) -> None:
     def numbers(offset: int, line: str) -> Iterator[tuple[str, int]]:
         if line == "3" and not (tmp_path / "killed").exists():
@@ -244,7 +244,7 @@ def test_jobs_and_flows_run_while_workers_die_and_join(system: System, tmp_path:
     assert system.works()
 
 
-@pytest.mark.slow
+@pytest.mark.foreign
 def test_a_hanging_task_runs_again_on_another_node(system: System, tmp_path: Path) -> None:
     def hanging(offset: int, line: str) -> Iterator[tuple[str, int]]:
         if line == "2" and not (tmp_path / "hung").exists():
@@ -259,7 +259,7 @@ def test_a_hanging_task_runs_again_on_another_node(system: System, tmp_path: Pat
     assert counts_of(tmp_path / "out") == dict.fromkeys("0123", 1)
 
 
-@pytest.mark.slow
+@pytest.mark.foreign
 @needs("ray")
 def test_ray_must_be_started_and_keeps_the_cpus_that_are_not_asked_for() -> None:
     with ray_nodes(3):
@@ -276,7 +276,7 @@ def test_ray_must_be_started_and_keeps_the_cpus_that_are_not_asked_for() -> None
     assert not ray.is_initialized()
 
 
-@pytest.mark.slow
+@pytest.mark.foreign
 @needs("ray")
 def test_tasks_on_ray_share_the_threads_and_get_the_runtime_env(monkeypatch: pytest.MonkeyPatch) -> None:
     def threads_of_a_task() -> str | None:
@@ -293,7 +293,7 @@ def test_tasks_on_ray_share_the_threads_and_get_the_runtime_env(monkeypatch: pyt
         assert threads_of_a_task() == "4"
 
 
-@pytest.mark.slow
+@pytest.mark.foreign
 @needs("ray")
 def test_calls_fail_after_ray_has_shut_down() -> None:
     with ray_nodes(1), RayCluster(start_timeout_s=180.0, expiry_s=3.0) as cluster, cluster.client.executor() as executor:
@@ -305,7 +305,7 @@ def test_calls_fail_after_ray_has_shut_down() -> None:
             executor.submit(abs, -1).result(180)
 
 
-@pytest.mark.slow
+@pytest.mark.foreign
 @needs("distributed")
 def test_dask_lends_its_scratch_directory_and_is_asked_for_a_worker_when_it_has_none() -> None:
     with dask_system() as system, system.cluster(start_timeout_s=180.0, expiry_s=3.0) as cluster, cluster.client.executor() as executor:
@@ -326,7 +326,7 @@ def test_dask_lends_its_scratch_directory_and_is_asked_for_a_worker_when_it_has_
             executor.submit(abs, -1).result(180)
 
 
-@pytest.mark.slow
+@pytest.mark.foreign
 @needs("distributed")
 def test_dask_needs_a_client_and_loses_its_trackers_with_their_program() -> None:
     for given, message in ((None, "there is no client of Dask"), ("127.0.0.1:8786", "is not a client of Dask")):
@@ -345,7 +345,7 @@ def test_dask_needs_a_client_and_loses_its_trackers_with_their_program() -> None
         pass
 
 
-@pytest.mark.slow
+@pytest.mark.foreign
 @needs("distributed")
 def test_dask_is_not_idle_and_retires_no_worker_while_a_job_runs(tmp_path: Path) -> None:
     """The test asks the scheduler what its idle timeout and its adaptive scaling would ask, so that it need not wait for either."""
