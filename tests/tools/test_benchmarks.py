@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks import files, results
+from benchmarks import etcd, files, results
 from benchmarks.__main__ import NAMES
 from benchmarks.asked import TEN, answers
 from benchmarks.bulk import in_children
@@ -18,28 +18,57 @@ from benchmarks.measure import Figure, WrongResult, compare, finished
 from docs.playground.toolchain import has_node
 
 QUICK = {"apsp", "chain", "exploration", "fqpath", "incremental", "lineage", "schedules", "sg", "tick_cost", "triangles"}
-"""They take less than a second; the others run with `-m slow`."""
+"""These benchmarks take less than a second. The others are marked as slow."""
 PEERS = {name: ["numpy", "duckdb"] for name in ("tc", "sg", "apsp", "triangles")} | {"points_to": ["numpy"], "flows": ["duckdb", "dask.dataframe"]}
 PEERS["hdfs_fixture"] = ["hdfs_native"]
 PEERS["joins"] = ["duckdb", "pyarrow"]
 
+FOREIGN_PEERS = {
+    "empty_tasks": "Ray",
+    "file_memory": "HDFS",
+    "files": "HDFS",
+    "hanging_task": "Ray",
+    "hdfs_file": "HDFS",
+    "hdfs_names": "HDFS",
+    "replicated_log": "etcd",
+}
+"""The benchmarks that compare with a large foreign program. `test_model_checkers.py` has the comparisons with Spin and TLC."""
+NOTHING_WITHOUT_PEER = {"files", "hanging_task", "hdfs_file", "hdfs_names"}
+"""These benchmarks measure nothing if their foreign program is missing. The others then measure bloompy alone."""
+SELF_CONTAINED = [name for name in NAMES if name not in NOTHING_WITHOUT_PEER]
 
-@pytest.mark.parametrize("name", [name if name in QUICK else pytest.param(name, marks=pytest.mark.slow) for name in NAMES])
+
+def check_benchmark(name: str, capfd: pytest.CaptureFixture[str]) -> list[Figure]:
+    """Run a benchmark on small inputs, check that all its parts finish, and return its figures."""
+    figures: list[Figure] = importlib.import_module(f"benchmarks.{name}").figures(True)
+    assert any(figure.goal is not None for figure in figures)
+    assert all(math.isfinite(figure.value) and figure.value >= 0 for figure in figures)
+    assert "not measured" not in capfd.readouterr().err
+    return figures
+
+
+@pytest.mark.parametrize("name", [name if name in QUICK else pytest.param(name, marks=pytest.mark.slow) for name in SELF_CONTAINED])
 def test_benchmark_runs(name: str, capfd: pytest.CaptureFixture[str]) -> None:
     for package in PEERS.get(name, []):
         pytest.importorskip(package)
-    if name == "hanging_task" and not find_spec("ray"):  # it sets Ray's environment before it imports it
-        pytest.skip("it takes ray")
-    if name in ("files", "hdfs_file", "hdfs_names") and (lacking := files.missing()):
-        pytest.skip(f"it takes {lacking}")
     if name == "campaign_speed" and not has_earlier_commit():
         pytest.skip("it takes the history of the project")
     if name == "playground" and not has_node():
         pytest.skip("it takes Node.js")
-    figures = importlib.import_module(f"benchmarks.{name}").figures(True)
-    assert any(figure.goal is not None for figure in figures)
-    assert all(math.isfinite(figure.value) and figure.value >= 0 for figure in figures)
-    assert "not measured" not in capfd.readouterr().err
+    check_benchmark(name, capfd)
+
+
+@pytest.mark.foreign
+@pytest.mark.parametrize(("name", "peer"), FOREIGN_PEERS.items())
+def test_benchmark_compares_with_a_foreign_program(name: str, peer: str, capfd: pytest.CaptureFixture[str]) -> None:
+    # Ray is not imported here, because the benchmarks must first set the environment that keeps it on this machine.
+    if peer == "Ray" and not find_spec("ray"):
+        pytest.skip("it takes Ray")
+    if peer == "etcd" and not etcd.installed():
+        pytest.skip("it takes etcd")
+    if peer == "HDFS" and (lacking := files.missing()):
+        pytest.skip(f"it takes {lacking}")
+    assert any(peer in figure.what for figure in check_benchmark(name, capfd))
 
 
 def test_a_part_that_does_not_finish_takes_no_other_with_it(capfd: pytest.CaptureFixture[str]) -> None:

@@ -52,6 +52,17 @@ def test_the_measuring_process_stays_small() -> None:
     assert subprocess.run([sys.executable, "-c", code], cwd=ROOT, check=True, capture_output=True, text=True).stdout == "[]\n"
 
 
+@pytest.mark.foreign
+@pytest.mark.parametrize("part", ["spin", "tlc"])
+def test_a_peer_counts_the_same_states(part: str) -> None:
+    """The benchmark raises WrongResult if it does not."""
+    try:
+        figures = model_checkers.PARTS[part](True, 1)
+    except Unavailable as reason:
+        pytest.skip(str(reason))
+    assert any(figure.goal is not None for figure in figures)
+
+
 def write_mutant(file_name: str, right: str, wrong: str, directory: Path) -> None:
     """Copy a peer's model into a directory, with one mistake."""
     source = (PEER_MODELS / file_name).read_text(encoding="utf-8")
@@ -59,7 +70,7 @@ def write_mutant(file_name: str, right: str, wrong: str, directory: Path) -> Non
     (directory / file_name).write_text(source.replace(right, wrong), encoding="utf-8")
 
 
-@pytest.mark.slow
+@pytest.mark.foreign
 @pytest.mark.parametrize(("problem", "right", "wrong"), [(COMMIT, "ready == ALL", "ready != 0"), (PAXOS, "NEWEST(ballot) == 0", "true")])
 def test_spin_finds_a_mistake_in_its_model(problem: Problem, right: str, wrong: str, tmp_path: Path) -> None:
     """Equal counts of states do not show that a peer checks the invariant."""
@@ -73,7 +84,7 @@ def test_spin_finds_a_mistake_in_its_model(problem: Problem, right: str, wrong: 
     assert not search.proved
 
 
-@pytest.mark.slow
+@pytest.mark.foreign
 @pytest.mark.parametrize(("problem", "right", "wrong"), [(COMMIT, "ready = Managers", "ready # {}"), (PAXOS, "promise.vote.value = value", "TRUE")])
 def test_tlc_finds_a_mistake_in_its_model(problem: Problem, right: str, wrong: str, tmp_path: Path) -> None:
     try:
