@@ -10,10 +10,11 @@ from bloompy import interface, invariant, row, rule, table
 from bloompy.errors import CounterexampleFound
 from bloompy.sim import Faults, Simulation
 from bloompy.sim.exploring import Model, View
-from bloompy.testing import random_faults
+from bloompy.sim.search.campaign import campaign
 from bloompy.testing.clients import Ask
 from bloompy.testing.histories import linearizable, models
 from docs.bugs import read
+from tests.campaigns.seeds import Seeds
 
 
 class Writer(read.Writer):
@@ -115,7 +116,15 @@ def test_the_history_shows_the_read_that_goes_back_in_time() -> None:
         register(WithoutInvariant, reads=2).explore().raise_if_failed()
 
 
-@random_faults(runs=20, faults=Faults(delay=0.5, delay_s=(0, 1), duplicate=0.3))
-def test_the_repaired_register_stands_duplicates_in_a_simulation(sim: Simulation) -> None:
+def read_with_the_repair(sim: Simulation) -> None:
     read.run(sim, read.Repaired)
     assert 5 in sim["reader"].seen
+
+
+@pytest.mark.campaign(size=20)
+def test_the_repaired_register_stands_duplicates_in_a_simulation(seeds: Seeds) -> None:
+    faults = Faults(delay=0.5, delay_s=(0, 1), duplicate=0.3)
+    result = campaign(read_with_the_repair, runs=seeds.size, first_seed=seeds.first, faults=faults)
+    # Without a failure, `check` asks whether the faults have happened. With fresh seeds, that depends on luck.
+    if result.failure or seeds.are_fixed:
+        result.check()

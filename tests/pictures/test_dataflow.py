@@ -140,8 +140,9 @@ def test_without_cycles_arrows_lead_to_the_right():
     assert thread.x == found.nodes["b"].x
 
 
-@pytest.mark.parametrize("seed", range(20))
-def test_random_programs_can_be_drawn(seed):
-    flow = exec_source(random_source(Random(seed)).text, name="<random>")["P"].dataflow()
-    ElementTree.fromstring(flow.svg())
-    assert flow.mermaid().count("\n  n") >= len(flow.arrows)
+@pytest.mark.campaign(size=20)
+def test_random_programs_can_be_drawn(seeds):
+    for seed in seeds:
+        flow = exec_source(random_source(Random(seed)).text, name="<random>")["P"].dataflow()
+        ElementTree.fromstring(flow.svg())
+        assert flow.mermaid().count("\n  n") >= len(flow.arrows)

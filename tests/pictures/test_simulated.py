@@ -17,6 +17,7 @@ from bloompy.pictures.spacetime_row_assignment import lines_of
 from bloompy.pictures.spacetime_svg import SpaceTimeDrawing, draw
 from bloompy.pictures.value_format import display_width
 from bloompy.sim import Decision, Faults, Schedule, Simulation
+from tests.campaigns.seeds import Seeds
 from tests.pictures.geometry import faults
 from tests.pictures.test_spacetime import texts, tooltips
 from tests.sim.programs import Broadcast, Journal, Ping
@@ -41,28 +42,30 @@ def story(sim: Simulation) -> DiagramModel:
     return build_model(sim.trace, sim.trace.programs, partitions=sim.trace.partitions)
 
 
-@pytest.mark.parametrize("seed", range(8))
-def test_every_frame_is_an_arrow_and_ends_as_the_trace_says(seed: int) -> None:
-    sim = run(seed)
-    found, kinds = story(sim), Counter(one.kind for one in sim.trace.events)
-    fates = Counter(arrow.fate for arrow in found.arrows)
-    assert len(found.arrows) == kinds["send"] + kinds["duplicate"]
-    assert (fates["arrived"], fates["lost"], fates["refused"]) == (kinds["deliver"], kinds["drop"], kinds["refuse"])
-    assert sum(one.kind == "tick" for one in found.moments) == kinds["tick"]
-    assert sum(len(one.arrivals) for one in found.moments) == kinds["deliver"] + kinds["drop"] + kinds["refuse"]
-    for arrow in found.arrows:
-        assert arrow.begin is not None
-        assert arrow.begin.node == arrow.source
-        assert arrow.end is None or arrow.begin.index < arrow.end.index
-    assert all(one.time <= other.time for one, other in pairwise(found.moments))
-    assert all(moment.before is None or moment.before.index < moment.index for moment in found.moments)
+@pytest.mark.campaign(size=8)
+def test_every_frame_is_an_arrow_and_ends_as_the_trace_says(seeds: Seeds) -> None:
+    for seed in seeds:
+        sim = run(seed)
+        found, kinds = story(sim), Counter(one.kind for one in sim.trace.events)
+        fates = Counter(arrow.fate for arrow in found.arrows)
+        assert len(found.arrows) == kinds["send"] + kinds["duplicate"]
+        assert (fates["arrived"], fates["lost"], fates["refused"]) == (kinds["deliver"], kinds["drop"], kinds["refuse"])
+        assert sum(one.kind == "tick" for one in found.moments) == kinds["tick"]
+        assert sum(len(one.arrivals) for one in found.moments) == kinds["deliver"] + kinds["drop"] + kinds["refuse"]
+        for arrow in found.arrows:
+            assert arrow.begin is not None
+            assert arrow.begin.node == arrow.source
+            assert arrow.end is None or arrow.begin.index < arrow.end.index
+        assert all(one.time <= other.time for one, other in pairwise(found.moments))
+        assert all(moment.before is None or moment.before.index < moment.index for moment in found.moments)
 
 
-@pytest.mark.parametrize("seed", range(3))
-def test_labels_of_simulated_runs_do_not_cover_each_other(seed: int) -> None:
-    found = story(run(seed))
-    for limit in (10, 1_000):
-        assert faults(draw(found, lines_of(found, choose(found, limit)))) == []
+@pytest.mark.campaign(size=3)
+def test_labels_of_simulated_runs_do_not_cover_each_other(seeds: Seeds) -> None:
+    for seed in seeds:
+        found = story(run(seed))
+        for limit in (10, 1_000):
+            assert faults(draw(found, lines_of(found, choose(found, limit)))) == []
 
 
 def test_an_arrow_ends_nearer_to_its_own_tick_than_to_the_one_before() -> None:
@@ -83,14 +86,15 @@ def test_an_arrow_ends_nearer_to_its_own_tick_than_to_the_one_before() -> None:
     assert [way for way in ways if abs(way.y(way.end) - way.goal[1]) > 14] == []
 
 
-@pytest.mark.parametrize("seed", range(3))
-def test_a_tick_and_its_arrows_can_be_read_in_the_text(seed: int) -> None:
-    sim = run(seed)
-    drawn = SpaceTime(sim.trace, limit=1_000).text(140)
-    assert max(map(display_width, drawn.splitlines())) <= 140
-    assert drawn.count("▶") + drawn.count("◀") == sum(one.kind == "deliver" for one in sim.trace.events)
-    for text in {row[1] for one in sim.trace.events if one.kind == "deliver" for row in one.rows["note"]}:
-        assert f"note({text}, " in drawn
+@pytest.mark.campaign(size=3)
+def test_a_tick_and_its_arrows_can_be_read_in_the_text(seeds: Seeds) -> None:
+    for seed in seeds:
+        sim = run(seed)
+        drawn = SpaceTime(sim.trace, limit=1_000).text(140)
+        assert max(map(display_width, drawn.splitlines())) <= 140
+        assert drawn.count("▶") + drawn.count("◀") == sum(one.kind == "deliver" for one in sim.trace.events)
+        for text in {row[1] for one in sim.trace.events if one.kind == "deliver" for row in one.rows["note"]}:
+            assert f"note({text}, " in drawn
 
 
 def test_partitions_by_hand_are_shaded_from_split_to_heal() -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from collections.abc import Callable
 from typing import Any
 
 import pytest
@@ -11,6 +12,7 @@ from bloompy.runtime.election_churn import CALM_S
 from bloompy.runtime.notable_event_log import KEPT_S, EventLog, Note
 from bloompy.ui.cluster.event_log.collector import EventLogCollector, PollAnswer
 from bloompy.ui.cluster.event_log.number_formatting import duration_text, rows_text
+from tests.campaigns.seeds import Seeds
 
 ONE, NONE = {"text": "chunks have one copy left", "rank": 1}, {"text": "chunks have no copy left", "rank": 0}
 FEW = {"text": "chunks have too few copies", "rank": 2}
@@ -75,11 +77,18 @@ class Scene:
         return [f"{'open: ' * one['open']}{one['title']}. {one['text']}".strip() for one in self.stories()]
 
 
-@pytest.fixture(params=range(3))
-def scene(request: pytest.FixtureRequest) -> Scene:
-    return Scene(request.param)
+def with_random_clocks(test: Callable[[Scene], None]) -> Callable[[Seeds], None]:
+    """Turn a test of a scene into a campaign. The seed decides how far the clock of each server is off."""
+
+    @pytest.mark.campaign(size=3)
+    def in_each_scene(seeds: Seeds) -> None:
+        for seed in seeds:
+            test(Scene(seed))
+
+    return in_each_scene
 
 
+@with_random_clocks
 def test_a_calm_cluster_has_started_and_elected_a_leader_and_after_a_day_not_even_that(scene: Scene) -> None:
     scene.look(5)
     told = [(one["title"], one["text"], one["mark"], one["wrong"]) for one in scene.teller.told(scene.now)]
@@ -89,6 +98,7 @@ def test_a_calm_cluster_has_started_and_elected_a_leader_and_after_a_day_not_eve
     assert scene.teller.told(scene.now) == []
 
 
+@with_random_clocks
 def test_a_datanode_dies_its_chunks_are_copied_and_it_returns_at_another_port(scene: Scene) -> None:
     scene.look(5)
     scene.kill(scene.d1)
@@ -113,6 +123,7 @@ def test_a_datanode_dies_its_chunks_are_copied_and_it_returns_at_another_port(sc
     assert [(one["at"], one["title"]) for one in story["spells"]] == [(1_008, "33 chunks had one copy left")]
 
 
+@with_random_clocks
 def test_chunks_are_not_blamed_on_one_of_two_and_the_worst_comes_first(scene: Scene) -> None:
     scene.look(5)
     for one, at in ((scene.d1, 1_008), (scene.d2, 1_010)):
@@ -127,6 +138,7 @@ def test_chunks_are_not_blamed_on_one_of_two_and_the_worst_comes_first(scene: Sc
     assert scene.told()[2] == "1 chunk had no copy left. 30 chunks had one copy left. n1 did not see how that ended."
 
 
+@with_random_clocks
 def test_the_leader_dies_another_leads_and_a_request_waits(scene: Scene) -> None:
     scene.look(5)
     scene.kill(scene.n1)
@@ -145,6 +157,7 @@ def test_the_leader_dies_another_leads_and_a_request_waits(scene: Scene) -> None
     ]
 
 
+@with_random_clocks
 def test_a_stopped_leader_is_never_down_and_never_back(scene: Scene) -> None:
     scene.look(5)
     scene.n1.state = "stopped"
@@ -159,6 +172,7 @@ def test_a_stopped_leader_is_never_down_and_never_back(scene: Scene) -> None:
     assert scene.told() == ["n1, the leader, stood still for 4.0 s. It used almost no processor time. n3 became the leader about 0.4 s later."]
 
 
+@with_random_clocks
 def test_servers_that_stand_still_together_share_a_story(scene: Scene) -> None:
     for one, at, until in ((scene.n1, 500, 505.1), (scene.d1, 500.1, 505.2), (scene.d2, 500, 505.1), (scene.n2, 500, 520)):
         one.note("still", at, until, cpu_s=0.3 * (until - at), disk_s=0.0)
@@ -166,6 +180,7 @@ def test_servers_that_stand_still_together_share_a_story(scene: Scene) -> None:
     assert sorted(scene.told()) == ["3 servers stood still for 5.0 s. They are d1, d2 and n1.", "n2 stood still for 20.0 s."]
 
 
+@with_random_clocks
 def test_a_broken_connection_is_not_a_death(scene: Scene) -> None:
     scene.look(5)
     scene.teller.hung_up("d1:1", scene.now)
@@ -179,6 +194,7 @@ def test_a_broken_connection_is_not_a_death(scene: Scene) -> None:
     assert scene.told() == ["d1 did not answer for 5.5 s. Its process did not end."]
 
 
+@with_random_clocks
 def test_time_in_which_the_page_did_not_ask_is_nobodys_silence(scene: Scene) -> None:
     scene.look(5)
     scene.now += 60
@@ -189,6 +205,7 @@ def test_time_in_which_the_page_did_not_ask_is_nobodys_silence(scene: Scene) -> 
     assert scene.told() == []
 
 
+@with_random_clocks
 def test_a_death_that_nobody_saw_in_time_gets_no_length(scene: Scene) -> None:
     scene.look(5)
     scene.now += 60
@@ -205,6 +222,7 @@ def test_a_death_that_nobody_saw_in_time_gets_no_length(scene: Scene) -> None:
     ]
 
 
+@with_random_clocks
 def test_a_page_that_is_opened_later_finds_what_the_others_noted(scene: Scene) -> None:
     for witness in (scene.n2, scene.n3):
         witness.saw("hung up", scene.n1, 500, led=True)
@@ -229,6 +247,7 @@ def test_a_page_that_is_opened_later_finds_what_the_others_noted(scene: Scene) -
     ]
 
 
+@with_random_clocks
 def test_a_server_that_was_seen_after_its_connections_ended_was_not_down_all_the_time(scene: Scene) -> None:
     scene.n1.saw("hung up", scene.d1, 700)
     scene.n1.saw("missed", scene.d1, 783, seen=780)  # it ran again, was stopped, and was killed when n1 had given it up
@@ -242,6 +261,7 @@ def test_a_server_that_was_seen_after_its_connections_ended_was_not_down_all_the
     ]
 
 
+@with_random_clocks
 def test_leaders_change_without_any_outage_and_groups_are_told_apart(scene: Scene) -> None:
     other = scene.start("n9", began=0.0)
     other.fellows = frozenset(["n9:1"])
@@ -255,6 +275,7 @@ def test_leaders_change_without_any_outage_and_groups_are_told_apart(scene: Scen
     assert scene.told() == ["n2 became the leader. n1 led before.", "n9 became the leader.", "open: n1 went down.", "open: n2 ceased to lead."]
 
 
+@with_random_clocks
 def test_a_new_process_is_asked_for_all_its_notes_whatever_its_predecessor_had_told(scene: Scene) -> None:
     for at in range(5):
         scene.d1.note("hung up", at, at, address="n1:1", identity="", of="NameNode")
@@ -292,6 +313,7 @@ def test_numbers_in_words() -> None:
     assert rows_text(1_200, texts[0], past=False) == "1,200 orders are late"
 
 
+@with_random_clocks
 def test_many_elections_are_one_story_with_the_causes_that_the_members_know(scene: Scene) -> None:
     scene.look(1)
     scene.n1.end(scene.reign, 1_001.0)

@@ -1,7 +1,4 @@
-"""The path of a request on real nodes, with delays that the tests cause. A busy machine can only add to those.
-
-Tests with processes are slow: `python -m pytest -m "slow or not slow" tests/ui/request`.
-"""
+"""The path of a request on real nodes, with delays that the tests cause. A busy machine can only add to those."""
 
 from __future__ import annotations
 

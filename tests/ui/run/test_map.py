@@ -12,6 +12,7 @@ from bloompy.errors import BloomError
 from bloompy.sim import Simulation
 from bloompy.tools.tour.protocols.network import wired
 from bloompy.ui.run.network_map import MapView
+from tests.campaigns.seeds import Seeds
 from tests.sim.programs import Broadcast
 
 
@@ -21,8 +22,15 @@ def now(view: MapView) -> Any:
     return found
 
 
-def test_the_map_has_the_routes_that_the_nodes_have() -> None:
-    sim, random, cut = wired(), Random(1), set[int]()
+@pytest.mark.campaign(size=1, regressions=[1])
+def test_the_map_has_the_routes_that_the_nodes_have(seeds: Seeds) -> None:
+    for seed in seeds:
+        check_routes_after_random_orders(Random(seed))
+
+
+def check_routes_after_random_orders(random: Random) -> None:
+    sim = wired()
+    cut = set[int]()
     view = MapView(sim)
     links = [one["ends"] for one in now(view)["links"]]
     assert ["".join(ends) for ends in links] == ["ab", "ad", "bc", "cd", "de"]
@@ -38,9 +46,11 @@ def test_the_map_has_the_routes_that_the_nodes_have() -> None:
         assert told == {tuple(row) for name in "abcde" if name not in last["down"] for row in sim[name].route}
 
 
-def test_a_mended_link_leaves_all_others_as_they_were() -> None:
-    random, pairs = Random(2), list(permutations("abcd", 2))
-    for _ in range(20):
+@pytest.mark.campaign(size=20)
+def test_a_mended_link_leaves_all_others_as_they_were(seeds: Seeds) -> None:
+    pairs = list(permutations("abcd", 2))
+    for seed in seeds:
+        random = Random(seed)
         sim = Simulation()
         for name in "abcd":
             sim.add(Broadcast, name)
