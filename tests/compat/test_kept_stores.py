@@ -33,11 +33,12 @@ FORMS = sorted(path.parent.name for path in STORES.glob("*/ledger.tar.xz"))
 needs_loopback = pytest.mark.skipif(sys.platform != "linux", reason="replicas keep addresses, and only Linux answers at all of 127.0.0.0/8")
 
 
-BETWEEN = [pytest.param(one, marks=pytest.mark.slow) for one in RELEASES[1:-1]]
-"""Their clusters start in the nightly run only; each run looks whether their stores open."""
+OLDEST = "3c82df5"
+LATER = [pytest.param(release, marks=pytest.mark.slow) for release in RELEASES if release != OLDEST]
+"""The README's command does not start the clusters of these releases. It only checks that their stores open."""
 
 
-@pytest.fixture(params=[RELEASES[0], RELEASES[-1], *BETWEEN])
+@pytest.fixture(params=[OLDEST, *LATER])
 def kept(request: pytest.FixtureRequest, tmp_path: Path) -> Any:
     """Unpacks what a release kept of a kind; gives its directory."""
 
