@@ -6,13 +6,26 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
+from bloompy.base.traceback_logger import traceback_logger
+
 T = TypeVar("T")
 
+# These two libraries log the errors of callbacks and of forgotten tasks themselves, in the threads of our loops.
+traceback_logger("asyncio")
+traceback_logger("concurrent.futures")
 
-def run(work: Coroutine[Any, Any, T]) -> T:
-    """Run a coroutine in a new event loop, like `asyncio.run`. With uvloop, a replicated log commits more commands per second."""
+
+def run(work: Coroutine[Any, Any, T], on_failure: Callable[[BaseException], object] = lambda error: None) -> T:
+    """Run a coroutine in a new event loop, like `asyncio.run`. With uvloop, a replicated log commits more commands per second.
+
+    If an error ends the loop, `on_failure` gets it before the remaining tasks are cancelled.
+    """
     with asyncio.Runner(loop_factory=_factory()) as runner:
-        return runner.run(work)
+        try:
+            return runner.run(work)
+        except BaseException as error:
+            on_failure(error)
+            raise
 
 
 def _factory() -> Callable[[], asyncio.AbstractEventLoop] | None:

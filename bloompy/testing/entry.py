@@ -8,9 +8,12 @@ from __future__ import annotations
 
 import argparse
 import sys
+from contextlib import ExitStack
 from typing import Any
 
 import pytest
+
+from bloompy.base.plain_imports import plain_imports
 
 COLLECTED = pytest.StashKey[frozenset[tuple[str, str]]]()
 """The key under which pytest's stash holds all collected tests.
@@ -21,6 +24,14 @@ Each test is a pair (folder, name), with the name written as in a regression fil
 _DECORATORS_MODULE = "bloompy.testing.decorators"
 _PLUGIN_NAME = "bloompy.testing"
 _PROCESSES_VARIABLE = "BLOOMPY_CAMPAIGN_PROCESSES"
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
+    """Keep pytest from parsing bloompy's modules, from the first `conftest.py` until the end of the run."""
+    until_the_end = ExitStack()
+    until_the_end.enter_context(plain_imports())
+    early_config.add_cleanup(until_the_end.close)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import types
 import typing
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, TypeAlias
 
 from attrs import field, frozen
@@ -126,6 +126,11 @@ Operation: TypeAlias = "tuple[str, str, tuple[Any, ...]]"
 """An operation ("insert", "upsert" or "delete"), the full name of a collection, and rows."""
 
 
+def _as_tuple(operations: Iterable[Operation]) -> tuple[Operation, ...]:
+    """Convert a field of `Input`. With `tuple` itself, attrs would parse its signature, and that is not safe in every thread."""
+    return tuple(operations)
+
+
 @frozen
 class Input:
     """The input of one tick.
@@ -136,7 +141,7 @@ class Input:
     """
 
     after_s: float
-    operations: tuple[Operation, ...] = field(converter=tuple)
+    operations: tuple[Operation, ...] = field(converter=_as_tuple)
 
 
 Stream: TypeAlias = "list[Input]"

@@ -6,19 +6,17 @@ Every start of pytest loads this module through its entry point. So it imports t
 from __future__ import annotations
 
 import gc
-import sys
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
-from importlib.machinery import ModuleSpec, PathFinder
+from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 import pytest
+
+from bloompy.base.plain_imports import plain_imports
 
 if TYPE_CHECKING:
     from bloompy_fs.testing.cluster import HdfsCluster
 
 _EXAMPLE = "@pytest.mark.hdfs_cluster(datanodes=1, namenodes=3)"
-_OUR_PACKAGES = ("bloompy.", "bloompy_fs.", "bloompy_paxos.")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -32,7 +30,7 @@ def hdfs_cluster(request: pytest.FixtureRequest) -> Iterator[HdfsCluster]:
 
     Give it arguments with `@pytest.mark.hdfs_cluster(datanodes=1, namenodes=3)`, or as a dict in an indirect parameter.
     """
-    with _plain_imports():  # for the whole test, because the servers import some modules on first use
+    with plain_imports():  # for the whole test, because the servers import some modules on first use
         from bloompy_fs.testing.cluster import HdfsCluster
 
         with HdfsCluster(**_options(request)) as cluster:
@@ -53,25 +51,3 @@ def _options(request: pytest.FixtureRequest) -> dict[str, Any]:
         problem = f"the parameter {parameter!r} for hdfs_cluster in {request.node.nodeid} is not a dict"
         pytest.fail(f'{problem}; write it like {{"datanodes": 1}}', pytrace=False)
     return {**options, **parameter}
-
-
-class _PlainFinder:
-    """An import finder that loads bloompy's modules in the standard way, without pytest's rewriting of asserts."""
-
-    def find_spec(self, name: str, path: Sequence[str] | None, target: object = None) -> ModuleSpec | None:
-        return PathFinder.find_spec(name, path) if name.startswith(_OUR_PACKAGES) else None
-
-
-@contextmanager
-def _plain_imports() -> Iterator[None]:
-    """Inside the block, import bloompy's modules without pytest's rewriting of asserts.
-
-    pytest rewrites the asserts in all modules of an installed distribution that has a plugin. For the 400 modules of the servers, that
-    takes seconds after each installation, and slows down each later import.
-    """
-    finder = _PlainFinder()
-    sys.meta_path.insert(0, finder)
-    try:
-        yield
-    finally:
-        sys.meta_path.remove(finder)

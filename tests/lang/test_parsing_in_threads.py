@@ -6,11 +6,15 @@ The tests pause a parse inside a garbage collection, as a finalizer can, and let
 from __future__ import annotations
 
 import ast
+import asyncio
 import gc
 import re
+import subprocess
+import sys
 import threading
 import time
 from collections.abc import Callable
+from concurrent.futures import Future
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -20,6 +24,7 @@ from bloompy import exec_source
 from bloompy.base import thread_safe_parse
 from bloompy.base.thread_safe_parse import SHARES_COUNTER, literal_value, syntax_tree
 from bloompy.base.traceback_logger import traceback_logger
+from bloompy.runtime import event_loop_factory
 from tests.lang.test_parsing import PROGRAM, TEXT
 
 ROOT = Path(__file__).parents[2]
@@ -79,7 +84,6 @@ def test_a_plain_parse_disturbs(monkeypatch: pytest.MonkeyPatch) -> None:
 @affected
 def test_parses_and_first_ticks_do_not_disturb(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(thread_safe_parse, "PATIENCE_S", 600.0)
-    exec_source(PROGRAM)["P"]().tick()  # pytest parses the modules that the first tick imports.
     program = exec_source(PROGRAM.replace("< 9", "< 8"))["P"]()
     program.link.insert(("a", "b", 1), ("b", "c", 2))
     works = (lambda: syntax_tree("a"), lambda: literal_value(" (1, 'a')"), program.tick)
@@ -102,6 +106,60 @@ def test_a_logged_traceback_does_not_disturb(monkeypatch: pytest.MonkeyPatch, ca
     assert 'print({}["missing"])' in caplog.text
 
 
+def fail(*_: object) -> None:
+    print({}["missing"])
+
+
+async def fail_in_a_callback_of_the_loop() -> None:
+    asyncio.get_running_loop().call_soon(fail)
+    await asyncio.sleep(0)
+
+
+async def fail_in_a_callback_of_a_future() -> None:
+    future: Future[None] = Future()
+    future.add_done_callback(fail)
+    future.set_result(None)
+
+
+@affected
+@pytest.mark.parametrize("work", [fail_in_a_callback_of_the_loop, fail_in_a_callback_of_a_future])
+def test_a_traceback_that_python_logs_in_our_loop_does_not_disturb(work, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture) -> None:
+    assert not disturbs_a_parse(lambda: event_loop_factory.run(work()), monkeypatch)
+    assert 'print({}["missing"])' in caplog.text
+
+
+def test_pytest_does_not_parse_the_modules_that_a_node_imports() -> None:
+    """pytest would do that in the thread that imports them."""
+    below_packages = [module for name, module in list(sys.modules.items()) if re.match(r"bloompy\w*\.", name)]
+    rewritten = {module.__name__ for module in below_packages if type(module.__loader__).__module__.startswith("_pytest")}
+    # pytest imports the plugins, and what they need, before they can prevent it.
+    assert {name for name in rewritten if not re.match(r"bloompy(_fs)?\.(testing(\.entry)?$|base\b|errors\b)", name)} == set()
+
+
+IMPORT_ALL = """
+import ast, importlib, pathlib, sys
+
+def noting(*arguments, parse=ast.parse, **options):
+    if sys._getframe(1).f_globals["__name__"] != "bloompy.base.thread_safe_parse":
+        print(name)
+    return parse(*arguments, **options)
+
+import hypothesis.strategies  # It parses, but only a test imports it.
+ast.parse = noting
+for path in sorted(pathlib.Path().glob("bloompy*/**/*.py")):
+    name = ".".join(path.with_suffix("").parts).removesuffix(".__init__")
+    if path.name != "__main__.py" and not name.startswith("bloompy_mr.columns"):  # The columns need pyarrow, and run in tasks.
+        importlib.import_module(name)
+"""
+
+
+@pytest.mark.slow
+def test_no_import_parses() -> None:
+    """Any thread may import a module. A parse can hide there: `attrs` takes the signature of a converter, and that of `tuple` is a text."""
+    done = subprocess.run([sys.executable, "-c", IMPORT_ALL], cwd=ROOT, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stdout) == (0, ""), done.stderr
+
+
 @affected
 def test_a_finalizer_that_waits_for_a_parsing_thread_does_not_deadlock(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(thread_safe_parse, "PATIENCE_S", 0.01)
@@ -110,11 +168,12 @@ def test_a_finalizer_that_waits_for_a_parsing_thread_does_not_deadlock(monkeypat
     assert values == [1, 2, 3]
 
 
-PARSES = re.compile(r"\bast\.parse\b|\bast\.literal_eval\b(?!\((node|index)\))|PyCF_ONLY_AST|^from ast import|\binspect\.getsource(lines)?\(", re.MULTILINE)
-FORMATS_TRACEBACK = re.compile(r"\btraceback\.(format|print)_(exc|exception|tb|stack)\(")
+PARSES = re.compile(r"\bast\.parse\b|\bast\.literal_eval\b(?!\((node|index)\))|PyCF_ONLY_AST|^from ast import|\b(getsource|getsourcelines|findsource|getcomments)\(", re.MULTILINE)
+FORMATS_TRACEBACK = re.compile(r"\btraceback\.(format|print)_(exc|exception|tb|stack|list)\(|^from traceback import", re.MULTILINE)
 LOGS_TRACEBACK = re.compile(r"\b_?(log|LOG)\.exception\(|\bexc_info=")
 OUTSIDE_OUR_THREADS = {
     "bloompy/base/thread_safe_parse.py": "is the safe parse",
+    "bloompy/base/traceback_logger.py": "is the safe traceback",
     "bloompy/tools/run_command.py": "reads the command line",
     "bloompy/tools/server_log_setup.py": "runs in a server's own process",
     "bloompy/tools/tour/fault_trial.py": "runs in the main thread of a command",
@@ -130,7 +189,7 @@ def test_all_parses_are_safe_or_outside_our_threads() -> None:
     unsafe = set()
     for path in ROOT.glob("bloompy*/**/*.py"):
         # Selecting the lines first is much faster than searching whole files. Text in backticks is documentation.
-        lines = [line for line in path.read_text().splitlines() if "ast" in line or "exc" in line or "source" in line or "traceback" in line or "PyCF" in line]
+        lines = [line for line in path.read_text().splitlines() if "ast" in line or "exc" in line or "source" in line or "traceback" in line or "PyCF" in line or "getcomments" in line]
         code = re.sub(r"`[^`\n]*`", "", "\n".join(lines))
         if PARSES.search(code) or FORMATS_TRACEBACK.search(code) or (LOGS_TRACEBACK.search(code) and "traceback_logger(" not in code):
             unsafe.add(str(path.relative_to(ROOT)))

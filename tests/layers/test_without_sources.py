@@ -36,7 +36,7 @@ def compile_without_sources(paths: list[Path], folder: Path) -> None:
 @pytest.mark.parametrize("init_file", INIT_FILES, ids=lambda path: ".".join(path.parent.relative_to(ROOT).parts))
 def test_the_bytecode_of_a_package_has_all_its_lazy_names(init_file: Path) -> None:
     package = ".".join(init_file.parent.relative_to(ROOT).parts)
-    # pytest has a loader of its own for our modules, so the test makes an ordinary one.
+    # pytest has a loader of its own for our outermost packages, so the test makes an ordinary one.
     module = module_from_spec(spec_from_file_location(package, init_file))
     in_source = lazy_imports._origins_in_source(init_file.read_text(encoding="utf-8"))
     assert in_source

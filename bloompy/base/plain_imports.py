@@ -1,0 +1,36 @@
+"""Keeps pytest from rewriting the asserts of bloompy's own modules.
+
+pytest parses and rewrites each module of an installed distribution that has a plugin. For our hundreds of modules, that takes seconds after
+each installation. It is also unsafe, because the thread of a node imports some modules on first use. pytest would then parse them in that
+thread, which can make a parse of the user fail; `thread_safe_parse` explains why.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from importlib.machinery import ModuleSpec, PathFinder
+
+_OUR_PACKAGES = ("bloompy.", "bloompy_fs.", "bloompy_mr.", "bloompy_paxos.")
+
+
+class _PlainFinder:
+    """An import finder that loads bloompy's modules in the standard way."""
+
+    def find_spec(self, name: str, path: Sequence[str] | None, target: object = None) -> ModuleSpec | None:
+        """Return how to load a module of bloompy. Return None for any other module, so that Python asks the next finder."""
+        return PathFinder.find_spec(name, path) if name.startswith(_OUR_PACKAGES) else None
+
+
+@contextmanager
+def plain_imports() -> Iterator[None]:
+    """Inside the block, all threads import bloompy's modules without pytest's rewriting of asserts."""
+    finder = _PlainFinder()
+    sys.meta_path.insert(0, finder)
+    try:
+        yield
+    finally:
+        # pytest's fixture `pytester` may have restored an older list meanwhile.
+        if finder in sys.meta_path:
+            sys.meta_path.remove(finder)
