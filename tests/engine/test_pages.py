@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from itertools import permutations, product
 from math import nan
+from operator import itemgetter
 from random import Random
 from typing import Any
 from unittest.mock import patch
@@ -10,14 +12,20 @@ from unittest.mock import patch
 import pytest
 
 from bloompy.engine.rows.packed_pages import PackedPages, PagedIndex
+from tests.campaigns.seeds import Seeds
 
 VALUES: list[Any] = ["ok", "lost", 2**70, 1.5, None, True, (1, ("a", None)), nan]
 KEYS: list[list[Any]] = [list(range(40)), [*range(20), *range(100, 110), True, 2.0, 3.5, None, "text"]]
 
 
+@pytest.mark.campaign(size=1)
 @pytest.mark.parametrize("numbers", KEYS, ids=["keys of one type", "keys of several"])
-def test_they_are_a_dictionary(numbers: list[Any]) -> None:
-    random = Random(1)
+def test_they_are_a_dictionary(numbers: list[Any], seeds: Seeds) -> None:
+    for seed in seeds:
+        compare_with_a_dictionary(numbers, Random(1 + seed))
+
+
+def compare_with_a_dictionary(numbers: list[Any], random: Random) -> None:
     with patch("bloompy.engine.rows.packed_pages.ROWS", 4), patch("bloompy.engine.rows.packed_pages.OPEN", 2):
         rows = {(node, number): (node, number, "ok") for node in "ab" for number in numbers[:9]}
         pages = PackedPages(rows.values(), 2)
@@ -46,6 +54,20 @@ def test_they_are_a_dictionary(numbers: list[Any]) -> None:
                 assert sorted(map(repr, pages.values())) == sorted(map(repr, rows.values()))
                 assert {repr(one) for one in pages.beginning(("a",))} == {repr(one) for one in rows.values() if one[0] == "a"}
                 assert {repr(one) for one in index.get(key[1])} == {repr(one) for one in rows.values() if one[1] == key[1]}
+
+
+@pytest.mark.parametrize("key_width", [1, 2, 3])
+def test_an_index_on_any_columns_finds_its_rows_and_counts_its_values(key_width: int) -> None:
+    """The planner divides by the number of values. With so few rows, the sample has all of them, so that the number is exact."""
+    rows = list({(a, b, c)[:key_width]: (a, b, c, (a + b) % 2) for a, b, c in product(range(5), range(3), range(2))}.values())
+    pages = PackedPages(rows, key_width)
+    for columns in (columns for width in (1, 2, 3) for columns in permutations(range(4), width)):
+        index = PagedIndex(pages, columns, range(key_width))
+        value_of = itemgetter(*columns)
+        values = set(map(value_of, rows))
+        assert len(index) == len(values), columns
+        for value in values:
+            assert sorted(index.get(value)) == [row for row in rows if value_of(row) == value], columns
 
 
 def test_a_key_that_cannot_be_one_is_refused_as_by_a_dictionary() -> None:

@@ -332,16 +332,16 @@ class PagedIndex:
 
     def __init__(self, rows: PackedPages, columns: tuple[int, ...], keys: Sequence[int]) -> None:
         self._rows = rows
-        self._is_single_column = len(columns) == 1
+        self._width = len(columns)
         entry_columns = (*columns, *(i for i in keys if i not in columns))
-        self._uses_row_order = entry_columns[: len(keys)] == tuple(keys)
+        self._uses_row_order = entry_columns == tuple(keys)  # The indexed columns are the first columns of the key.
         self._entry_of = _tuple_getter(entry_columns)
         self._key_of_entry: Callable[[PlainRow], Key] = itemgetter(*(entry_columns.index(i) for i in keys))
         self._entries = PackedPages(() if self._uses_row_order else map(self._entry_of, rows.rows()), len(entry_columns))
 
     def get(self, value: Any, default: Any = ()) -> Any:
         """Return the rows that have this value. For an index on several columns, the value is a tuple."""
-        prefix = (value,) if self._is_single_column else value
+        prefix = (value,) if self._width == 1 else value
         if self._uses_row_order:
             return self._rows.beginning(prefix)
         get = self._rows.get
@@ -357,10 +357,9 @@ class PagedIndex:
         """Estimate the number of distinct values from a sample of the pages."""
         sampled_rows = 0
         values = set[PlainRow]()
-        width = 1 if self._is_single_column else 0
         for page in (self._rows if self._uses_row_order else self._entries).sample():
             sampled_rows += len(page)
-            values.update(row[:width] for row in page)
+            values.update(row[: self._width] for row in page)
         return max(1, len(self._rows) * len(values) // max(1, sampled_rows))
 
     def extend(self, rows: Iterable[PlainRow]) -> None:
