@@ -12,6 +12,11 @@ from tests.random.source import Declared, Source
 from tests.random.streams import Writer
 
 PROGRAMS = {
+    "a deleted row comes back in the same tick while a rule derives it": """
+        wanted, held, drop = table("n: int"), table("n: int"), interface.input("n: int")
+        self.held <= self.wanted
+        self.held <- self.drop
+    """,
     "reachability: what is not reached, and what nothing but an unreached node leads to": """
         source, edge = table("n: int"), table("a: int, b: int")
         reached, lost, orphan = (scratch("n") for _ in range(3))
@@ -172,14 +177,9 @@ def check(name: str, seed: int, least: int, most: int) -> None:
     assert outcome.difference is None, f"seed {seed}, {outcome.difference}"
 
 
+@pytest.mark.campaign(size=3)
 @pytest.mark.parametrize("name", PROGRAMS)
-def test_views_under_random_edits_are_as_computed_anew(name):
-    for seed in range(3):
-        check(name, seed, 8, 12)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("name", PROGRAMS)
-def test_views_under_very_many_random_edits_are_as_computed_anew(name):
-    for seed in range(3, 200):
-        check(name, seed, 20, 60)
+def test_views_under_random_edits_are_as_computed_anew(name, seeds):
+    for seed in seeds:
+        least, most = (8, 12) if seed < 3 else (20, 60)  # The first seeds are quick.
+        check(name, seed, least, most)

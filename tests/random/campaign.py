@@ -1,19 +1,10 @@
-"""Compare the evaluators on many random programs: `python -m tests.random.campaign --family views --programs 10000`.
-
-Prints progress, what the programs did, and for a difference a minimal program with its input. Exits non-zero then.
-"""
+"""The random program of a seed, and its comparison on two evaluators. For a difference, the result has a minimal program with its input."""
 
 from __future__ import annotations
 
-import sys
-import time
 from collections import Counter
-from concurrent.futures import ProcessPoolExecutor
-from functools import partial
-from multiprocessing import get_context
 from random import Random
 
-import click
 from attrs import field, frozen
 
 from tests.random.changing import with_changes
@@ -25,9 +16,6 @@ from tests.random.shapes import random_shapes
 from tests.random.shrink import shrunk
 from tests.random.source import Source
 from tests.random.streams import Input, Writer
-
-BLOCK = 20
-"""Programs that a process is given at once."""
 
 FAMILIES = {
     "programs": (random_source, 3, 9),
@@ -70,7 +58,7 @@ class Block:
     differences: list[str] = field(factory=list)
 
 
-def run_block(first_seed: int, family: str, evaluators: tuple[str, str] = ("naive", "codegen"), programs: int = BLOCK) -> Block:
+def run_block(first_seed: int, family: str, evaluators: tuple[str, str] = ("naive", "codegen"), programs: int = 1) -> Block:
     """Compare some programs in a row, every other with the engine going the ways meant for large tables."""
     block = Block()
     for seed in range(first_seed, first_seed + programs):
@@ -112,31 +100,3 @@ def _compare(source: Source, stream: tuple[Input, ...], evaluators: tuple[str, s
     plain = written_out(source)
     second = plain.reversed_text if backwards else plain.text
     return compare(source.text, stream, evaluators, second if second != source.text else None, temporaries=plain == source)
-
-
-@click.command()
-@click.option("--family", type=click.Choice([*FAMILIES, "changing", "all"]), default="all", help="which random programs")
-@click.option("--programs", default=1000, help="how many")
-@click.option("--first-seed", default=0, help="the seed of the first")
-@click.option("--evaluators", default="naive,codegen", help="the two to compare")
-@click.option("--processes", default=1, help="how many at once")
-@click.option("--keep-going", is_flag=True, help="report every difference instead of stopping at the first")
-def main(family: str, programs: int, first_seed: int, evaluators: str, processes: int, keep_going: bool) -> None:
-    """Compare two evaluators on random programs."""
-    first, second = evaluators.split(",")
-    counts: Counter[str] = Counter()
-    started, differences = time.monotonic(), 0
-    with ProcessPoolExecutor(processes, get_context("forkserver")) as pool:
-        for block in pool.map(partial(run_block, family=family, evaluators=(first, second)), range(first_seed, first_seed + programs, BLOCK)):
-            counts.update(block.counts)
-            differences += len(block.differences)
-            print(*block.differences, f"{counts['programs']} programs, {counts['ticks']} ticks, {time.monotonic() - started:.0f} s", sep="\n", flush=True)
-            if differences and not keep_going:
-                pool.shutdown(cancel_futures=True)
-                break
-    print(", ".join(f"{name} {number}" for name, number in sorted(counts.items())))
-    sys.exit(1 if differences else 0)
-
-
-if __name__ == "__main__":
-    main()

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from bloompy.engine import tick_delta
 from bloompy.engine.names.change_detection import NameWatch
 from bloompy.engine.planning import rule_lowering
 from bloompy.engine.rows.deadlines import Deadlines
@@ -44,27 +45,37 @@ FAULTS: dict[str, tuple[str, Any, str, str, str]] = {
 }
 """Each with the programs that find it, the function that has it, and what is written there in the place of what."""
 
+SECOND_PLACES: dict[str, tuple[Any, str, str, str]] = {
+    "what was deleted and inserted again is told": (tick_delta, "_net", "if not in_both:", "if True:"),
+}
+"""Where the engine does the same work twice, a fault must be in both places. Otherwise the other place hides it."""
 
-def source_of(fault: str) -> str:
-    """The function in which a fault is planted."""
-    _, owner, name, *_ = FAULTS[fault]
+
+def places_of(fault: str) -> list[tuple[Any, str, str, str]]:
+    """The places of a fault: the owner of a function, its name, a text in it, and what replaces that text."""
+    return [FAULTS[fault][1:], *([SECOND_PLACES[fault]] if fault in SECOND_PLACES else [])]
+
+
+def source_of(owner: Any, name: str) -> str:
+    """The text of a function."""
     return textwrap.dedent(inspect.getsource(getattr(owner, name)))
 
 
 def test_all_faults_have_their_place() -> None:
-    """Most are planted at night only."""
-    assert [fault for fault, (*_, right, _) in FAULTS.items() if source_of(fault).count(right) != 1] == []
+    """The README's command plants only the first."""
+    assert [fault for fault in FAULTS for owner, name, right, _ in places_of(fault) if source_of(owner, name).count(right) != 1] == []
 
 
 @pytest.mark.parametrize("fault", [pytest.param(one, marks=[pytest.mark.slow] * (number > 0)) for number, one in enumerate(FAULTS)])
 def test_a_planted_fault_is_found(fault: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    family, owner, name, right, wrong = FAULTS[fault]
-    function, text, made = getattr(owner, name), source_of(fault), dict[str, Any]()
-    exec(f"from __future__ import annotations\n{text.replace(right, wrong)}", function.__globals__, made)
-    monkeypatch.setattr(owner, name, made[name])
+    family = FAULTS[fault][0]
+    for owner, name, right, wrong in places_of(fault):
+        made = dict[str, Any]()
+        exec(f"from __future__ import annotations\n{source_of(owner, name).replace(right, wrong)}", getattr(owner, name).__globals__, made)
+        monkeypatch.setattr(owner, name, made[name])
     monkeypatch.setattr("tests.random.campaign.shrunk", lambda source, stream, fails: (source, stream))
     if family != "books":
-        assert any(run_block(seed, family, programs=1).differences for seed in range(40))
+        assert any(run_block(seed, family).differences for seed in range(40))
         return
     with pytest.raises(AssertionError, match="tick"):
         for seed in range(8):
