@@ -29,7 +29,8 @@ from bloompy_paxos.cluster import LocalCluster
 
 OUTSTANDING = (1, 32, 128)
 GOALS = {"disk": {1: 0.5, 32: 1.1, 128: 0.9}, "memory": {1: 1.0, 32: 1.0, 128: None}}
-FAILOVER_S = 0.15
+MEDIAN_FAILOVER_S = 0.05
+WORST_FAILOVER_S = 0.1
 IDLE_PERCENT = 3.0
 KEYS = [f"key{number}" for number in range(1000)]
 VALUE = "x" * 100
@@ -314,10 +315,10 @@ def failovers(place: Path, count: int) -> list[Figure]:
         with tempfile.TemporaryDirectory(dir=place) as directory, etcd.cluster(Path(directory)) as members:
             theirs.append(asyncio.run(etcd_failover(members)))
     found = []
-    for name, times, goal in (("bloompy", ours, FAILOVER_S), ("etcd", theirs, None)):
+    for name, times, median_goal, worst_goal in (("bloompy", ours, MEDIAN_FAILOVER_S, WORST_FAILOVER_S), ("etcd", theirs, None, None)):
         if times:
-            found.append(Figure(f"leader killed to next commit, {name}, median", statistics.median(times), "s", goal))
-            found.append(Figure(f"leader killed to next commit, {name}, worst", max(times), "s"))
+            found.append(Figure(f"leader killed to next commit, {name}, median", statistics.median(times), "s", median_goal))
+            found.append(Figure(f"leader killed to next commit, {name}, worst", max(times), "s", worst_goal))
     return found
 
 
@@ -326,7 +327,9 @@ def figures(small: bool = False) -> list[Figure]:
         print("etcd is not installed: there is nothing to compare with (Debian: apt-get install etcd-server)", file=sys.stderr)
     else:
         print(f"etcd {etcd.version()}" + ("" if find_spec("grpc") else "; grpcio is not installed: etcd is not measured by it"))
-    on_disk, in_memory, seconds, kills = (1, 1, 0.5, 1) if small else (10, 3, 1.5, 7)  # rounds differ by half, so there are many short ones
+    on_disk, in_memory, seconds, kills = (
+        (1, 1, 0.5, 1) if small else (10, 3, 1.5, 20)
+    )  # rounds differ by half, so there are many short ones
     disk = Path(tempfile.gettempdir())
     parts: dict[str, Callable[[], list[Figure]]] = {
         "synchronisation": lambda: [Figure("disk: append 200 bytes and synchronise", synchronisation_s(disk) * 1e3, "ms")],

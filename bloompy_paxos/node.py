@@ -5,6 +5,8 @@ from __future__ import annotations
 from typing import Any, TypeVar
 
 from bloompy.base.limits import Limits
+from bloompy.ir.nodes import Rule
+from bloompy.program import machine_of
 from bloompy.runtime.node import Node
 from bloompy.transports.tcp import TcpTransport
 from bloompy_paxos.feature_handshake import FeatureHandshake
@@ -29,15 +31,25 @@ def replica_node(program: P, **options: Any) -> Node[P]:
     """
     options.setdefault("users", user_may_send)
     node = Node(program, limits=Limits(linger_s=LINGER_S, idle_linger_s=IDLE_LINGER_S), **options)
+    # Otherwise a follower would compile a leader's rules after the leader's death. That takes ten times as long as the election.
+    machine_of(program).compile_ahead(_belongs_to_replication)
     node.about.keeps(node.store, program.me if ":" in program.me else options.get("listen") or "")
     if isinstance(node.transport, TcpTransport):
         if node.transport.tls is not None:
             node.transport.tls.check_serves()  # with a user's certificate, the node would run as a client
         if hasattr(program, "adoption"):  # a program may have a log and nothing else
-            FeatureHandshake(program.log, program.adoption, node.transport)
+            FeatureHandshake(program.log, program.adoption, node.transport, lambda: node.state == "running")
         GroupFence(program.log, node.transport)
     node.on_hang_up(lambda address: program.log.hung_up.insert((address,)))
     health = ReplicaHealth(program, node.trouble)
     health.listen(node.about)
     node.about.checks.append(health)
     return node
+
+
+def _belongs_to_replication(rule: Rule) -> bool:
+    """Return whether a rule is one of this package, or one that the engine has added, which has no scope.
+
+    The program's other rules apply commands. Followers do that too, so they have compiled these rules before they lead.
+    """
+    return not rule.scope or f"@{__package__}." in rule.scope

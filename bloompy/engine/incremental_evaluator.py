@@ -40,6 +40,7 @@ from bloompy.engine.rows.relation import Difference, Relation, RelationKind, Tra
 from bloompy.engine.rows.rule_tally import RuleCounts, RuleTally
 from bloompy.engine.rows.table_change_applier import Moved, apply_changes, durable_changes
 from bloompy.engine.rows.tick_agenda import TickAgenda, Update
+from bloompy.engine.rule_codegen.expected_variants import expected_variants
 from bloompy.engine.rule_codegen.function_variants import FunctionVariant
 from bloompy.engine.rule_codegen.prepared_program import prepared as prepared_for
 from bloompy.engine.rule_codegen.runtime_support import TickConstants
@@ -971,6 +972,24 @@ class Codegen:
                 relation.rows = dict(old.rows)
 
     # -- compiling
+
+    def compile_ahead(self, wanted: Callable[[Rule], bool]) -> None:
+        """Compile the wanted rules and the tick function now, and not on first use. Save them in the disk cache.
+
+        This only fills the cache of the prepared program. Each rule is still planned at its first use, with the sizes that its tables
+        have then. So the plans, and with them the order of rows, are the same as without this call.
+        """
+        # The sizes of this instance remember their first measurement, which must not be one of empty tables.
+        layouts = self._prepared.layouts(self.environment.parameters, self._sizes.copy())
+        runners = [runner for fixpoint in self._fixpoints for runner in fixpoint.runners if wanted(runner.derivation.rule)]
+        for runner in runners:
+            scope = self.environment.scopes.get(runner.derivation.rule.scope, _EMPTY_SCOPE)
+            for variant in expected_variants(runner):
+                self._prepared.template(runner.derivation, variant, tuple(scope.closure), layouts)
+        if self._warmup_left != math.inf:
+            self._prepared.compile_tick_function()
+        # A server is often killed, and then no exit handler saves the cache.
+        self._prepared.save_if_changed()
 
     def _compile(self, derivation: LoweredRule, variant: FunctionVariant) -> Derive:
         """Return the generated function for one variant of a rule, bound to the relations of this instance."""

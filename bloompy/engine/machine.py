@@ -33,7 +33,7 @@ from bloompy.engine.rows.staged_changes import StagedChanges
 from bloompy.engine.soft_row_expiry import ExpiryTimes, SoftRowLifetimes, drop_refreshes, lifetime_of, refreshing
 from bloompy.engine.tick_types import Commit, Environment, KeyChange, PlainRow, Tick, TickBatch
 from bloompy.errors import RowError, StoreError, UsageError
-from bloompy.ir.nodes import Collection, Parameter, Program
+from bloompy.ir.nodes import Collection, Parameter, Program, Rule
 from bloompy.schema import Key, Schema
 
 DEAD_LETTER_LIMIT = 1_000
@@ -109,6 +109,8 @@ class Machine:
         step: the number of committed ticks.
         now: the time of the last committed tick, in seconds.
         lock: held during each tick and each read, so that other threads never see half a tick.
+        before_stage: a callback that gets the name of a collection before rows are staged for it, and may raise an error.
+            A node sets it when it stops, because nobody takes the rows then.
         on_stage: a callback that runs after rows were staged, in the thread that staged them.
         on_insert_staged: a callback that gets the collection and the rows of each insert and upsert, as the caller gave them.
         on_tick: a callback that gets the input and the result of each committed tick.
@@ -132,6 +134,7 @@ class Machine:
         self.step = 0
         self.now = 0.0
         self.lock = threading.RLock()
+        self.before_stage: Callable[[str], None] | None = None
         self.on_stage: Callable[[], None] | None = None
         self.on_insert_staged: Callable[[str, Sequence[Any]], None] | None = None
         self.on_tick: Callable[[TickBatch, Tick], None] | None = None
@@ -220,6 +223,12 @@ class Machine:
         before_tally = getattr(self.evaluator, "before_tally", None)
         return before_tally() if before_tally else None
 
+    def compile_ahead(self, wanted: Callable[[Rule], bool] = lambda rule: True) -> None:
+        """Compile the wanted rules now, so that no later tick waits for that. Do nothing if the evaluator compiles no rules."""
+        with self.lock:
+            if (compile_ahead := getattr(self.evaluator, "compile_ahead", None)) is not None:
+                compile_ahead(wanted)
+
     def move(self, me: str) -> None:
         """Set the node's address, which a node knows only after it has started listening. Raise UsageError after the first tick."""
         if self.step:
@@ -261,12 +270,15 @@ class Machine:
         Raises:
             RowError: a row does not fit the schema, or belongs to another node.
             UsageError: only the program itself may fill this collection.
+            NodeStopped: the program's node has ended, and cannot start again.
         """
         if self._retired_by is not None:
             raise self._retired_by()
         declared = self.program.by_name[collection]
         schema = declared.schema
         check_stageable(declared)
+        if (before_stage := self.before_stage) is not None:
+            before_stage(collection)
         if self.intercept is not None and self.intercept(declared, operation, staged_rows(declared, operation, rows, self.me)):
             pass
         elif declared.kind == "table":
@@ -494,6 +506,7 @@ class Machine:
 
         `ask` may have run ticks of its own since the previous call. The result also includes the messages of those ticks.
         """
+        self.before_stage = None  # The caller has taken the program over from a node that has stopped.
         tick = self.run(self.take(self.clock() if now is None else now))
         self._given_now = now
         for channel, rows in tick.sent.items():

@@ -275,7 +275,11 @@ class Driver:
                 self._run_guarded(partial(self.gate.verify, route))
 
     def hung_up(self, address: str) -> None:
-        """Do nothing. This hook runs when the connection of a peer ends; the driver of a replica overrides it."""
+        """Note that the connection of a peer has ended.
+
+        The next ticks may then do what recent ticks did not, such as elect a leader. So none of them may wait for a prediction.
+        """
+        self._coalescer = TickCoalescer()
 
     def refuse(self, peer: str, reason: str, error: Exception) -> None:
         """Count and log a frame or message that was rejected."""

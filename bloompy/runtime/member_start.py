@@ -109,6 +109,7 @@ class MemberStart:
             assert driver.gate is not None
             machine.intercept = driver.gate.check_staged
         else:
+            replica.log_machine.compile_ahead()  # Otherwise a follower would compile a leader's rules while clients wait for it.
             log_driver = Driver(replica.log_machine, codec, clock, transport, store, replica.log_limits(limits), Counters(), on_failure)
             driver = replica.driver_class(machine, codec, clock, transport, None, limits, counters, on_failure, recorder, self.membership)
             replica.connect(driver, log_driver)

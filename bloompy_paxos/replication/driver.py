@@ -84,6 +84,7 @@ class ReplicaDriver(Driver):
         """Start an election at once if the leader's connection has ended."""
         assert self.gate is not None
         if address in self.gate.members and not self.stopped:
+            self._log_driver.hung_up(address)
             self._replica.hung_up(address)
 
     def _take_turn(self) -> None:

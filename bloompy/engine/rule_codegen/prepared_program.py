@@ -114,9 +114,8 @@ class PreparedProgram:
         """
         return TickFunctionWriter(self.lowered)
 
-    @property
-    def whole(self) -> CodeType:
-        """The code that defines the tick function, which evaluates all rules for one tick. It is generated on first use."""
+    def compile_tick_function(self) -> CodeType:
+        """Return the code that defines the tick function, which evaluates all rules for one tick. The first call generates it."""
         if self._tick_code is None:
             self._tick_code = TickFunctionWriter(self.lowered).written()
         return self._tick_code
