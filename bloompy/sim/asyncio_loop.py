@@ -25,6 +25,7 @@ from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import CallTimeout, NodeStopped, UsageError
 from bloompy.sim.as_completed_order import keep_order_of_coroutines
 from bloompy.sim.clock import Call
+from bloompy.sim.nested_loops import allow_nested_loops
 from bloompy.sim.unsimulated_io import LoopWithoutIO
 
 Ts = TypeVarTuple("Ts")
@@ -66,6 +67,7 @@ class SimulatedLoop(LoopWithoutIO):
 
     def __init__(self, clock: LoopClock, fail: Callable[[BaseException], None]) -> None:
         keep_order_of_coroutines()
+        allow_nested_loops()
         self.fail = lambda error: fail(_with_hint(error))
         self.is_used = False
         self.on_task_created: Callable[[asyncio.Task[Any]], None] | None = None
@@ -81,6 +83,7 @@ class SimulatedLoop(LoopWithoutIO):
         self._escaping: BaseException | None = None
         self._task_factory: Any = None
         self._exception_handler: Any = None
+        self._real_loop: asyncio.AbstractEventLoop | None = None  # created by `run_until_complete`
         _LOOPS.add(self)
 
     def __repr__(self) -> str:
@@ -164,6 +167,16 @@ class SimulatedLoop(LoopWithoutIO):
             sys.set_asyncgen_hooks(*outer_hooks)
             if outer_loop is not None and outer_task is not None:
                 asyncio._enter_task(outer_loop, outer_task)
+
+    def run_until_complete(self, future: Any) -> Any:
+        """Run a coroutine to its end in a real event loop. Blocking code gets here through `asyncio.get_event_loop()`."""
+        if asyncio.isfuture(future):
+            hint = "await it, or create it inside a coroutine that you give to asyncio.run(…)"
+            raise UsageError("run_until_complete cannot wait for a task or future of a simulation", hint=hint)
+        # All calls share one real loop, because a library may keep its connections from one call to the next.
+        if self._real_loop is None:
+            self._real_loop = asyncio.new_event_loop()
+        return self._real_loop.run_until_complete(future)
 
     def _finalize_generator(self, generator: AsyncGenerator[Any, Any]) -> None:
         """Close an async generator that a coroutine has dropped, so that its `finally` blocks run."""
@@ -269,6 +282,8 @@ class SimulatedLoop(LoopWithoutIO):
                 warnings.filterwarnings("ignore", "coroutine .* was never awaited")
                 for task in tasks:
                     self._close_quietly(task)
+        if self._real_loop is not None and not self._real_loop.is_running():
+            self._real_loop.close()
 
     def close_if_forgotten(self) -> None:
         """End the tasks of a simulation that nobody has closed. Python would close them outside this loop, or even in another one."""

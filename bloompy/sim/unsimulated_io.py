@@ -27,6 +27,7 @@ _REMEDIES = {
     "threads": "call the function directly, and await asyncio.sleep(…) for the time that it would take",
     "processes": "give the code a stand-in for the process",
     "signals": "cancel the task, or crash the node",
+    "event loops": "await the coroutine",
     "files": "keep the data in a durable table",
     "databases": "keep the data in a durable table, or in the tables of another node",
 }
@@ -135,12 +136,25 @@ def _on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
     if event == "sqlite3.connect" and arguments[0] == ":memory:":
         return
     caller = _first_frame_outside_standard_library(sys._getframe(1))
-    if caller is None or is_our_frame(caller):  # An import or bloompy itself has written a cache.
+    if caller is not None and not is_our_frame(caller):  # Otherwise an import or bloompy itself has written a cache.
+        _warn(loop.on_real_io, caller, _AUDIT_EVENTS[event])
+
+
+def warn_of_real_loop(loop: LoopWithoutIO, frame: FrameType) -> None:
+    """Warn that the code above a frame runs a real event loop, if this loop watches blocking calls. It cannot watch those in the other."""
+    if loop.on_real_io is None:
         return
-    used = _AUDIT_EVENTS[event]
+    caller = _first_frame_outside_standard_library(frame)
+    while caller is not None and is_our_frame(caller):
+        caller = _first_frame_outside_standard_library(caller.f_back)
+    if caller is not None:
+        _warn(loop.on_real_io, caller, "event loops")
+
+
+def _warn(on_real_io: Callable[[str, str], None], caller: FrameType, used: str) -> None:
     place = short_place(f"{caller.f_code.co_filename}:{caller.f_lineno}")
     message = f"{place} uses real {used}, which are not simulated: no fault hits them, and no crash undoes what they have done"
-    loop.on_real_io(message, _REMEDIES[used])
+    on_real_io(message, _REMEDIES[used])
 
 
 def _first_frame_outside_standard_library(frame: FrameType | None) -> FrameType | None:
