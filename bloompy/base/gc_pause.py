@@ -8,6 +8,18 @@ from contextlib import contextmanager
 
 
 @contextmanager
+def gc_disabled() -> Iterator[None]:
+    """Disable the garbage collector during the block. Afterwards it runs again, unless it was disabled before."""
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_enabled:
+            gc.enable()
+
+
+@contextmanager
 def gc_paused(count: int) -> Iterator[None]:
     """Disable the garbage collector while the block creates about `count` tuples. For a small count, do nothing.
 
@@ -17,16 +29,13 @@ def gc_paused(count: int) -> Iterator[None]:
     if not should_pause:
         yield
         return
-    gc.disable()
-    try:
+    with gc_disabled():
         yield
         # A freeze followed by an unfreeze moves all objects to the oldest generation without scanning them.
         # If the application has frozen objects itself, we skip this, because `unfreeze` would release them too.
         if not gc.get_freeze_count():
             gc.freeze()
             gc.unfreeze()
-    finally:
-        gc.enable()
 
 
 @contextmanager

@@ -124,9 +124,9 @@ def rows_if_delivered(cluster: CrossNodeProvenance, letter: TracedFrame) -> list
     return list(results)
 
 
-def _scanned_collections(rule: Rule) -> set[str]:
-    """Return the names of the collections that a rule iterates over."""
-    return {clause.collection for clause in rule.query.body if isinstance(clause, Scan)}
+def _scanned_collections(rule: Rule) -> list[str]:
+    """Return the names of the collections that a rule iterates over. They keep the rule's order, because the first match is blamed."""
+    return list(dict.fromkeys(clause.collection for clause in rule.query.body if isinstance(clause, Scan)))
 
 
 def _derive_from_row(prover: Prover, tick: int, rule: Rule, name: str, row: PlainRow) -> Iterator[PlainRow]:

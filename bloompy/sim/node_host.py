@@ -50,8 +50,8 @@ if TYPE_CHECKING:
 Make = Callable[..., Bloom]
 """A function that creates a program instance from the keyword arguments `me`, `seed` and `clock`."""
 
-_FRAME_CODECS: WeakKeyDictionary[type[Bloom], FrameCodec] = WeakKeyDictionary()
-"""The frame codec of each program class. All nodes of the class share it."""
+_FRAME_CODECS: WeakKeyDictionary[type[Bloom], dict[int, FrameCodec]] = WeakKeyDictionary()
+"""The frame codecs of each program class, by their limit of rows in a frame. All nodes of the class with that limit share one."""
 
 
 class Crashed(BaseException):
@@ -257,12 +257,13 @@ class SimHost:
         return type(self.program), self.program.program_ir
 
     def _codec(self, limits: Limits) -> FrameCodec:
-        """Return the frame codec of the node's class, and create it on first use."""
+        """Return the frame codec for the node's class and these limits, and create it on first use."""
         program_class, program = self._channels()
-        codec = _FRAME_CODECS.get(program_class)
-        if codec is None:
-            codec = _FRAME_CODECS[program_class] = FrameCodec(program, int(limits.frame_rows), count_names=False)
-        return codec
+        codecs = _FRAME_CODECS.setdefault(program_class, {})
+        max_rows = int(limits.frame_rows)
+        if max_rows not in codecs:
+            codecs[max_rows] = FrameCodec(program, max_rows, count_names=False)
+        return codecs[max_rows]
 
     def paused_until(self, now: float) -> float | None:
         """Return the end of the node's current pause, or None if the node is not paused at the time `now`."""

@@ -314,6 +314,8 @@ _CRASH_POINT_TEXTS = {
     "after_sync": "crashes after its {n} fsync, before it sends messages",
     "send": "crashes before it sends its {n} frame",
 }
+_TORN_FSYNC_TEXT = "crashes during its {n} fsync, when only a part of the data is on disk"
+"""A power loss during an fsync tears the record. After any other crash there, the record is complete."""
 
 
 def _crash_text(at: Point, value: Any) -> str:
@@ -321,7 +323,9 @@ def _crash_text(at: Point, value: Any) -> str:
     node, point, number = at
     down_s = value[0]
     how = value[1]
-    crash_text = _CRASH_POINT_TEXTS.get(str(point), f"crashes at {point} {{n}}").format(n=nth(number))
+    is_torn = point == "in_sync" and how == "power"
+    template = _TORN_FSYNC_TEXT if is_torn else _CRASH_POINT_TEXTS.get(str(point), f"crashes at {point} {{n}}")
+    crash_text = template.format(n=nth(number))
     loss_text = {"power": " (power loss)", "wipe": ", loses its disk"}.get(how, "")
     if down_s is None:
         restart_text = "stays down"

@@ -28,12 +28,12 @@ With such a thread, readers would also see ticks that a crash can still lose.
 
 from __future__ import annotations
 
-import gc
 import os
 import sqlite3
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 
+from bloompy.base.gc_pause import gc_disabled
 from bloompy.engine.tick_types import DurableChanges, PlainRow
 from bloompy.errors import BloomError, StoreError
 from bloompy.interfaces import StoreFull
@@ -144,7 +144,7 @@ class EmbeddedStore:
                 raise _Rejection("the node does not accept the rows") from error
 
         try:
-            with self._errors("opened"), _gc_paused():
+            with self._errors("opened"), gc_disabled():
                 check_can_open(self.path)
                 name = os.path.realpath(self.path)
                 self._reserve_bytes = min(_GENERATION_BYTES, disk_bytes(os.path.dirname(name)) // _DISK_DIVISOR)
@@ -220,7 +220,8 @@ class EmbeddedStore:
 
     def load(self) -> dict[str, list[PlainRow]]:
         """Read all rows, by table. Check each against its checksum and schema."""
-        with self._errors("read"), _gc_paused():
+        # While many rows are loaded, the garbage collector would scan them again and again, and find no garbage.
+        with self._errors("read"), gc_disabled():
             _, _, checkpointer = self._opened()
             return checkpointer.rows()
 
@@ -443,15 +444,3 @@ class EmbeddedStore:
             # An error in reading or closing marks the store as failed only if it came from SQLite or the operating system.
             self._failed = action == "written" or (action != "opened" and isinstance(error.__cause__, sqlite3.Error | OSError))
             raise
-
-
-@contextmanager
-def _gc_paused() -> Iterator[None]:
-    """Pause the garbage collector. While many rows are loaded, it would scan them again and again, and find no garbage."""
-    was_enabled = gc.isenabled()
-    gc.disable()
-    try:
-        yield
-    finally:
-        if was_enabled:
-            gc.enable()

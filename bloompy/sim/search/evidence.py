@@ -11,7 +11,6 @@ The ledger also collects *doubts*: signs that a test is weaker than its author t
 
 from __future__ import annotations
 
-import gc
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -20,6 +19,7 @@ from itertools import islice
 
 from attrs import define, evolve, field, frozen
 
+from bloompy.base.gc_pause import gc_disabled
 from bloompy.base.human_readable_text import counted
 from bloompy.errors import NothingChecked
 from bloompy.sim.weak_test_warnings import warn_doubtful
@@ -185,26 +185,12 @@ def gathering(ledger: Ledger | None = None) -> Iterator[Ledger]:
         ledger.raise_if_vacuous(runs=100)
     """
     ledger = Ledger() if ledger is None else ledger
-    with _without_garbage_collection():
+    # CPython 3.11 can start a garbage collection while a context variable changes. It can crash if a finalizer then changes the same
+    # context, as the tasks of an old simulation do.
+    with gc_disabled():
         token = _LEDGER.set(ledger)
     try:
         yield ledger
     finally:
-        with _without_garbage_collection():
+        with gc_disabled():
             _LEDGER.reset(token)
-
-
-@contextmanager
-def _without_garbage_collection() -> Iterator[None]:
-    """Keep finalizers from running while a context variable changes.
-
-    CPython 3.11 can start a garbage collection in the middle of such a change. The interpreter can crash if a finalizer then changes the
-    same context.
-    """
-    was_enabled = gc.isenabled()
-    gc.disable()
-    try:
-        yield
-    finally:
-        if was_enabled:
-            gc.enable()

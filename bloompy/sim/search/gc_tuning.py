@@ -6,6 +6,8 @@ import gc
 from collections.abc import Iterable, Iterator
 from typing import TypeVar
 
+from bloompy.base.gc_pause import gc_disabled
+
 T = TypeVar("T")
 
 _RUNS_PER_YOUNG_COLLECTION = 5
@@ -30,9 +32,7 @@ def with_batched_gc(runs: Iterable[T]) -> Iterator[T]:
 
     When the loop ends, even early, the collector is turned on again if it was on before.
     """
-    was_enabled = gc.isenabled()
-    gc.disable()
-    try:
+    with gc_disabled():
         for number, run in enumerate(runs, 1):
             yield run
             if number % _RUNS_PER_FULL_COLLECTION == 0:
@@ -41,6 +41,3 @@ def with_batched_gc(runs: Iterable[T]) -> Iterator[T]:
                 gc.collect(1)
             elif number % _RUNS_PER_YOUNG_COLLECTION == 0:
                 gc.collect(0)
-    finally:
-        if was_enabled:
-            gc.enable()

@@ -9,7 +9,6 @@ decision does not change the others.
 
 from __future__ import annotations
 
-import contextlib
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -62,7 +61,7 @@ class Shrunk:
         seconds: how long shrinking took.
         complete: False if a limit or Ctrl-C ended shrinking.
         repeats: False if the failure could not be repeated. Then nothing was shrunk: the test is not deterministic.
-        interrupted: whether Ctrl-C ended shrinking.
+        interrupted: whether Ctrl-C ended shrinking, or the run that records the trace.
     """
 
     outcome: Outcome
@@ -130,8 +129,10 @@ def shrink(test: Test, outcome: Outcome, *, runs: int = RUNS, time_limit_s: floa
     except KeyboardInterrupt:
         interrupted = True
     best = shrinker.best or outcome
-    with contextlib.suppress(KeyboardInterrupt):  # A second Ctrl-C skips the trace, but keeps the result.
+    try:
         best = traced(test, best)
+    except KeyboardInterrupt:  # This skips the trace, but keeps the result. The caller must still learn that the user wants to stop.
+        interrupted = True
     return Shrunk(
         outcome=best,
         before=outcome,
@@ -309,7 +310,7 @@ class _Shrinker:
                 yield Decision("partition", point, [start, until, senders, receivers, False])
         # If all frames have the same sender or the same receiver, try to isolate each of the nodes involved.
         if len(senders) == 1 or len(receivers) == 1:
-            for node in {*senders, *receivers}:
+            for node in sorted({*senders, *receivers}):
                 others = sorted(set(self.best.sim.members) - {node})
                 yield Decision("partition", point, [start, end, [node], others, False])
 
