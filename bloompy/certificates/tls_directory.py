@@ -6,6 +6,7 @@ import os
 import shutil
 import tempfile
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 
 from cryptography import x509
@@ -29,7 +30,7 @@ def read_certificates(path: Path) -> list[x509.Certificate]:
 
 
 def create_directory(directory: Path, files: Mapping[str, bytes]) -> None:
-    """Create a directory with these files, readable only by its owner. The directory appears with all its files, or not at all.
+    """Create a durable directory with these files, readable only by its owner. It appears with all its files, or not at all.
 
     Args:
         directory: the directory to create. An empty directory is replaced.
@@ -41,7 +42,8 @@ def create_directory(directory: Path, files: Mapping[str, bytes]) -> None:
     if directory.exists() and (not directory.is_dir() or any(directory.iterdir())):
         raise UsageError(f"{directory} exists already, and keys are never overwritten", hint="name a new directory")
     directory = directory.resolve()
-    if not directory.parent.exists():
+    new_parents = [parent for parent in directory.parents if not parent.exists()]
+    if new_parents:
         directory.parent.mkdir(mode=0o700, parents=True)
     # Write into a temporary directory and rename it last, so that a failure leaves no directory with only some of the files.
     unfinished = Path(tempfile.mkdtemp(prefix=f".{directory.name}.", dir=directory.parent))
@@ -51,6 +53,11 @@ def create_directory(directory: Path, files: Mapping[str, bytes]) -> None:
                 file.write(data)
                 file.flush()
                 fsync(file.fileno())
+        fsync(unfinished)
         unfinished.rename(directory)
     finally:
         shutil.rmtree(unfinished, ignore_errors=True)  # after a successful rename, there is nothing to remove
+    # A name is durable only after an fsync of the directory that lists it. A lost authority could not be made again.
+    for created in (directory, *new_parents):
+        with suppress(PermissionError):  # We may be allowed to write to a directory, but not to open it.
+            fsync(created.parent)
