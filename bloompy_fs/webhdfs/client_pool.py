@@ -141,7 +141,10 @@ class UserClientPool:
         return User(name, await self._groups.of(name))
 
     async def of(self, user: User) -> PooledClient:
-        """Return the pooled client of a user. Open a new client if the user has none."""
+        """Return the pooled client of a user. Open a new client if the user has none.
+
+        Enter its `with` block before the next `await`. Until then, the pool takes the client for idle.
+        """
         pooled = self._clients.get(user)
         if pooled is None:
             return await self._open_client(user)
@@ -162,7 +165,9 @@ class UserClientPool:
 
     async def _evict_idle_clients(self) -> None:
         """Close idle clients, least recently used first, until the pool has at most `MAX_CLIENTS` clients or no idle client is left."""
-        idle_users = [user for user, pooled in self._clients.items() if not pooled.used]
-        excess = max(len(self._clients) - MAX_CLIENTS, 0)
-        for user in idle_users[:excess]:
-            await self._clients.pop(user).client.__aexit__(None, None, None)
+        while len(self._clients) > MAX_CLIENTS:
+            # Choose each client only now, because a request may have begun to use it while the previous client was closing.
+            idle_user = next((user for user, pooled in self._clients.items() if not pooled.used), None)
+            if idle_user is None:
+                return
+            await self._clients.pop(idle_user).client.__aexit__(None, None, None)
