@@ -188,6 +188,8 @@ async def _commit_when_reported(call: RpcCall, request: MessageFields, block: Me
     number = block["stamp"]
     length = block["length"]
     if not await call.until(lambda: _holders(call, number, length), _REPORT_S):
+        # A retry of this call may find the report, and send `commit` instead.
+        call.use_spare_numbers()
         # This raises if the writer has lost its lease, which keeps the writer from retrying forever.
         await _ask_for_writer(call, request, "tend", lease_of(call, request))
         return False

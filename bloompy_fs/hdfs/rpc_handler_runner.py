@@ -37,6 +37,10 @@ _POLL_S = 0.002, 0.05
 """The initial and the maximum interval, in seconds, at which a waiting call polls the NameNode's tables."""
 _MAX_WRITES_PER_CALL = 4096
 """How many request numbers are reserved for the writes of one call. A call needs many writes if it creates all parents of a directory."""
+_MAX_WRITES_BEFORE_RERUN = 256
+"""A failed call runs again only until it has made this many writes. Each retry first repeats all earlier ones, so this bounds its work."""
+_SPARE_WRITES = 512
+"""The spare request numbers of a call begin after this many ordinary ones."""
 
 
 @define(eq=False)
@@ -85,8 +89,13 @@ class RpcCall:
     A retried call repeats its writes with the same request numbers. So the rules return the original answers, even from a new leader.
     This works only if a handler issues the same writes whenever it gets the same answers.
 
+    Hadoop remembers only the calls that have succeeded, and runs a failed call again. So if a handler fails because the rules have rejected
+    its last write, it runs again with the next request numbers, once for each retry of the client. A later retry goes through the same
+    failed runs, and so reaches the stored answers of the run that has succeeded.
+
     Attributes:
         number: the call number, which the client has chosen.
+        retries: how often the client has sent this call before.
         client: the state of the calling client.
         reader: the name of the session in which the call's reads run.
         host: the IP address of the client.
@@ -95,6 +104,7 @@ class RpcCall:
     """
 
     number: int
+    retries: int
     client: RpcClientState
     reader: str
     host: str
@@ -103,6 +113,9 @@ class RpcCall:
     _ask: Callable[[RpcCall, Row], None]  # submits a request to the rules
     _answer: Callable[[Answer | Exception], None]  # sends the response or the error to the client
     _rows: int = 0  # the number of writes so far
+    _reruns: int = 0  # how often the handler has run again
+    _has_last_write_failed: bool = False
+    _handler: Callable[[RpcCall], Coroutine[Any, Any, Answer]] | None = None  # creates the coroutine for one run
     _work: Coroutine[Any, Any, Answer] | None = None  # the running handler
 
     @property
@@ -115,9 +128,21 @@ class RpcCall:
         self._rows += 1
         return self.number * _MAX_WRITES_PER_CALL + self._rows
 
+    def use_spare_numbers(self) -> None:
+        """Give the next writes numbers that no ordinary write has. A handler calls this before writes that a retry may not repeat.
+
+        The retry would otherwise send another write under the same number, and get the answer of the wrong one.
+        """
+        self._rows = max(self._rows, _SPARE_WRITES)
+
     async def ask(self, op: str, path: str, *args: Any) -> Any:
         """Run an operation in the NameNode's rules, and return its result. Raise FsError if the operation fails."""
+        writes_before = self._rows
+        if writes_before >= _MAX_WRITES_PER_CALL:  # The next number belongs to the client's next call.
+            raise RemoteException("IOException", f"The call needs more than {_MAX_WRITES_PER_CALL} writes. Try it again as a new call.")
         code, result = await _wait((op, path, args))
+        if self._rows > writes_before:
+            self._has_last_write_failed = bool(code)
         if code:
             raise error_of(code, path, None, result)
         return result
@@ -137,9 +162,11 @@ class RpcCall:
             pause_s = min(2 * pause_s, longest_pause_s)
         return True
 
-    def start(self, work: Coroutine[Any, Any, Answer]) -> None:
-        """Start the handler's coroutine, and run it until it first waits."""
-        self._work = work
+    def start(self, handler: Callable[[RpcCall], Coroutine[Any, Any, Answer]]) -> None:
+        """Start the coroutine that `handler` returns for this call, and run it until it first waits."""
+        self._handler = handler
+        self._has_last_write_failed = False
+        self._work = handler(self)
         self.go_on()
 
     def go_on(self, outcome: Outcome | None = None) -> None:
@@ -154,7 +181,7 @@ class RpcCall:
         except StopIteration as end:
             self._answer(end.value)
         except (RemoteException, OSError, ValueError) as error:
-            self._answer(error)
+            self._fail_or_run_again(error)
         except Exception as error:  # a bug in a handler must fail only this call, not the NameNode
             log.exception("the NameNode failed to answer a call of hdfs://")
             self._answer(error)
@@ -163,6 +190,15 @@ class RpcCall:
                 asyncio.get_running_loop().call_later(wanted, self.go_on)
             else:
                 self._ask(self, wanted)
+
+    def _fail_or_run_again(self, error: Exception) -> None:
+        """Answer with the handler's error, unless that may be the stored failure of an earlier try."""
+        if self._has_last_write_failed and self._reruns < self.retries and self._rows < _MAX_WRITES_BEFORE_RERUN:
+            assert self._handler is not None
+            self._reruns += 1
+            self.start(self._handler)
+        else:
+            self._answer(error)
 
     def end(self, error: RemoteException) -> None:
         """Abort the handler, and answer the call with an error."""

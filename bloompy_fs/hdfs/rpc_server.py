@@ -272,7 +272,7 @@ class _RpcConnection(asyncio.Protocol):
             method, place = part_at(frame, place)
             # Long headers bypass the cache, so that a client cannot fill it with large keys.
             name = _name_of(method) if len(method) <= _METHOD_BYTES else _name_of.__wrapped__(method)
-            self._handle_call(call["number"], call["client"], name, part_at(frame, place)[0])
+            self._handle_call(call, name, part_at(frame, place)[0])
 
     # -- the user
 
@@ -305,43 +305,52 @@ class _RpcConnection(asyncio.Protocol):
         """Run a coroutine as a task that is cancelled when the connection closes."""
         task = asyncio.ensure_future(work)
         self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        task.add_done_callback(self._on_task_done)
+
+    def _on_task_done(self, task: asyncio.Task[None]) -> None:
+        """Forget a task. If it has failed, hang up, because the client would wait for ever for the answer."""
+        self._tasks.discard(task)
+        if not task.cancelled() and (error := task.exception()) is not None:
+            log.error("the NameNode failed to answer a client of hdfs://, and hangs up", exc_info=error)
+            self._transport.abort()
 
     # -- calls
 
-    def _handle_call(self, number: int, client: bytes, name: str, message: bytes) -> None:
-        """Decode a call of the method `name`, and start it as soon as this NameNode is the leader. `client` is the client's id."""
-        if not self._who or len(client) > 16 or number < 0:
+    def _handle_call(self, header: Mapping[str, Any], name: str, message: bytes) -> None:
+        """Decode a call of the method `name`, and start it as soon as this NameNode is the leader. `header` is the message "Call"."""
+        number = header["number"]
+        if not self._who or len(header["client"]) > 16 or number < 0:
             raise ValueError("a call of nobody")
         if name not in METHODS:
             self._refuse(number, RemoteException("RpcNoSuchMethodException", f"This file system does not support {name}."), _NO_SUCH_METHOD)
             return
         request = ASKED[name].decode(message)
         if self._port.program.leads:
-            self._start(number, client, name, request)
+            self._start(header, name, request)
         else:
-            self._spawn(self._once_leading(number, client, name, request))
+            self._spawn(self._once_leading(header, name, request))
 
-    async def _once_leading(self, number: int, client: bytes, name: str, request: Mapping[str, Any]) -> None:
+    async def _once_leading(self, header: Mapping[str, Any], name: str, request: Mapping[str, Any]) -> None:
         """Start a call once this NameNode is the leader, or send an error if it does not become the leader."""
         try:
             await self._port.until_leading()
         except RemoteException as error:
-            self._refuse(number, error)
+            self._refuse(header["number"], error)
         else:
-            self._start(number, client, name, request)
+            self._start(header, name, request)
 
-    def _start(self, number: int, client: bytes, name: str, request: Mapping[str, Any]) -> None:
+    def _start(self, header: Mapping[str, Any], name: str, request: Mapping[str, Any]) -> None:
         """Create the `RpcCall`, and start the handler of the method `name`."""
         port = self._port
+        number = header["number"]
         answer = partial(self._answer, number, name)
         # The superuser can be cached, because it never changes once it is set.
         self._superuser = self._superuser or port.program.superuser.user
         # The superuser's requests carry no user, which lets the rules skip the permission checks.
         who = "" if self._user == self._superuser else self._who
-        caller = port.client(client or self._fallback_client_id, who)
-        call = RpcCall(number, caller, _NAME + who, self._host, port.program, port.tickets, port.ask, answer)
-        call.start(METHODS[name](call, request))
+        caller = port.client(header["client"] or self._fallback_client_id, who)
+        call = RpcCall(number, header["retry"], caller, _NAME + who, self._host, port.program, port.tickets, port.ask, answer)
+        call.start(lambda running: METHODS[name](running, request))
 
     def _answer(self, number: int, name: str, response: Answer | Exception) -> None:
         """Send the response to a call, or an error reply if the handler raised an exception."""

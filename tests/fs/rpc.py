@@ -27,9 +27,9 @@ class ByHand:
         frame = b"".join(map(delimited, parts))
         self.socket.sendall(len(frame).to_bytes(4, "big") + frame)
 
-    def call(self, number: int, method: str, **said: Any) -> dict[str, Any]:
-        """What a call gives, or the header that says why it gives nothing."""
-        self.send(MESSAGES["Call"].encode(kind=2, op=0, number=number, client=self.client), MESSAGES["Method"].encode(name=method, protocol=PROTOCOL, version=1),
+    def call(self, number: int, method: str, *, retry: int = 0, **said: Any) -> dict[str, Any]:
+        """What a call gives, or the header that says why it gives nothing. `retry` counts the earlier tries of the call."""
+        self.send(MESSAGES["Call"].encode(kind=2, op=0, number=number, client=self.client, retry=retry), MESSAGES["Method"].encode(name=method, protocol=PROTOCOL, version=1),
                   ASKED[method].encode(**said) if method in ASKED else b"")
         frame = self.take(int.from_bytes(self.take(4), "big"))
         header, place = part_at(frame, 0)
