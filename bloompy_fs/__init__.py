@@ -45,6 +45,12 @@ __all__ = [
     "namenode_server",
 ]
 
+DEFAULT_RACK = "/default-rack"
+"""The rack of a DataNode for which no rack was configured. HDFS uses the same name.
+
+It stands here because the commands need it on every tab completion in the shell, and then load as few modules as they can.
+"""
+
 
 def __getattr__(name: str) -> object:
     """Import a public name when it is first used. So a program that needs only the client does not load the rules of the servers."""

@@ -7,9 +7,8 @@ from typing import Any
 from zlib import crc32
 
 from bloompy.std.hashing import stable_hash
+from bloompy_fs import DEFAULT_RACK as DEFAULT_RACK
 
-DEFAULT_RACK = "/default-rack"
-"""The rack of a DataNode for which no rack was configured. HDFS uses the same name."""
 SOON = 2**20
 """Roughly how far a log index may be ahead of the log, and still count as an index that the log will reach soon.
 

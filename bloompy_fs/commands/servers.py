@@ -13,6 +13,7 @@ from bloompy.errors import BloomError
 from bloompy.tools.credential_options import server_secret_option
 from bloompy.tools.options import RenamedOption, settings_option
 from bloompy.tools.server_options import ServerOptions, serving_options
+from bloompy_fs import DEFAULT_RACK
 from bloompy_fs.commands.group import fs, namenode_option, require_namenode
 
 if TYPE_CHECKING:
@@ -117,10 +118,6 @@ def _check_is_new(store: Path, address: str, members: str, secret: Secret) -> No
     if any(has_taken_part(address, statuses) for statuses in partitions):
         message = f"{store} is missing, but the NameNode at {address} already had data"
         raise StoreGone(message, hint=f"if its disk is not mounted, mount it; if its store is lost, {REPLACING}")
-
-
-DEFAULT_RACK = "/default-rack"
-"""A copy of `placement.DEFAULT_RACK`. Importing the original would load five more modules on every tab completion in the shell."""
 
 
 @fs.command("datanode")

@@ -107,7 +107,7 @@ def test_the_command_of_a_datanode_has_the_default_rack_of_the_rules() -> None:
     from bloompy_fs import placement
     from bloompy_fs.commands import servers
 
-    assert servers.DEFAULT_RACK == placement.DEFAULT_RACK
+    assert servers.DEFAULT_RACK is placement.DEFAULT_RACK
 
 
 # --- shells -----------------------------------------------------------------------------------------------------
