@@ -55,7 +55,7 @@ class _JobTrackerTransport(TcpTransport):
 
     def __init__(self, program: FcfsJobTracker, listen: str, address: str | None, secret: Secret, tls: GivenTLS, limits: Any) -> None:
         super().__init__(listen, secret=secret, tls=tls, limits=limits, address=address)
-        self.on_greeting = self._note_version
+        self.greeting_listeners.append(self._note_version)
         self._program = program.program_ir
         # The codec is created only when an old peer sends a frame.
         self._codec: FrameCodec | None = None

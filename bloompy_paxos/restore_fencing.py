@@ -133,7 +133,7 @@ class GroupFence:
     def __init__(self, log: MultiPaxos, transport: TcpTransport) -> None:
         self._log = log
         self._transport = transport
-        self._next_hook, transport.on_greeting = transport.on_greeting, self._greeted
+        transport.greeting_checks.append(self._greeted)
         transport.on_start.append(self._start)
 
     def _start(self) -> None:
@@ -152,11 +152,10 @@ class GroupFence:
         self._transport.greeting = evolve(self._transport.greeting, group=own_group)
 
     def _greeted(self, address: str, greeting: Greeting) -> None:
-        """Reject the greeting of a replica of another group. Pass any other greeting to the hook that was installed before."""
+        """Reject the greeting of a replica of another group."""
         self._name_group()  # a replica that was waiting to be added may have learned its group meanwhile
         config = self._log.config[()]
         check_greeting(self._transport.greeting.group, (*config.members, *config.coming), address, greeting.group)
-        self._next_hook(address, greeting)
 
     def _check_frame(self, address: str, greeting: Greeting, frame: bytes) -> None:
         """Raise OtherGroup if a frame comes from a replica of another group."""

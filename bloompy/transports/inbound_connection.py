@@ -179,7 +179,7 @@ class InboundConnection(asyncio.Protocol):
         if self._user is not None:
             self._check_user(self._user)
         elif self.address:
-            self._owner.on_greeting(self.address, self._handshake.peer)
+            self._owner.greeted(self.address, self._handshake.peer)
         self._authenticator = authenticator
         self._frame_no = int.from_bytes(self._handshake.line)  # the sender numbers its frames from the same value
         self._slot.admit()

@@ -53,6 +53,8 @@ class TcpTransport(TcpTransportBase):
         greeting: what this node tells its peers about itself.
         on_greeting: a function that is called with the address and the greeting of each server that has authenticated. If it raises a
             BloomError, the peer is rejected, and told why.
+        greeting_checks, greeting_listeners: lists of such functions, which run before and after `on_greeting`. bloompy adds its own
+            functions here, so that they do not replace each other or yours.
         knows: a function that returns whether an address belongs to a server. It is needed for peers of version 0.1.0, which do not say
             whether they are servers.
         check_user_frame: a function that is called with a user and each frame from that user. If it raises a BloomError, the frame is

@@ -56,6 +56,8 @@ class TcpTransportBase:
         self.greeting = Greeting()
         self.on_greeting: Callable[[str, Greeting], object] = lambda address, greeting: None
         self.check_user_frame: Callable[[Subject, bytes], None] | None = None
+        self.greeting_checks: list[Callable[[str, Greeting], None]] = []
+        self.greeting_listeners: list[Callable[[str, Greeting], None]] = []
         self.frame_checks: list[Callable[[str, Greeting, bytes], None]] = []
         self.on_start: list[Callable[[], object]] = []
         self.dropped = 0
@@ -72,6 +74,12 @@ class TcpTransportBase:
         self.serves = True
         self._promised: set[str] = set()  # the addresses of admitted peers for which a descriptor is reserved
         self.receiver: Receiver | None = None
+
+    def greeted(self, address: str, greeting: Greeting) -> None:
+        """Pass the greeting of an authenticated server to the hooks. Any of them may raise a BloomError, which rejects the peer."""
+        # All checks come first, so that no listener records a peer that a check rejects.
+        for hook in (*self.greeting_checks, self.on_greeting, *self.greeting_listeners):
+            hook(address, greeting)
 
     def receive(self, peer: str, frame: bytes) -> None:
         """Pass a received frame to the receiver."""

@@ -1,0 +1,46 @@
+"""The fence, the exchange of features and a user's own hook all see a greeting, in whichever order they were installed."""
+
+from __future__ import annotations
+
+from itertools import permutations
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from bloompy.transports.greeting import Greeting
+from bloompy.transports.tcp import TcpTransport
+from bloompy_paxos.feature_handshake import FeatureHandshake
+from bloompy_paxos.restore_fencing import GroupFence, OtherGroup
+
+
+class Greetings(dict[str, tuple[str, ...]]):
+    """Stands in for the table of the features of each peer."""
+
+    def upsert(self, row: tuple[str, tuple[str, ...]]) -> None:
+        self.update([row])
+
+
+def check_hooks(order: tuple[str, ...]) -> None:
+    config = {(): SimpleNamespace(members=("a", "b"), coming=())}
+    log: Any = SimpleNamespace(members=("a", "b"), member=(), config=config, founded={(): SimpleNamespace(time=0.0)})
+    adoption: Any = SimpleNamespace(features=("new",), adopted=(), greeting=Greetings())
+    transport = TcpTransport()
+    heard: list[str] = []
+    installers = {
+        "fence": lambda: GroupFence(log, transport),
+        "features": lambda: FeatureHandshake(log, adoption, transport, lambda: True),
+        "own": lambda: setattr(transport, "on_greeting", lambda address, greeting: heard.append(address)),
+    }
+    for name in order:
+        installers[name]()
+
+    with pytest.raises(OtherGroup):
+        transport.greeted("a", Greeting(features=("new",), group="00000000002a"))
+    transport.greeted("b", Greeting(features=("new",)))
+    assert (adoption.greeting, heard) == ({"b": ("new",)}, ["b"]), order
+
+
+def test_only_a_peer_that_the_fence_admits_is_recorded() -> None:
+    for order in permutations(["fence", "features", "own"]):
+        check_hooks(order)
