@@ -19,6 +19,8 @@ from benchmarks import hdfs
 JAVAS = "2.7.3", "3.4.2"
 LIMIT_S = 240
 """No program of these tests runs for so long, unless it hangs."""
+_SHORT_LIVED = "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"
+"""Options for a Java that lives for seconds. Its optimising compiler and its concurrent collector would cost more than they save."""
 _SNAKEBITE = r"""
 import gc, os, runpy, sys, snakebite.commandlineparser
 gc.freeze()
@@ -111,6 +113,7 @@ def spark_submit(folder: Path, *words: str) -> subprocess.Popen[str]:
     """Start Spark on this machine, with the configuration of Hadoop that a folder has. Its log is in that folder, too."""
     home = spark_home()
     variables = {"SPARK_HOME": str(home), "HADOOP_CONF_DIR": str(folder), "PYSPARK_PYTHON": sys.executable, "SPARK_LOCAL_IP": "127.0.0.1"}
+    variables["JAVA_TOOL_OPTIONS"] = " ".join(_SHORT_LIVED)
     command = [str(home / "bin" / "spark-submit"), "--master", "local[2]", "--conf", "spark.ui.enabled=false", *words]
     with (folder / "spark.log").open("w") as log:
         return subprocess.Popen(command, cwd=folder, env=os.environ | variables, stdout=subprocess.PIPE, stderr=log, text=True)
@@ -124,7 +127,7 @@ def java(version: str, folder: Path) -> list[str]:
         names = f"hadoop-client-*-{version}.jar", "slf4j-api-*.jar", "jcl-over-slf4j-*.jar"
         jars = [jar for name in names for jar in (spark_home() / "jars").glob(name)]
     (folder / "log4j.properties").write_text("log4j.rootLogger=OFF\n")
-    return ["java", "-Dfile.encoding=UTF-8", "-Duser.timezone=UTC", "-cp", os.pathsep.join(map(str, [folder, *jars]))]
+    return ["java", *_SHORT_LIVED, "-Dfile.encoding=UTF-8", "-Duser.timezone=UTC", "-cp", os.pathsep.join(map(str, [folder, *jars]))]
 
 
 def configure(folder: Path, properties: Mapping[str, Any]) -> None:
