@@ -327,9 +327,8 @@ def figures(small: bool = False) -> list[Figure]:
         print("etcd is not installed: there is nothing to compare with (Debian: apt-get install etcd-server)", file=sys.stderr)
     else:
         print(f"etcd {etcd.version()}" + ("" if find_spec("grpc") else "; grpcio is not installed: etcd is not measured by it"))
-    on_disk, in_memory, seconds, kills = (
-        (1, 1, 0.5, 1) if small else (10, 3, 1.5, 20)
-    )  # rounds differ by half, so there are many short ones
+    # Rounds differ by half, so there are many short ones.
+    on_disk, in_memory, seconds, kills = (1, 1, 0.5, 1) if small else (10, 3, 1.5, 20)
     disk = Path(tempfile.gettempdir())
     parts: dict[str, Callable[[], list[Figure]]] = {
         "synchronisation": lambda: [Figure("disk: append 200 bytes and synchronise", synchronisation_s(disk) * 1e3, "ms")],

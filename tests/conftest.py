@@ -24,7 +24,7 @@ from hypothesis import HealthCheck, Phase, settings
 from bloompy.base.os_compat import cores
 from tests.random.compare import lowered
 
-pytest_plugins = ["tests.campaigns.plugin"]
+pytest_plugins = ["tests.campaigns.plugin", "tests.completeness"]
 
 # No test fails for being slow: the machine may be busy. All draw the same in every run: a rare dear example can take minutes.
 settings.register_profile(
@@ -65,8 +65,6 @@ TIMES = Path(__file__).with_name("times.txt")
 """How many seconds each file of tests took that takes more than a few: a run with BLOOMPY_SAVE_TIMES=1 writes it, as `.ci/nightly` does."""
 LONG_S = 4
 PAGES = "tests/docs/test_pages.py"
-CLIENTS = {"dask", "duckdb", "pandas", "playwright", "pyarrow", "pyright"}
-"""Large programs that read what bloompy serves, or show it: an extra of their own."""
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -80,27 +78,6 @@ def pytest_unconfigure() -> None:
     """Delete the temporary recordings of this process. A node keeps its own if an error ends it, and many tests bring that about."""
     for path in Path(tempfile.gettempdir()).glob(f"bloompy-recording-{os.getpid()}-*"):
         shutil.rmtree(path, ignore_errors=True)
-
-
-@pytest.hookimpl(wrapper=True)
-def pytest_runtest_call(item: pytest.Item) -> Iterator[None]:
-    """Skip what tries another program that is not installed. The second run of `.ci/run` sets CI, and has them all."""
-    try:
-        return (yield)
-    except Exception as error:
-        lacking = missing_client(error)
-        if lacking is None or os.environ.get("CI"):
-            raise
-        pytest.skip(f"{lacking} is not installed: pip install -e '.[clients]'")
-
-
-def missing_client(error: BaseException | None) -> str | None:
-    """The program for want of which a test failed."""
-    while error is not None:
-        if isinstance(error, ImportError) and (name := (error.name or "").partition(".")[0]) in CLIENTS:
-            return name
-        error = error.__cause__ or error.__context__
-    return None
 
 
 @pytest.hookimpl(optionalhook=True)
@@ -134,15 +111,12 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> Any:
 
 
 def pytest_sessionfinish(session: pytest.Session) -> None:
-    """Save what the scripts in `.ci` ask for, in the process that has the reports of all."""
+    """Save the times of the files if `.ci/nightly` asks for them, in the process that has the reports of all."""
     reporter: Any = session.config.pluginmanager.get_plugin("terminalreporter")
     if hasattr(session.config, "workerinput") or reporter is None:
         return
     if os.environ.get("BLOOMPY_SAVE_TIMES"):
         save_times(reporter)
-    if path := os.environ.get("BLOOMPY_SAVE_SKIPPED"):
-        skipped = {report.nodeid for report in reporter.stats.get("skipped", ())}
-        Path(path).write_text("".join(f"{name}\n" for name in sorted(skipped)), encoding="utf-8")
 
 
 def save_times(reporter: Any) -> None:
