@@ -269,7 +269,13 @@ class LocalCluster(LocalServers):
 
     def client(self, **options: Any) -> Client:
         """Return a client of this cluster. It takes the options of `Client`."""
+        self._check_reachable()
         return Client(self.namenode, self.credentials, **options)
+
+    def _check_reachable(self) -> None:
+        """Raise NodeStopped if no server can answer. Before the start, a caller may have set `namenode` to servers that run elsewhere."""
+        if self._has_ended or not self.namenode:
+            self._check_running()
 
     def _start_namenodes(self) -> None:
         """Launch all NameNodes and set `namenode`. If some NameNodes have lost their stores, replace them with new NameNodes."""
@@ -289,6 +295,7 @@ class LocalCluster(LocalServers):
 
     def start_namenode(self, address: str = "") -> None:
         """Restart a NameNode with its store. Give its address if the cluster has several NameNodes."""
+        self._check_running()
         address = address or self.namenode
         self._launch_namenode(address)
         self.namenodes[address].wait_until_listening()
@@ -327,6 +334,7 @@ class LocalCluster(LocalServers):
 
         This works only if the cluster was created with several NameNodes.
         """
+        self._check_running()
         if self._plan is None or len(self._plan.groups) != 1:
             raise error_of("ENOTSUP", "/")
         [address] = free_addresses(1, but=self._taken())
@@ -356,18 +364,20 @@ class LocalCluster(LocalServers):
 
     def stop_namenode(self, address: str = "") -> None:
         """Stop a NameNode, and keep its store. Give its address if the cluster has several NameNodes."""
-        self.namenodes.pop(address or self.namenode).stop()
+        self._take_server(self.namenodes, address or self.namenode).stop()
 
     def kill_namenode(self, address: str = "") -> None:
         """Kill a NameNode, with `kill -9` if it is a process. Give its address if the cluster has several NameNodes."""
-        self.namenodes.pop(address or self.namenode).kill()
+        self._take_server(self.namenodes, address or self.namenode).kill()
 
     def leader(self, partition: int = 0) -> str:
         """Return the address of the leader of a partition. Raises FsTimeout if there is none."""
+        self._check_reachable()
         return leader_of(self.namenode.split(";")[partition].split(","), self.credentials)
 
     def start_datanode(self, name: str) -> None:
         """Start a DataNode. Its chunks are in the subdirectory with this name."""
+        self._check_running()
         directory = self.directory / name
         web = join_address(split_address(self.web[0])[0], 0) if self.web else None
 
@@ -407,11 +417,11 @@ class LocalCluster(LocalServers):
 
     def stop_datanode(self, name: str) -> None:
         """Stop a DataNode."""
-        self.datanodes.pop(name).stop()
+        self._take_server(self.datanodes, name).stop()
 
     def kill_datanode(self, name: str) -> None:
         """Kill a DataNode, with `kill -9` if it is a process."""
-        self.datanodes.pop(name).kill()
+        self._take_server(self.datanodes, name).kill()
 
     def wait_for(self, condition: Callable[[], bool], what: str, timeout_s: float = 60.0) -> None:
         """Wait until a condition is true.

@@ -22,7 +22,7 @@ from weakref import WeakSet
 from attrs import frozen
 
 from bloompy.base.human_readable_text import counted
-from bloompy.errors import WireError
+from bloompy.errors import NodeStopped, WireError
 from bloompy.runtime.client_session import QUIET_S
 from bloompy.transports.addresses import join_address, own_address, split_address
 from bloompy_mr.credentials import FsSecret, cluster_secret_of, fs_secret_of, tls_in
@@ -165,7 +165,7 @@ class ListedTracker(NamedTuple):
 
 
 class Client:
-    """A connection to a JobTracker. Use it in a `with` statement.
+    """A connection to a JobTracker. Use it in a `with` statement. Before and after that, its requests raise NodeStopped.
 
     Args:
         jobtracker: the address of the JobTracker, "host:port". With standbys, it is that of their group: "h1:9001,h2:9001,h3:9001".
@@ -204,10 +204,12 @@ class Client:
         self._watchers: dict[int, EarlyOutputWatcher] = {}
         # The executors of this client. They cannot continue after the client is closed.
         self._executors: WeakSet[ClusterExecutor] = WeakSet()
+        # The connection to the JobTracker, from the start of the `with` block on.
+        self._connection: JobTrackerRpc | None = None
 
     def __enter__(self) -> Self:
         async_rpc = AsyncJobTrackerRpc(self.jobtracker, self.secret, self.listen, self.timeout_s, self.quiet_s)
-        self._rpc = JobTrackerRpc(async_rpc).__enter__()
+        self._connection = JobTrackerRpc(async_rpc).__enter__()
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
@@ -220,7 +222,21 @@ class Client:
         finally:
             for executor in executors:
                 executor.abandon()
-            self._rpc.close()
+            if self._connection is not None:
+                self._connection.close()
+
+    @property
+    def _rpc(self) -> JobTrackerRpc:
+        self.check_running()
+        assert self._connection is not None
+        return self._connection
+
+    def check_running(self) -> None:
+        """Raise NodeStopped if the client cannot send requests: it was never started, it is closed, or its background thread is gone."""
+        if self._connection is None:
+            message = f"the client is not running: it was never started, so it cannot ask the JobTracker at {self.jobtracker}"
+            raise NodeStopped(message, hint="write `with Client(…) as client:`, and use the client and its executors inside that block")
+        self._connection.check_open()
 
     def submit(
         self,
@@ -255,6 +271,7 @@ class Client:
             CallTimeout: the JobTracker does not answer.
         """
         job = job_of(written, **changes)
+        self.check_running()
         output = _absolute(output)
         old_workplaces = _check_output(output, self.fs_secret)
         input_paths = [inputs] if isinstance(inputs, str) else list(inputs)
@@ -296,6 +313,7 @@ class Client:
             JobError: something is wrong with the job, or the JobTracker rejects it.
             CallTimeout: the JobTracker does not answer.
         """
+        self.check_running()  # Otherwise the side files would stay behind.
         identity = self.identity(user)
         send_side_files = partial(sidefiles.sent, job.side_files, secret=self.fs_secret)
         early_after_maps = watch.after if watch else ()
@@ -376,6 +394,8 @@ class Client:
         from bloompy_mr.executor.process_pool_options import reject_process_pool_options
 
         reject_process_pool_options(unsupported)
+        if self._connection is not None:  # You may create an executor before the `with` block, but not after it.
+            self.check_running()
         executor = ClusterExecutor(self, listen or join_address(split_address(self.listen)[0], 0), name, priority)
         self._executors.add(executor)
         return executor

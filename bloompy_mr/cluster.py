@@ -17,6 +17,7 @@ import bloompy.engine.incremental_evaluator  # noqa: F401 - the JobTracker needs
 from bloompy.base.os_compat import cores
 from bloompy.errors import BloomError
 from bloompy.runtime.deferred_signals import let_interrupts_through
+from bloompy.runtime.not_running import ended_by, set_at_start
 from bloompy.tools.local_cluster import LocalServers
 from bloompy.transports.credentials import Credentials, GivenTLS, Secret, credentials_of
 from bloompy_mr.client import Client, JobStatus
@@ -40,6 +41,12 @@ class _InProcessClient(Client):
     def __init__(self, cluster: InProcessCluster) -> None:
         super().__init__(cluster.address, secret=cluster.secret, fs_secret=cluster.fs_credentials, quiet_s=inf, restart_s=0.0)
         self._cluster = cluster
+
+    def check_running(self) -> None:
+        """Raise NodeStopped as `Client.check_running` does, and ClusterError if an error has ended the JobTracker."""
+        super().check_running()
+        if (error := self._cluster._jobtracker_node.error) is not None:
+            raise ended_by(f"the JobTracker at {self.jobtracker}", error, "mend the cause, and start a new cluster", ClusterError)
 
     def status(self, jobid: int) -> JobStatus:
         """Return the state of a job, as `Client.status` does.
@@ -76,9 +83,9 @@ class InProcessCluster(LocalServers):
     # The base class declares `secret` as a plain secret, without TLS. The wider type here is safe, because the base class uses `secret`
     # only to start servers as processes.
     secret: ClusterSecret  # type: ignore[assignment]
-    address: str
-    jobtracker: FcfsJobTracker
-    client: Client
+    address: str = set_at_start()
+    jobtracker: FcfsJobTracker = set_at_start()
+    client: Client = set_at_start()
 
     def __init__(self, secret: Secret, fs_secret: Secret, tls: GivenTLS, parameters: dict[str, Any]) -> None:
         super().__init__()
@@ -106,6 +113,7 @@ class InProcessCluster(LocalServers):
         for table in (self.jobtracker.tracker, self.jobtracker.over):
             table.on_insert(self._wake_waiters)
         node: Any = self._stack.enter_context(jobtracker_node(self.jobtracker, listen, secret=self.secret))
+        self._jobtracker_node = node
         self.address = str(node.address)
 
     def _start_client(self) -> None:
@@ -161,7 +169,7 @@ class LocalCluster(InProcessCluster):
             The cluster starts the missing ones.
     """
 
-    trackers: list[TaskTracker]
+    trackers: list[TaskTracker] = set_at_start()
 
     def __init__(
         self,
@@ -212,6 +220,18 @@ class LocalCluster(InProcessCluster):
             self.trackers.append(stack.enter_context(tracker))
         self._start_client()
         self._await_trackers()
+
+    def _check_can_run_jobs(self) -> None:
+        """Raise ClusterError if an error has ended a TaskTracker, and no other one is left to take over its tasks."""
+        failed = [tracker for tracker in self.trackers if tracker.node.error is not None]
+        if not failed or any(tracker.node.state == "running" for tracker in self.trackers):
+            return
+        own_addresses = {tracker.address for tracker in self.trackers}
+        if all(tracker.name in own_addresses for tracker in self.client.trackers()):  # Other TaskTrackers may have joined.
+            error = failed[0].node.error
+            assert error is not None
+            thing = f"no TaskTracker is left; the one at {failed[0].address}"
+            raise ended_by(thing, error, "mend the cause, and start a new cluster", ClusterError)
 
     def _await_trackers(self, timeout_s: float = 10.0) -> None:
         """Wait until all TaskTrackers have registered with the JobTracker. Raise ClusterError after `timeout_s`."""

@@ -141,6 +141,7 @@ class CallFailed(BloomError):
 
     Use functions, arguments, results and exceptions that can be pickled. Keep the client open until all calls are done.
     If the workers do not have your working directory, do not write to relative paths.
+    If the executor's background thread has failed, create a new executor.
     """
 
     code = "BMR112"

@@ -93,25 +93,28 @@ class LocalCluster(LocalServers):
 
     def client(self, **options: Any) -> Client:
         """Return a client of this cluster."""
+        self._check_running()
         return Client(self.addresses, self.secret or None, **{"tls": self._tls, **options})
 
     # -- replicas
 
     def start(self, address: str) -> None:
         """Restart a replica that was stopped or killed, with its data."""
+        self._check_running()
         self._begin(address)
         self.servers[address].wait_until_listening()
 
     def stop(self, address: str) -> None:
         """Shut a replica down cleanly."""
-        self.servers.pop(address).stop()
+        self._take_server(self.servers, address).stop()
 
     def kill(self, address: str) -> None:
         """Stop a replica without notice (kill -9, if it is a process)."""
-        self.servers.pop(address).kill()
+        self._take_server(self.servers, address).kill()
 
     def add(self) -> str:
         """Start another replica, add it to the members, and return its address."""
+        self._check_running()
         (address,) = free_addresses(1)
         ReplicaIdentity(address, ()).save(self._directory_of(address))
         self.start(address)

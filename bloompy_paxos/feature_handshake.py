@@ -6,6 +6,8 @@ that it starts to use it.
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from attrs import evolve
 
 from bloompy.errors import IncompatibleVersion
@@ -24,15 +26,17 @@ class FeatureHandshake:
     Args:
         log, adoption: two modules of the replicated program. `log` is its log, and `adoption` decides when to adopt a feature.
         transport: the transport of the replica's node. It must not have started yet.
+        is_running: returns whether that node runs.
     """
 
-    def __init__(self, log: MultiPaxos, adoption: Adoption, transport: TcpTransport) -> None:
+    def __init__(self, log: MultiPaxos, adoption: Adoption, transport: TcpTransport, is_running: Callable[[], bool]) -> None:
         self._log = log
         self._adoption = adoption
         self._transport = transport
+        self._is_running = is_running
         if adoption.features:
             transport.greeting = evolve(transport.greeting, features=adoption.features)
-            transport.on_greeting = self._greeted
+            transport.greeting_listeners.append(self._greeted)
             transport.on_start.append(lambda: adoption.greeting.upsert((transport.address, adoption.features)))
             transport.frame_checks.append(self._check_frame)
 
@@ -45,7 +49,8 @@ class FeatureHandshake:
         is_member = address in self._members()
         if is_member:
             self._check_features(address, greeting)
-        if is_member or greeting.features or address in self._adoption.greeting:
+        # A node that has stopped still connects to peers, to send its last frames. Its rules take no more rows then.
+        if self._is_running() and (is_member or greeting.features or address in self._adoption.greeting):
             self._adoption.greeting.upsert((address, greeting.features))
 
     def _check_frame(self, address: str, greeting: Greeting, frame: bytes) -> None:

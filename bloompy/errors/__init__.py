@@ -46,6 +46,7 @@ from bloompy.errors.evaluation import UsageError as UsageError
 from bloompy.errors.nodes import AuthenticationError as AuthenticationError
 from bloompy.errors.nodes import CallTimeout as CallTimeout
 from bloompy.errors.nodes import CertificateError as CertificateError
+from bloompy.errors.nodes import ClientClosed as ClientClosed
 from bloompy.errors.nodes import GroupMismatch as GroupMismatch
 from bloompy.errors.nodes import IncompatibleVersion as IncompatibleVersion
 from bloompy.errors.nodes import NodeStopped as NodeStopped

@@ -110,9 +110,9 @@ class CallTimeout(BloomError, TimeoutError):
 
 
 class NodeStopped(BloomError):
-    """You called a node that is not running.
+    """You called a node, client, server or local cluster that is not running.
 
-    Start the node with `with` or `async with`. In a simulation, restart it.
+    Start it with `with` or `async with`. In a simulation, restart the node. If an error has ended it, the traceback shows that error first.
 
     Example:
         class Client(Bloom):
@@ -123,6 +123,15 @@ class NodeStopped(BloomError):
     """
 
     code = "BLM405"
+
+
+class ClientClosed(NodeStopped, ValueError):
+    """You used a blocking client that is closed, or whose background thread is gone.
+
+    Create a new client, and use it inside its `with` block. After a fork, the child process needs a client of its own.
+    """
+
+    code = "BLM410"
 
 
 class WireError(BloomError):

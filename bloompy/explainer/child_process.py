@@ -101,7 +101,7 @@ class ChildProcess:
         """Return the process, after starting it if necessary. Raise UsageError after `close`."""
         with self._process_lock:
             if self._closed:
-                raise UsageError("the node has stopped")
+                raise UsageError("the node has stopped", hint="run `bloompy explain` on its recording")
             self.process = self.process or self._start()
             return self.process
 

@@ -6,6 +6,7 @@ Where to begin:
 - `node.py`: `Node`, the public class that connects a driver to a transport, a store and an event loop.
   Its base class in `node_lifecycle.py` starts and stops it, from any thread or task.
 - `peer.py` and `client_session.py`: clients, which exchange messages with nodes but run no rules.
+- `not_running.py`: what callers get from a node, client or cluster that has not started, or has ended.
 - `group_routing.py`, `member_gate.py` and `member_start.py`: how rows reach a group, and what its members do differently.
   `route_query.py` asks the members what they know.
 - `introspection.py`: how a node answers observers, such as `bloompy ui`.

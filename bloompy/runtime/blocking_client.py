@@ -10,19 +10,21 @@ import asyncio
 import os
 import threading
 from collections.abc import Awaitable, Callable, Coroutine
-from concurrent.futures import CancelledError, Future
+from concurrent.futures import CancelledError, Future, wait
 from contextlib import AbstractAsyncContextManager, suppress
 from types import TracebackType
 from typing import Any, Generic, Self, TypeVar
 
+from bloompy.errors import BloomError, ClientClosed, UsageError
 from bloompy.runtime.deferred_signals import held_interrupts
 from bloompy.runtime.event_loop_factory import run
+from bloompy.runtime.not_running import ended_by
 
 T = TypeVar("T")
 C = TypeVar("C", bound=AbstractAsyncContextManager[Any])
 
 THREAD = "bloompy client"
-"""The name of a client's background thread. Code that runs in this thread must not call the blocking client, or it deadlocks."""
+"""The name of a client's background thread. Code that runs in this thread cannot call the blocking client, which would wait for itself."""
 _LOOP_CHECK_INTERVAL_S = 1.0
 """How often, in seconds, a blocked caller checks that the event loop is still running."""
 
@@ -60,23 +62,37 @@ class BlockingClient(Generic[C]):
             thread.end()
 
     def _opened(self) -> LoopThread[C]:
-        """Return the background thread, and start it if necessary. Raise ValueError if the client is closed."""
+        """Return the background thread, and start it if necessary. Raise ClientClosed if the client is closed, or the thread is gone."""
         if (thread := self._thread) is not None:
+            thread.check_process()
+            if thread.failure is not None:
+                raise self._ended_error(thread)
             return thread
         # We defer Ctrl-C here. Otherwise it could leave behind a running thread that `close` does not know about.
         with held_interrupts(), self._lock:
             if self._closed:
-                raise ValueError("the client is closed")
+                raise self._closed_error()
             if self._thread is None:
                 self._thread = LoopThread(self._client, THREAD)
             return self._thread
 
     def _run(self, operation: Callable[..., Awaitable[T]], *args: Any) -> T:
-        """Run `operation(*args)` in the background thread, and return its result. Raise ValueError if the client is closed."""
+        """Run `operation(*args)` in the background thread, and return its result. Raise ClientClosed if the client is closed."""
+        thread = self._opened()
         try:
-            return self._opened().do(operation, *args)
+            return thread.do(operation, *args)
         except LoopEnded:
-            raise ValueError("the client is closed") from None
+            raise self._ended_error(thread) from thread.failure
+
+    def _ended_error(self, thread: LoopThread[C]) -> BloomError:
+        """Return the error for a call that the background thread can no longer serve."""
+        if thread.failure is None:
+            return self._closed_error()
+        kind = type(self).__name__
+        return ended_by(f"the background thread of the {kind}", thread.failure, f"create a new {kind}", ClientClosed)
+
+    def _closed_error(self) -> BloomError:
+        return ClientClosed("the client is closed", hint="use it only inside its `with` block and before close(), or create a new one")
 
 
 class LoopEnded(Exception):
@@ -134,13 +150,17 @@ class LoopThread(Generic[C]):
     Args:
         manager: the context manager, such as a client or a node.
         name: the name of the thread.
+        on_failure: called in the thread with the error that ends the loop. If the loop itself has failed, the manager is still open.
 
     Attributes:
         entered: the value that the manager's `__aenter__` returned.
+        failure: the error that has ended the loop, or None.
     """
 
-    def __init__(self, manager: C, name: str) -> None:
+    def __init__(self, manager: C, name: str, on_failure: Callable[[BaseException], object] = lambda error: None) -> None:
         entered: Future[Any] = Future()
+        self.failure: BaseException | None = None
+        self._on_failure = on_failure
         self._in_flight: set[asyncio.Task[Any]] = set()  # the tasks that other threads have submitted
         self._process = os.getpid()  # to detect a fork
         self._leaving = False
@@ -157,8 +177,14 @@ class LoopThread(Generic[C]):
     def do(self, operation: Callable[..., Awaitable[T]], *args: Any) -> T:
         """Run `operation(*args)` in the loop, and return its result.
 
-        Raise LoopEnded if the loop ends first, and ValueError in a forked child process.
+        Raises:
+            LoopEnded: if the loop ends first.
+            ClientClosed: in a forked child process.
+            UsageError: in the loop's own thread.
         """
+        if threading.current_thread() is self._thread:
+            hint = "a callback runs in that thread, so let it use a second client, or make this call afterwards"
+            raise UsageError("the client was called in its own background thread, where it would wait for itself", hint=hint)
         future = self.begin(operation, *args)
         assert self._loop is not None
         return wait_for_loop(self._loop, future)
@@ -168,12 +194,23 @@ class LoopThread(Generic[C]):
 
         Raises:
             LoopEnded: if the loop has ended.
-            ValueError: in a forked child process.
+            ClientClosed: in a forked child process.
         """
-        if os.getpid() != self._process:  # a fork does not copy the thread, so the call would hang
-            raise ValueError("this client belongs to the parent process; create a new one after the fork")
+        self.check_process()
         assert self._loop is not None
         return submit_to_loop(self._loop, self._run_tracked(operation, args))
+
+    def check_process(self) -> None:
+        """Raise ClientClosed in a forked child process. A fork does not copy the thread, so a call would hang."""
+        if os.getpid() != self._process:
+            raise ClientClosed("this client belongs to the parent process", hint="create a new one after the fork")
+
+    def wait(self) -> None:
+        """Wait until the event loop has ended, and raise its error if it had one."""
+        # We wait in steps, because a signal that reaches another thread would not interrupt an endless wait.
+        while not wait([self._ended], _LOOP_CHECK_INTERVAL_S).done:
+            pass
+        self._ended.result()
 
     @property
     def has_ended(self) -> bool:
@@ -232,8 +269,13 @@ class LoopThread(Generic[C]):
             while self._in_flight:
                 await asyncio.wait(self._in_flight)
 
+        def note_failure(error: BaseException) -> None:
+            """Record the error before the tasks are cancelled, so that their callers learn the cause."""
+            self.failure = error
+            self._on_failure(error)
+
         try:
-            run(serve())
+            run(serve(), note_failure)
         except BaseException as error:
             outcome = self._ended if entered.done() else entered
             outcome.set_exception(error)

@@ -9,8 +9,11 @@ Example:
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
+from contextlib import suppress
 from functools import partial, wraps
 from typing import Any, Concatenate, ParamSpec, TypeVar
+
+from bloompy.errors import ClientClosed
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -44,7 +47,8 @@ def blocking_iterator(
             while items := self._run(_next_items, generator, at_once):
                 yield from items
         finally:
-            self._run(generator.aclose)
+            with suppress(ClientClosed):  # The end of the client's event loop has closed the generator.
+                self._run(generator.aclose)
 
     return call
 

@@ -22,6 +22,7 @@ from attrs import define, field, frozen
 
 from bloompy.errors import BloomError, CertificateError, IncompatibleVersion, NodeStopped
 from bloompy.runtime.counters import Counters
+from bloompy.runtime.not_running import ended_by
 from bloompy.runtime.peer import ProtocolPeer
 from bloompy.transports.addresses import own_address
 from bloompy.transports.credentials import Secret
@@ -167,7 +168,9 @@ class ClientSession(ABC):
     async def __aexit__(self, *exception: Any) -> None:
         if self._timer is not None:
             self._timer.cancel()
-        self._fail_all(NodeStopped("the client was closed before an answer came"))
+            self._timer = None
+        hint = "wait for all calls before the client's `with` block ends; the request may or may not have been served"
+        self._fail_all(NodeStopped(f"the client was closed before an answer came from {self.named()}", hint=hint))
         await self._peer.__aexit__(*exception)
 
     # -- methods that a subclass overrides or uses
@@ -235,8 +238,8 @@ class ClientSession(ABC):
             NodeStopped: if this client is closed, or was not entered.
             Exception: the error from `unanswered`, `unsendable` or `without_secret`, or that of a failed handshake.
         """
-        if not self._peer.address:
-            raise NodeStopped("the client is not running", hint="start it with `async with`")
+        if not self._peer.is_running:
+            raise self._peer.not_running_error(self.named())
         if not self._waiting:
             # The time in which the client was idle does not count as silence of the service.
             self._silent_since = None
@@ -272,6 +275,9 @@ class ClientSession(ABC):
         request = self._waiting.pop(self.number_of(row), None)
         if request is None:
             return
+        # The caller gets its answer first. The timer no longer knows the request, so an error below would leave the caller waiting.
+        if not request.answer.done():
+            request.answer.set_result(row)
         self._handshakes.errors.pop(replica, None)
         self._last_answer_at = self._loop.time()
         self._silence_logged = False
@@ -284,8 +290,6 @@ class ClientSession(ABC):
             if was_searching:
                 # The search sent only the oldest request. The new leader now gets all the others.
                 self._send(self._leader_requests())
-        if not request.answer.done():
-            request.answer.set_result(row)
 
     def _fail_unsendable(self, channel: str, row: tuple[Any, ...], error: Exception) -> None:
         """Fail a request whose row cannot be sent. A retry would fail in the same way."""
@@ -305,6 +309,9 @@ class ClientSession(ABC):
             self._check_timeouts()
         except NodeStopped as error:
             self._fail_all(error)
+        except Exception as error:  # Only this timer ends a request that gets no answer, so its callers would wait for ever.
+            hint = "this is a bug in bloompy; the request may or may not have been served, and the client takes new ones"
+            self._fail_all(ended_by(f"the retries of the request to {self.named()}", error, hint))
         if self._waiting:
             self._timer = self._loop.call_later(self._patience.watch_s, self._on_timer)
 

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar
 from bloompy.base.human_readable_text import counted
 from bloompy.base.limits import Limits
 from bloompy.base.throttled_failure_log import only_watches
-from bloompy.errors import AuthenticationError, InvariantViolation, NodeStopped, TransportError, UsageError
+from bloompy.errors import AuthenticationError, InvariantViolation, TransportError, UsageError
 from bloompy.errors.rule_notes import rule_note
 from bloompy.explainer.child_process_proxy import Explainer
 from bloompy.groups.addresses import layout_of
@@ -29,7 +29,6 @@ from bloompy.recording.recorder import Recorder
 from bloompy.recording.redaction import redactor_for
 from bloompy.runtime.asyncio_clock import LoopClock
 from bloompy.runtime.batch_option import Batching, limits_for_batching
-from bloompy.runtime.blocking_client import LoopEnded, submit_to_loop, wait_for_loop
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.health_status import Health
@@ -37,7 +36,7 @@ from bloompy.runtime.incident_triggers import IncidentTriggers, make_room
 from bloompy.runtime.introspection import Introspection
 from bloompy.runtime.introspection_rpc import PROGRAM as QUESTIONS
 from bloompy.runtime.introspection_rpc import IntrospectionReceiver
-from bloompy.runtime.node_lifecycle import NodeLifecycle, stopped_by
+from bloompy.runtime.node_lifecycle import NodeLifecycle
 from bloompy.runtime.node_requests import ask_node, call_node, checked_messages, send_from_node
 from bloompy.runtime.self_monitor import SelfMonitor
 from bloompy.runtime.server_info import ServerInfo
@@ -253,6 +252,7 @@ class Node(NodeLifecycle, Generic[P]):
         if self._is_in_own_loop():
             send_from_node(driver, channel, messages)
         else:
+            self._check_process()
             self._call_soon_threadsafe(partial(send_from_node, driver, channel, messages))
 
     async def call(self, request: str, row: Any, *, reply: str, timeout_s: float = 10.0) -> Any:
@@ -277,19 +277,13 @@ class Node(NodeLifecycle, Generic[P]):
         """
         driver = self._running()
         if not self._is_in_own_loop():
+            self._check_process()
             return await self._in_own_loop(self.call(request, row, reply=reply, timeout_s=timeout_s))
         return await call_node(driver, request, row, reply, timeout_s)
 
     def call_sync(self, request: str, row: Any, *, reply: str, timeout_s: float = 10.0) -> Any:
         """Do the same as `call`, for a node that you started with plain `with`. This blocks, so do not use it in the node's own thread."""
-        self._running()
-        if threading.get_ident() == self._thread_id:
-            raise UsageError("call_sync() would block the node that must answer it", hint="use `await node.call(…)`, or another thread")
-        assert self._loop is not None
-        try:
-            return wait_for_loop(self._loop, submit_to_loop(self._loop, self.call(request, row, reply=reply, timeout_s=timeout_s)))
-        except LoopEnded:
-            raise NodeStopped("the node was stopped") from None
+        return self._wait_for_own_loop("call", lambda: self.call(request, row, reply=reply, timeout_s=timeout_s))
 
     async def ask(self, view: str, /, **columns: Any) -> frozenset[Any]:
         """Return all rows of a view that have these column values: `await node.ask("may", who="ann", thing="page 7")`.
@@ -305,20 +299,13 @@ class Node(NodeLifecycle, Generic[P]):
         """
         driver = self._running()
         if not self._is_in_own_loop():
+            self._check_process()
             return await self._in_own_loop(self.ask(view, **columns))
         return await ask_node(driver, view, columns)
 
     def ask_sync(self, view: str, /, **columns: Any) -> frozenset[Any]:
         """Do the same as `ask`, for a node that you started with plain `with`. This blocks, so do not use it in the node's own thread."""
-        self._running()
-        if threading.get_ident() == self._thread_id:
-            raise UsageError("ask_sync() would block the node that must answer it", hint="use `await node.ask(…)`, or another thread")
-        assert self._loop is not None
-        try:
-            rows: frozenset[Any] = wait_for_loop(self._loop, submit_to_loop(self._loop, self.ask(view, **columns)))
-        except LoopEnded:
-            raise NodeStopped("the node was stopped") from None
-        return rows
+        return self._wait_for_own_loop("ask", lambda: self.ask(view, **columns))
 
     # -- opening
 
@@ -328,11 +315,18 @@ class Node(NodeLifecycle, Generic[P]):
             # This codec never has the channels of a replica's log, so users cannot send on those.
             self._transport.check_user_frame = partial(check_frame, self._machine.program, self._codec, self._users)
 
-    def _obstacle_to_restart(self) -> str:
-        if self._group_start is not None:
+    @property
+    def _is_member(self) -> bool:
+        return self._group_start is not None
+
+    def _lasting_obstacle(self) -> str:
+        if self._is_member:
             return "it is the member of a group"
-        if self._new_transport is None:
-            return "its transport is closed"
+        return "its transport is closed" if self._new_transport is None else ""
+
+    def _obstacle_to_restart(self) -> str:
+        if obstacle := self._lasting_obstacle():
+            return obstacle
         if self._has_restored and self._store_stamp != _stamp_of(self._store):
             return "its store has changed since it stopped"
         if self._has_restored and self._machine.step != self._closed_at_step:
@@ -431,6 +425,8 @@ class Node(NodeLifecycle, Generic[P]):
             previous_callback = self._transport.on_hang_up
 
             def hung_up(address: str) -> None:
+                if driver.stopped:  # An error has ended the node, so the callbacks could not insert rows.
+                    return
                 for callback in (previous_callback, driver.hung_up, self._on_hang_up, monitor.hung_up):
                     callback(address)
 
@@ -489,8 +485,8 @@ class Node(NodeLifecycle, Generic[P]):
             self._driver.stop()
             if self._driver.watch is not None:
                 self._driver.watch.stop()
-            self._driver.calls.close(NodeStopped("the node was stopped"))
-            self._driver.askers.close(NodeStopped("the node was stopped"))
+            self._driver.calls.close(self._not_running_error())
+            self._driver.askers.close(self._not_running_error())
         self._machine.on_stage = self._machine.intercept = None
         if self._alarms is not None:
             self._alarms.stop()
@@ -520,8 +516,8 @@ class Node(NodeLifecycle, Generic[P]):
         self._error = error
         if self._driver is not None:
             self._driver.stopped = True  # The error may come from the second driver of a replica.
-            self._driver.calls.close(stopped_by(error))
-            self._driver.askers.close(stopped_by(error))
+            self._driver.calls.close(self._not_running_error())
+            self._driver.askers.close(self._not_running_error())
         self._announce_failure()
 
     # -- other threads

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import os
 import sys
 import threading
 from abc import abstractmethod
@@ -20,18 +21,20 @@ from typing import Any, Self, TypeVar
 
 import anyio
 
-from bloompy.errors import NodeStopped, UsageError
+from bloompy.errors import BloomError, NodeStopped, UsageError
 from bloompy.program import Bloom, machine_of
 from bloompy.runtime.blocking_client import LoopEnded, LoopThread, await_in_loop, submit_to_loop, wait_for_loop
 from bloompy.runtime.callback_runner import CallbackRunner
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.foreground_server import run_until_signal
+from bloompy.runtime.not_running import ended_by, warn_caller
 
 T = TypeVar("T")
 
 _AWAIT_WITHIN_S = 1.0
 """How long callbacks wait for a coroutine that has called `start`, and then blocks its event loop without awaiting the node."""
+_START_ANEW = "create a new Node, with a new instance of the program"
 
 
 class NodeLifecycle:
@@ -39,6 +42,7 @@ class NodeLifecycle:
 
     def __init__(self, program: Bloom, counters: Counters) -> None:
         self._machine = machine_of(program)
+        self._machine.before_stage = None  # An earlier node of this program has stopped, but this one will take the rows.
         self._callbacks = CallbackRunner(counters)
         self._driver: Driver | None = None
         self._error: BaseException | None = None
@@ -47,6 +51,7 @@ class NodeLifecycle:
         # Where the node runs.
         self._loop: asyncio.AbstractEventLoop | None = None
         self._thread_id: int | None = None
+        self._process_id: int | None = None
         self._has_own_thread = False  # `start` or plain `with` has started the node
         self._thread: LoopThread[Self] | None = None
         self._executor_thread = threading.local()  # has the attribute `is_ours` in the executor of the node's own thread
@@ -119,8 +124,10 @@ class NodeLifecycle:
         if self._is_in_own_loop():
             await self._ended.wait()
         else:
-            with suppress(NodeStopped):  # The node's event loop has ended first.
-                await self._in_own_loop(self._ended.wait())
+            assert self._loop is not None
+            self._check_process()
+            with suppress(LoopEnded):  # The node's event loop has ended first.
+                await await_in_loop(self._loop, self._ended.wait())
         if self._error is not None:
             raise self._error
 
@@ -132,7 +139,7 @@ class NodeLifecycle:
         self._begin_explainer()  # the explainer may fork, which is only safe before there is a second thread
         self._has_own_thread = True
         try:
-            self._thread = LoopThread(self, f"bloompy node {self._machine.me}")
+            self._thread = LoopThread(self, f"bloompy node {self._machine.me}", self._fail_if_running)
         except BaseException:
             self._has_own_thread = False
             self._end_explainer()
@@ -236,6 +243,14 @@ class NodeLifecycle:
                 wait_for_loop(self._loop, submit_to_loop(self._loop, self._close_soon()))
         return self
 
+    def abort(self, error: BaseException) -> None:
+        """End a running node with an error, as a failure of its store does. Any thread may call this, and it does not wait.
+
+        Call it when a thread or task has died that the node cannot work without. All waiting and later calls then get that error as
+        their cause.
+        """
+        self._call_soon_threadsafe(partial(self._fail_if_running, error))
+
     def __await__(self) -> Generator[Any, None, Self]:
         """Finish `await node.start()` or `await node.stop()`."""
         if self._is_in_own_loop():
@@ -263,8 +278,7 @@ class NodeLifecycle:
         else:
             obstacle = self._obstacle_to_restart()
         if obstacle:
-            hint = "create a new Node, with a new instance of the program"
-            raise UsageError(f"the node cannot start again, because {obstacle}", hint=hint)
+            raise UsageError(f"the node cannot start again, because {obstacle}", hint=_START_ANEW)
         self._renew()
         self._reset_shutdown()
         self._callbacks.move_to(None)
@@ -289,6 +303,8 @@ class NodeLifecycle:
         self._used = True
         self._is_entered = True
         self._thread_id = threading.get_ident()
+        self._process_id = os.getpid()
+        self._machine.before_stage = None
         if self._has_own_thread:
             self._loop.set_default_executor(ThreadPoolExecutor(initializer=partial(setattr, self._executor_thread, "is_ours", True)))
 
@@ -334,6 +350,8 @@ class NodeLifecycle:
     async def _close_and_finish_callbacks(self) -> None:
         await self._opened.wait()  # Otherwise `_open` would go on, and nobody would close what it opens.
         self._has_begun_closing = True
+        if self._driver is not None:
+            self._machine.before_stage = self._report_late_rows
         try:
             self._callbacks.release()
             await self._close()
@@ -342,8 +360,14 @@ class NodeLifecycle:
             self._closed.set()
         await self._callbacks.finish()
 
+    def _fail_if_running(self, error: BaseException) -> None:
+        """End the node with an error, unless it has ended already. Call this in the node's thread."""
+        if self._driver is not None and not self._driver.stopped:
+            self._fail(error)
+
     def _announce_failure(self) -> None:
         """Wake up `wait`, and interrupt the body of `async with`, because `_error` has ended the node. `__aexit__` then raises it."""
+        self._machine.before_stage = self._report_late_rows
         self._ended.set()
         # The callers that wait for the node get their errors first.
         self._call_soon_threadsafe(self._cancel_body)
@@ -352,13 +376,44 @@ class NodeLifecycle:
         if self._body_task is not None and not self._has_cancelled_body:
             self._has_cancelled_body = self._body_task.cancel()
 
+    # -- calls while the node is not running
+
     def _running(self) -> Driver:
         """Return the driver. Raise NodeStopped if the node is not running."""
         if self._driver is None or self._driver.stopped:
-            if self._error is not None:
-                raise stopped_by(self._error)
-            raise NodeStopped("the node is not running", hint="start it with node.start(), `with` or `async with`")
+            raise self._not_running_error()
         return self._driver
+
+    def _not_running_error(self) -> BloomError:
+        """Return the error for a call that the node cannot answer, because it has not started, was stopped, or has failed."""
+        if self._error is not None:
+            return ended_by("the node", self._error, f"mend the cause at {self._named}; then {_START_ANEW}")
+        if self._driver is None:
+            hint = "start it with node.start(), `with` or `async with`"
+            return NodeStopped(f"the node is not running: {self._named} was never started", hint=hint)
+        return NodeStopped(f"the node was stopped, so {self._named} is not running", hint=self._how_to_continue())
+
+    @property
+    def _named(self) -> str:
+        """The program and its address, for messages."""
+        return f"{self._machine.program.name} at {self._machine.member}"
+
+    def _how_to_continue(self) -> str:
+        """Return the remedy for the use of a node that was stopped."""
+        # The other obstacles are only known when the store is closed, and `start` reports them.
+        obstacle = self._lasting_obstacle()
+        return f"the node cannot start again, because {obstacle}; {_START_ANEW}" if obstacle else "start it again with node.start()"
+
+    def _report_late_rows(self, collection: str) -> None:
+        """Reject rows that no tick will take, and warn of those that must wait for a start. This is `Machine.before_stage`."""
+        assert self._driver is not None
+        if not self._driver.stopped and threading.get_ident() == self._thread_id:
+            return  # These rows come from the last ticks and their callbacks, which could not know that the node stops.
+        if self._error is not None or self._is_member:
+            raise self._not_running_error()
+        # Even if this node cannot start again, a new node or `tick()` can continue with its program. So we keep the rows.
+        problem = f"the node of {self._named} has stopped, so this change of {collection!r} waits until the program runs again"
+        warn_caller(f"{problem}; make the change before the node stops, or else: {self._how_to_continue()}")
 
     # -- other threads
 
@@ -376,7 +431,25 @@ class NodeLifecycle:
         try:
             return await await_in_loop(self._loop, work)
         except LoopEnded:
-            raise NodeStopped("the node was stopped") from None
+            raise self._not_running_error() from self._error
+
+    def _wait_for_own_loop(self, method: str, work: Callable[[], Coroutine[Any, Any, T]]) -> T:
+        """Run `work()` in the node's event loop, and block until it returns. `method` names the public method that `work` calls."""
+        self._running()
+        self._check_process()
+        if threading.get_ident() == self._thread_id:
+            hint = f"use `await node.{method}(…)`, or another thread"
+            raise UsageError(f"{method}_sync() would block the node that must answer it", hint=hint)
+        assert self._loop is not None
+        try:
+            return wait_for_loop(self._loop, submit_to_loop(self._loop, work()))
+        except LoopEnded:
+            raise self._not_running_error() from self._error
+
+    def _check_process(self) -> None:
+        """Raise NodeStopped in a forked child process. A fork does not copy the node's thread, so a call would hang."""
+        if os.getpid() != self._process_id:
+            raise NodeStopped(f"the node of {self._named} runs in the parent process", hint="create a new Node after the fork")
 
     def _call_soon_threadsafe(self, callback: Callable[[], None]) -> None:
         """Schedule a callback in the node's event loop, from any thread. Do nothing if the node has no loop, or the loop has closed."""
@@ -396,6 +469,19 @@ class NodeLifecycle:
         """Close what `_open` has opened, even if it has failed halfway."""
 
     @abstractmethod
+    def _fail(self, error: BaseException) -> None:
+        """Record the error that ends the node, and wake up all callers that wait for the node."""
+
+    @property
+    @abstractmethod
+    def _is_member(self) -> bool:
+        """Whether the node is the member of a group."""
+
+    @abstractmethod
+    def _lasting_obstacle(self) -> str:
+        """Return why a node of this kind can never start a second time, or "" if it can."""
+
+    @abstractmethod
     def _obstacle_to_restart(self) -> str:
         """Return why the stopped node cannot start again, or "" if it can."""
 
@@ -410,13 +496,6 @@ class NodeLifecycle:
     @abstractmethod
     def _end_explainer(self) -> None:
         """Close the explainer, if there is one."""
-
-
-def stopped_by(error: BaseException) -> NodeStopped:
-    """Return a NodeStopped error that names `error` as its cause."""
-    stopped = NodeStopped(f"the node stopped: {type(error).__name__}: {error}")
-    stopped.__cause__ = error
-    return stopped
 
 
 def _single_exception(group: BaseExceptionGroup[BaseException], node_error: BaseException | None) -> BaseException:

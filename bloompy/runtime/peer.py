@@ -92,7 +92,7 @@ class ProtocolPeer:
         outbox.flush()
         outbox.close()
         self._disconnect_from_node()
-        self._calls.close(_not_running_error())
+        self._calls.close(self.not_running_error())
         await self._transport.close()
 
     # -- sending
@@ -126,10 +126,21 @@ class ProtocolPeer:
         plain_row = self._calls.collection(request).schema.check(request, row)
         return await self._calls.reply_to(request, plain_row, reply, timeout_s, lambda: self.send(request, plain_row))
 
+    @property
+    def is_running(self) -> bool:
+        """Whether the peer is inside its `async with` block."""
+        return self._outbox is not None
+
+    def not_running_error(self, service: str = "") -> NodeStopped:
+        """Return the error for a call outside the `async with` block. `service` names the servers that the call was meant for."""
+        reason = "it was closed" if self.address else "it was never started"
+        consequence = service and f", so it cannot ask {service}"
+        return NodeStopped(f"the client is not running: {reason}{consequence}", hint="use it inside its `async with` block")
+
     def _running(self) -> Outbox:
         """Return the outbox. Raise NodeStopped if the peer is not running."""
         if self._outbox is None:
-            raise _not_running_error()
+            raise self.not_running_error()
         return self._outbox
 
     def _flush(self) -> None:
@@ -229,10 +240,6 @@ def _positions_agree(ours: Program, theirs: Program) -> bool:
         )
     except WireError:
         return False
-
-
-def _not_running_error() -> NodeStopped:
-    return NodeStopped("the client is not running", hint="start it with `async with`")
 
 
 def _parse_type(text: str) -> Any:

@@ -9,7 +9,9 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, ClassVar, Self
 
+from bloompy.errors import NodeStopped
 from bloompy.runtime.deferred_signals import held_interrupts
+from bloompy.runtime.not_running import set_at_start
 from bloompy.runtime.server_info import LONGEST_NAME
 from bloompy.tools.private_directories import private_directory
 from bloompy.tools.server_launchers import ProcessServer, Server, ThreadServer, temporary_directory
@@ -21,6 +23,7 @@ class LocalServers(ABC):
     It stops all launched servers when the `with` block ends, and also if the start fails or is interrupted.
 
     A subclass implements `_start`, which calls `_make_directory` and then `_launch` for each server.
+    Its public methods call `_check_running`, unless they begin with a method that does.
 
     Args:
         kinds: one dict for each kind of server, in starting order. The subclass fills each dict with its running servers, by name.
@@ -36,7 +39,7 @@ class LocalServers(ABC):
 
     MODULE: ClassVar[str]
     secret: str | bytes
-    directory: Path
+    directory: Path = set_at_start()
     prefix = ""
 
     def __init__(self, *kinds: dict[str, Server], directory: str | os.PathLike[str] | None = None, processes: bool = False) -> None:
@@ -44,8 +47,11 @@ class LocalServers(ABC):
         self._given = directory  # the directory that the caller asked for, or None
         self._processes = processes
         self._stack = ExitStack()
+        self._is_running = False  # true from the beginning of the start to the end of the `with` block
+        self._has_ended = False
 
     def __enter__(self) -> Self:
+        self._is_running = True
         try:
             with held_interrupts():
                 self._start()
@@ -60,10 +66,29 @@ class LocalServers(ABC):
         for server in (server for kind in reversed(self._kinds) for server in kind.values()):
             if isinstance(server, ProcessServer):
                 server.terminate()
-        for kind in reversed(self._kinds):
-            for name in list(kind):
-                kind.pop(name).stop()
+        self._is_running = False
+        self._has_ended = True
+        # A server that has failed raises its error when we stop it. The stack stops the others all the same, in reverse order of this loop.
+        for kind in self._kinds:
+            for name in reversed(list(kind)):
+                self._stack.callback(kind.pop(name).stop)
         self._stack.close()
+
+    def _check_running(self) -> None:
+        """Raise NodeStopped before and after the `with` block."""
+        if not self._is_running:
+            reason = "its `with` block has ended" if self._has_ended else "it was never started"
+            kind = type(self).__name__
+            raise NodeStopped(f"the {kind} is not running: {reason}", hint=f"use it inside `with {kind}(…) as cluster:`")
+
+    def _take_server(self, servers: dict[str, Server], name: str) -> Server:
+        """Remove a running server from one of the `kinds`, and return it. Raise KeyError if no server of this name is running."""
+        self._check_running()
+        if name not in servers:
+            error = KeyError(name)
+            error.add_note(f"hint: no server {name!r} of this kind is running; running are: {', '.join(servers) or 'none'}")
+            raise error
+        return servers.pop(name)
 
     @abstractmethod
     def _start(self) -> None:

@@ -9,6 +9,7 @@ from attrs import evolve
 
 from bloompy.errors import StoreError, UsageError
 from bloompy.groups.shape import shape_of
+from bloompy.runtime.not_running import set_at_start
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.tools.group_directory import GROUP_FILE, GroupDirectory, local_address, repair_hint
 from bloompy.tools.local_cluster import LocalServers
@@ -35,6 +36,7 @@ class LocalGroup(LocalServers):
     """
 
     MODULE = "bloompy"
+    group: GroupDirectory = set_at_start()
 
     def __init__(
         self, target: str, directory: str | os.PathLike[str] | None = None, secret: Secret = None, options: Sequence[str] = ()
@@ -73,6 +75,7 @@ class LocalGroup(LocalServers):
 
     def launch(self, member: str) -> ProcessServer:
         """Start the process of a member that is not running. This does not wait until it listens."""
+        self._check_running()
         group = self.group
         name = group.names()[member]
         arguments = ["run", self._target, "--group", group.address, "--listen", member, *self._options]

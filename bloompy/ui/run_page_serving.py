@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import html
 import sys
-import threading
 from collections.abc import Iterable
 from contextlib import suppress
 from functools import partial
@@ -102,9 +101,9 @@ class Shown:
         return self._server.url
 
     def wait(self) -> None:
-        """Serve the page until Ctrl-C. Call this at the end of a script, since the page ends with the script."""
+        """Serve the page until Ctrl-C or `close()`. Call this at the end of a script, since the page ends with the script."""
         with self._server, suppress(KeyboardInterrupt):
-            threading.Event().wait()
+            self._server.wait()
 
     def close(self) -> None:
         """Stop serving the page."""
@@ -117,7 +116,7 @@ class Shown:
         self.close()
 
     def __repr__(self) -> str:
-        return f"<page at {self.url}>"
+        return "<page, closed>" if self._server.is_closed else f"<page at {self.url}>"
 
     def _ipython_display_(self) -> None:
         """Display the page in the cell of a notebook."""

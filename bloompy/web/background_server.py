@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bloompy.errors import BloomError, ClientClosed
 from bloompy.runtime.blocking_client import BlockingClient
 from bloompy.web.server import WebServer
 
@@ -17,3 +18,15 @@ class BackgroundServer(BlockingClient[WebServer]):
         """The address for a browser. Reading it starts the server if necessary."""
         self._opened()
         return self._client.url
+
+    @property
+    def is_closed(self) -> bool:
+        """Whether `close` was called."""
+        return self._closed
+
+    def wait(self) -> None:
+        """Start the server if necessary, and wait until another thread closes it. If an error ends the server, raise that error."""
+        self._opened().wait()
+
+    def _closed_error(self) -> BloomError:
+        return ClientClosed("the HTTP server is closed", hint="use it only inside its `with` block and before close(), or create a new one")

@@ -7,8 +7,10 @@ import io
 import os
 import warnings
 from collections.abc import AsyncGenerator
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
+from bloompy.errors import ClientClosed
 from bloompy_fs.blocking.exception_exit_detection import current_exception_id, is_left_by_exception
 from bloompy_fs.errors import ChunkLost
 from bloompy_fs.files import Layout
@@ -120,7 +122,8 @@ class RawFileReader(io.RawIOBase):
 
     def close(self) -> None:
         if not self.closed and self._stream is not None:
-            self._client._run(self._close_stream)
+            with suppress(ClientClosed):  # The end of the client's event loop has closed the stream.
+                self._client._run(self._close_stream)
         super().close()
 
     def __del__(self) -> None:
@@ -206,7 +209,8 @@ class BufferedFileWriter(io.BufferedWriter):
         """Close the file, and drop the data that was not flushed. A new file never appears."""
         if not self.closed:
             self._raw_writer.is_discarded = True
-            self._client._run(self._raw_writer.writer.discard)
+            with suppress(ClientClosed):  # The NameNode removes the unfinished file when its lease runs out.
+                self._client._run(self._raw_writer.writer.discard)
             self.close()
 
     def __exit__(self, kind: Any, error: Any, trace: Any) -> None:

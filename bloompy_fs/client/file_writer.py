@@ -16,6 +16,7 @@ from typing import Any, Self
 
 import anyio
 
+from bloompy.errors import NodeStopped
 from bloompy_fs.client.chunk_appender import ChunkAppender, ChunkTarget
 from bloompy_fs.client.namespace import NamespaceOperations
 from bloompy_fs.client.resend_buffer import ResendBuffer
@@ -64,6 +65,7 @@ class AsyncFileWriter(ABC):
         self._unsent_bytes = 0
         self._appender: ChunkAppender | None = None  # None until the file is open
         self._renewal_task: asyncio.Task[None] | None = None  # renews the lease while the file is open
+        self._renewal_error: Exception | None = None  # the error that has ended that task
         self._lock = asyncio.Lock()  # lets one operation run at a time
         self._is_closed = False
         self._error: BaseException | None = None  # the error that aborted the write; later calls report it
@@ -126,7 +128,7 @@ class AsyncFileWriter(ABC):
         async with self._lock:
             if self._error is not None:
                 reason = str(self._error) or type(self._error).__name__
-                raise FsError(errno.EIO, f"an error ended this file before everything was written: {reason}", self.path)
+                raise FsError(errno.EIO, f"an error ended this file before everything was written: {reason}", self.path) from self._error
             if self._is_closed:
                 raise ValueError(f"{self.path} is closed")
             try:
@@ -134,6 +136,7 @@ class AsyncFileWriter(ABC):
                     self._appender = await self._open()
                     self.position += self._appender.position
                     self._renewal_task = asyncio.create_task(self._renew_lease(self._appender))
+                self._check_renewal()
                 yield self._appender
             except BaseException as error:
                 self._error = error
@@ -149,10 +152,21 @@ class AsyncFileWriter(ABC):
 
     async def _renew_lease(self, appender: ChunkAppender) -> None:
         """Renew the lease periodically, so that the file stays open while the writer waits for a slow source or DataNode."""
-        while True:
-            await asyncio.sleep(min(_TEND_S, self._client._timeout_s / 3))
-            with suppress(FsError):
-                await appender.wait()
+        try:
+            while True:
+                await asyncio.sleep(min(_TEND_S, self._client._timeout_s / 3))
+                with suppress(FsError):
+                    await appender.wait()
+        except NodeStopped:
+            pass  # The client is closed, which the next request of the writer reports itself.
+        except Exception as error:
+            self._renewal_error = error
+
+    def _check_renewal(self) -> None:
+        """Raise FsError if nobody renews the lease any more. Otherwise the writer would lose its file later, and not know why."""
+        if (error := self._renewal_error) is not None:
+            message = f"the task that keeps it open has failed: {type(error).__name__}: {error}; write it again"
+            raise FsError(errno.EIO, message, self.path) from error
 
     async def _abort(self, error: BaseException | None) -> None:
         """Abort the write, without completing the file. `error` is the cause, or None for a discard."""

@@ -15,6 +15,7 @@ import os
 import secrets as random_secrets
 import socket
 import time
+from collections.abc import Callable
 from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import Any, Self
@@ -29,6 +30,7 @@ from bloompy.monitoring.health import HEALTHY
 from bloompy.monitoring.http_endpoints import MonitorHandler
 from bloompy.runtime.incident_triggers import make_room
 from bloompy.runtime.node import Node
+from bloompy.runtime.not_running import set_at_start
 from bloompy.runtime.server_info import ServerInfo, checked_name
 from bloompy.tools.private_directories import private_directory, with_privacy_warning
 from bloompy.transports.addresses import is_unspecified, join_address, split_address
@@ -86,6 +88,12 @@ class DataNodeServer:
     The server stops with ClusterMismatch if its directory belongs to a different cluster than the NameNodes.
     """
 
+    program: DataNode = set_at_start("async with")
+    node: Node[DataNode] = set_at_start("async with")
+    plane: DataPortServer = set_at_start("async with")
+    store: ChunkStore = set_at_start("async with")
+    identity: DataNodeIdentity = set_at_start("async with")
+
     def __init__(
         self,
         namenode: str,
@@ -128,10 +136,7 @@ class DataNodeServer:
         if self._secret.tls is not None:
             self._secret.tls.check_serves()
         self._key = random_secrets.token_bytes()  # with TLS, NameNodes use this key to sign their tickets for this DataNode
-        # The next three attributes are set when the server starts.
-        self.program: DataNode
-        self.node: Node[DataNode]
-        self.plane: DataPortServer
+        self._error: BaseException | None = None  # the error that has ended the background tasks
         self.data = ""  # "host:port" of the data port, once it listens
         self.refused_by: set[str] = set()  # the NameNodes that belong to another cluster
 
@@ -155,7 +160,16 @@ class DataNodeServer:
 
     async def wait(self) -> None:
         """Wait until the server fails, and raise its error."""
-        await self.node.wait()
+        if self._error is None or self.node.error is not None:
+            await self.node.wait()
+        if self._error is not None:
+            raise self._error
+
+    def _note_error(self, kind: object, error: BaseException | None, trace: object) -> None:
+        """Keep the error that leaves the task group for `wait`. The node only learns that it must stop."""
+        while isinstance(error, ExceptionGroup) and len(error.exceptions) == 1:
+            error = error.exceptions[0]
+        self._error = error if isinstance(error, Exception) else None
 
     async def _open(self) -> None:
         """Lock the directory and recover its chunks. Then start the ports, the rules and the background tasks."""
@@ -179,6 +193,7 @@ class DataNodeServer:
         await self._start_rules()
         if http_server is not None:
             self._serve_monitoring(http_server)
+        self._stack.push(self._note_error)
         self._group = await self._stack.enter_async_context(anyio.create_task_group())
         self.plane = plane = DataPortServer(self.identity.node, self.store, self._events(), self._secret, self._timeout_s, key=self._key)
         self._group.start_soon(plane.serve, listener)
@@ -270,6 +285,10 @@ class DataNodeServer:
         chunk_lengths = self._chunk_lengths
         damaged_chunks = self.damaged
 
+        def while_running(callback: Callable[..., None]) -> Callable[..., None]:
+            # The HTTP server stops after the rules, and may still store a chunk. The next start finds that chunk on the disk.
+            return lambda *arguments: callback(*arguments) if self.node.state != "stopped" else None
+
         def stored(chunk: int, length: int) -> None:
             chunk_lengths[chunk] = length
             damaged_chunks.discard(chunk)
@@ -294,7 +313,7 @@ class DataNodeServer:
             program.local.upsert((chunk, length, "corrupt"))
             program.nudge.insert(("corrupt",))
 
-        return DataPortEvents(stored, checked, gone, damaged)
+        return DataPortEvents(while_running(stored), while_running(checked), while_running(gone), while_running(damaged))
 
     def _queue_order(self, order: Any) -> None:
         """Queue an order for the workers. If the queue is full, drop the order and mark it as done; the NameNode will repeat it."""

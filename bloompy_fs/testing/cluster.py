@@ -69,6 +69,7 @@ class HdfsCluster(LocalCluster):
     @property
     def fs_url(self) -> str:
         """The `fs://` address, for `bloompy_fs.Client` and `bloompy fs`. It names all NameNodes."""
+        self._check_started()
         return f"fs://{self.namenode}"
 
     @property
@@ -88,6 +89,7 @@ class HdfsCluster(LocalCluster):
         A client needs them in two cases. With several NameNodes, they let it find a new leader. With fewer than three DataNodes, they keep
         Java's client from looking for more DataNodes when it appends.
         """
+        self._check_started()
         config = {"fs.defaultFS": f"hdfs://{self.hdfs[0]}"}
         if len(self.hdfs) > 1:
             names = {f"namenode{number}": address for number, address in enumerate(self.hdfs, 1)}
@@ -99,13 +101,20 @@ class HdfsCluster(LocalCluster):
             config |= {"dfs.replication": str(self._count), "dfs.client.block.write.replace-datanode-on-failure.policy": "NEVER"}
         return config
 
+    def _check_started(self) -> None:
+        """Raise NodeStopped if the cluster has no addresses yet. After the `with` block, it keeps them."""
+        if not self.namenode:
+            self._check_running()
+
     def _serving(self) -> str:
         """Return the address of the only NameNode, even while it is down.
 
         With several NameNodes, wait for a leader and return its address.
         """
+        self._check_started()
         if self._plan is None:
             return self.namenode
+        self._check_running()
         if not self._has_majority():
             message = f"the cluster has no leader: only {len(self.namenodes)} of its {len(self._addresses())} NameNodes are running"
             raise UsageError(message, hint="call restart_namenode(), or name a NameNode by its address")
@@ -128,6 +137,7 @@ class HdfsCluster(LocalCluster):
         Raises:
             UsageError: this DataNode is not running.
         """
+        self._check_running()
         name = name or min(self.datanodes, default="")
         _check_is_running("DataNode", name, self.datanodes)
         super().kill_datanode(name)
@@ -145,6 +155,7 @@ class HdfsCluster(LocalCluster):
         Raises:
             UsageError: the cluster has no such DataNode.
         """
+        self._check_running()
         all_names = list(dict.fromkeys((*self._datanode_names(), *self.datanodes)))
         name = name or next((candidate for candidate in all_names if candidate not in self.datanodes), all_names[0])
         if not self._node_name(name):
@@ -164,6 +175,7 @@ class HdfsCluster(LocalCluster):
         Raises:
             UsageError: this NameNode is not running.
         """
+        self._check_running()
         address = address or (self._serving() if self._has_majority() else next(iter(self.namenodes), ""))
         _check_is_running("NameNode", address, self.namenodes)
         super().kill_namenode(address)
@@ -180,6 +192,7 @@ class HdfsCluster(LocalCluster):
         Raises:
             UsageError: the cluster has no such NameNode.
         """
+        self._check_running()
         all_addresses = self._addresses()
         first_down = next((candidate for candidate in all_addresses if candidate not in self.namenodes), "")
         address = address or first_down or self._serving()

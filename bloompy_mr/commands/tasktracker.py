@@ -66,7 +66,8 @@ def tasktracker_command(
         serving.shown(tracker.node, secret, lambda: tasktracker_metrics(tracker), lambda: tasktracker_health(tracker)),
     ):
         serving.begin(f"tasktracker {tracker.address}", tracker.address)
-        while not stop.wait(QUIET_S):
+        # If an error has ended the node, the end of the `with` block raises it.
+        while not stop.wait(QUIET_S) and tracker.node.error is None:
             trouble = tracker.trouble
             if trouble and trouble != last_warning:
                 last_warning = trouble

@@ -47,6 +47,11 @@ class CallBatches:
         # The last known reason why the oldest job is waiting. It is remembered so that a reason is not logged again and again.
         self._obstacle = ""
 
+    @property
+    def has_jobs(self) -> bool:
+        """Whether there is a job to watch."""
+        return bool(self._jobs)
+
     def submit(self, calls: list[CallState]) -> None:
         """Submit a job with a task for each call."""
         splits = tuple(Split("", call.number, 0) for call in calls)

@@ -65,7 +65,11 @@ class CallState:
         """Set the future from a pickled outcome, unless the call is over. The outcome must already be authenticated."""
         self.answered = True
         if self.claim():
-            result, error = unpacked(outcome, self._packed.classes)
+            try:
+                result, error = unpacked(outcome, self._packed.classes)
+            except BaseException as failure:  # We have claimed the call, so nobody else would set its future.
+                self.future.set_exception(failure)
+                return
             if error is None:
                 self.future.set_result(result)
             else:

@@ -8,7 +8,6 @@ A `FutureCallbackRunner` runs the callbacks of these futures.
 from __future__ import annotations
 
 import itertools
-import logging
 import operator
 import threading
 import time
@@ -19,7 +18,9 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 
 from bloompy.base.human_readable_text import counted
+from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import BloomError
+from bloompy.runtime.not_running import ended_by
 from bloompy_mr.errors import CallFailed
 from bloompy_mr.executor.call_batch_jobs import CallBatches
 from bloompy_mr.executor.call_handout_server import CallServer
@@ -32,7 +33,7 @@ if TYPE_CHECKING:
 
 P = ParamSpec("P")
 T = TypeVar("T")
-_log = logging.getLogger("bloompy.client")
+_log = traceback_logger("bloompy.client")
 
 WATCH_S = 0.25
 """How often the executor polls its jobs for failures. This is also the longest time that a call waits to be put into a job."""
@@ -46,7 +47,7 @@ class ClusterExecutor(Executor):
     def __init__(self, client: Client, listen: str, name: str, priority: int) -> None:
         self._client = client
         self._numbers = itertools.count()
-        # This condition guards the next four attributes, and wakes the background thread.
+        # This condition guards the next five attributes, and wakes the background thread.
         self._condition = threading.Condition()
         # The calls whose futures are not done, by number.
         self._open: dict[int, CallState] = {}
@@ -55,6 +56,8 @@ class ClusterExecutor(Executor):
         # The numbers of the calls that are in a job, but that no worker has asked for yet.
         self._queued = set[int]()
         self._shut = False
+        # The error that has ended the background thread, if one has.
+        self._failure: BaseException | None = None
         # Whether `shutdown(wait=False)` has promised that the pending calls will finish.
         self._finishes_in_background = False
         self._callbacks = FutureCallbackRunner()
@@ -68,12 +71,15 @@ class ClusterExecutor(Executor):
 
         Raises:
             RuntimeError: the executor is shut down.
+            NodeStopped: the executor's client is not running.
+            CallFailed: an error has ended the executor's background thread.
         """
+        self._check_open()
+        self._client.check_running()
         try:
             # With `operator.call`, an object that is not callable fails in its future, as with the standard executors.
             pickled_call = packed(partial(operator.call, fn, *args, **kwargs))
         except CallFailed as error:
-            self._check_open()
             failed = Future[T]()
             failed.set_exception(error)
             return failed
@@ -152,8 +158,17 @@ class ClusterExecutor(Executor):
         self._callbacks.wait()
 
     def _check_open(self) -> None:
+        """Raise an error if the executor accepts no more calls."""
+        if self._failure is not None:
+            raise self._broken_error(self._failure)
         if self._shut:
-            raise RuntimeError("cannot schedule new futures after shutdown")
+            error = RuntimeError("cannot schedule new futures after shutdown")  # The standard executors say the same.
+            error.add_note("hint: submit calls inside the `with` blocks of the executor and its client, or create a new executor")
+            raise error
+
+    def _broken_error(self, failure: BaseException) -> BloomError:
+        thing = f"the background thread of the executor for the JobTracker at {self._client.jobtracker}"
+        return ended_by(thing, failure, "create a new executor, and submit the unfinished calls again", CallFailed)
 
     def _shut_down(self) -> list[CallState]:
         """Stop accepting calls, and return the unfinished calls."""
@@ -200,18 +215,33 @@ class ClusterExecutor(Executor):
 
     def _run(self) -> None:
         """Submit and poll jobs until the executor is shut down and all calls are done. Then close the server."""
+        try:
+            self._serve_calls()
+        except BaseException as error:
+            self._break(error)
+        try:
+            # A failure to kill the remaining jobs is harmless: their tasks fail anyway once the port is closed.
+            with suppress(BloomError):
+                self._batches.tidy()
+        finally:
+            self._server.close()
+
+    def _serve_calls(self) -> None:
         watch_at = time.monotonic() + WATCH_S
         while (calls := self._next_batch(watch_at)) is not None:
-            with self._client.patiently():
-                if calls:
-                    self._submit(calls)
-                if time.monotonic() >= watch_at:
-                    self._watch()
-                    watch_at = time.monotonic() + WATCH_S
-        # A failure to kill the remaining jobs is harmless: their tasks fail anyway once the port is closed.
-        with suppress(BloomError):
-            self._batches.tidy()
-        self._server.close()
+            if calls:
+                self._submit(calls)
+            if time.monotonic() >= watch_at:
+                self._watch()
+                watch_at = time.monotonic() + WATCH_S
+
+    def _break(self, failure: BaseException) -> None:
+        """Fail all unfinished calls, and reject later ones, because an error ends the background thread."""
+        _log.exception("the background thread of an executor has failed")
+        with self._condition:
+            self._failure = failure
+        for call in self._shut_down():
+            call.fail(self._broken_error(failure))
 
     def _next_batch(self, until: float) -> list[CallState] | None:
         """Wait for work until the time `until`.
@@ -227,15 +257,19 @@ class ClusterExecutor(Executor):
 
     def _submit(self, calls: list[CallState]) -> None:
         try:
-            self._batches.submit(calls)
+            with self._client.patiently():
+                self._batches.submit(calls)
         except Exception as error:
             for call in calls:
                 call.fail(error)
 
     def _watch(self) -> None:
         """Poll the jobs, and put the calls that need a retry at the front of the queue."""
+        if not self._batches.has_jobs:  # The client need not have started yet.
+            return
         try:
-            retries = self._batches.watch()
+            with self._client.patiently():
+                retries = self._batches.watch()
         except Exception as error:
             # The JobTracker does not answer, so a failed job would go unnoticed, and its futures would hang.
             # Fail all unfinished calls instead.

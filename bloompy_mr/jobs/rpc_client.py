@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from bloompy.errors import CallTimeout, WireError
+from bloompy.errors import BloomError, CallTimeout, ClientClosed, WireError
 from bloompy.groups.addresses import members_of
 from bloompy.runtime.blocking_client import BlockingClient
 from bloompy.runtime.client_session import ClientRetryPolicy, ClientSession, SessionRequest
@@ -101,6 +101,10 @@ class JobTrackerRpc(BlockingClient[AsyncJobTrackerRpc]):
         super().__init__(client)
         self._thread_state = threading.local()
 
+    def check_open(self) -> None:
+        """Raise ClientClosed if no request can be sent any more."""
+        self._opened()
+
     def ask(self, question: str, *values: Any) -> Any:
         """Send a request on the channel `question`, and return the reply. It raises the same errors as `AsyncJobTrackerRpc.ask`."""
         return self._run(self._client.ask, question, values, self._timeout_s())
@@ -118,6 +122,10 @@ class JobTrackerRpc(BlockingClient[AsyncJobTrackerRpc]):
             yield
         finally:
             self._thread_state.patience = before
+
+    def _closed_error(self) -> BloomError:
+        hint = "use the client, its executors and its jobs' logs only inside the `with` block of the client or its cluster"
+        return ClientClosed(f"the client is closed, so it cannot ask {self._client.named()}", hint=hint)
 
     def _timeout_s(self) -> float | None:
         """Return the timeout for this thread's next request, or None for the client's default."""

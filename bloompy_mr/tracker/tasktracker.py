@@ -14,7 +14,8 @@ import shutil
 import socket
 import tempfile
 import threading
-from contextlib import ExitStack, suppress
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from types import TracebackType
 from typing import IO, Any, Self
@@ -23,6 +24,7 @@ from bloompy.errors import BloomError
 from bloompy.groups.addresses import members_of
 from bloompy.runtime.health_status import HEALTHY, Health, cannot_reach
 from bloompy.runtime.node import Node
+from bloompy.runtime.not_running import set_at_start
 from bloompy.runtime.server_info import ServerInfo
 from bloompy.tools.private_directories import private_directory
 from bloompy.transports.addresses import own_address, split_address
@@ -40,7 +42,7 @@ from bloompy_mr.jobs.jobfile import JobSettings, settings_of
 from bloompy_mr.rules.slots import Slots
 from bloompy_mr.tracker.fork_server_launcher import ForkServerProcess
 from bloompy_mr.tracker.tasklogs import Key
-from bloompy_mr.tracker.worker_pool import Limits, PoolAttempt, WorkerPool
+from bloompy_mr.tracker.worker_pool import AttemptEvent, Limits, PoolAttempt, WorkerPool
 from bloompy_mr.worker import tracker_protocol
 
 DISCARD_S = 5.0
@@ -73,7 +75,14 @@ class TaskTracker:
         name: the name of this server on the cluster's web page.
         tls: a directory with a server certificate that names the host of `listen`. The certificate is also used for connections to the file
             systems.
+
+    If the node, the pool or the thread between them dies, the TaskTracker stops its heartbeats, so that others take over its tasks.
+    The end of the `with` block then raises the error.
     """
+
+    program: Slots = set_at_start()
+    pool: WorkerPool = set_at_start()
+    node: Node[Slots] = set_at_start()
 
     def __init__(
         self,
@@ -139,24 +148,28 @@ class TaskTracker:
             shuffle.logs = self.pool.logs.read
             self._work_directory = directory
             self._connect_rules_and_pool()
-            self._transport = TcpTransport(self.listen, secret=self.secret)
-            self._transport.greeting = Greeting(oldest=OLDEST_SERVER)
-            node = Node(self.program, transport=self._transport)
+            transport = TcpTransport(self.listen, secret=self.secret)
+            transport.greeting = Greeting(oldest=OLDEST_SERVER)
+            node = Node(self.program, transport=transport)
             node.about = self._server_info
             node.about.checks.append(self.health)
-            self.node = stack.enter_context(node)
+            self.node = node  # The health check needs it from the first tick on.
+            stack.enter_context(node)
+            stack.enter_context(self._forwarding_events())
             self.program.register.insert((-1,))
             self._stack = stack.pop_all()
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
-        self._stack.close()
-        for lock_file in filter(None, self._output_locks.values()):
-            lock_file.close()
-        # Wait for the cleanup threads, because they are daemon threads. If the process exited now, the jobs' temporary output would be left
-        # behind.
-        for thread in self._cleanup_threads:
-            thread.join(DISCARD_S)
+        try:
+            self._stack.close()
+        finally:
+            for lock_file in filter(None, self._output_locks.values()):
+                lock_file.close()
+            # Wait for the cleanup threads, because they are daemon threads. If the process exited now, the jobs' temporary output would be
+            # left behind.
+            for thread in self._cleanup_threads:
+                thread.join(DISCARD_S)
 
     @property
     def address(self) -> str:
@@ -169,11 +182,13 @@ class TaskTracker:
 
         For a JobTracker with standbys, it is enough to reach one member.
         """
-        troubles = [self._transport.trouble(member) for member in members_of(self.jobtracker)]
+        troubles = [self.node.trouble(member) for member in members_of(self.jobtracker)]
         return "; ".join(dict.fromkeys(troubles)) if all(troubles) else ""
 
     def health(self) -> Health:
         """Return whether the TaskTracker can reach the JobTracker, with the reason if it cannot."""
+        if (state := self.node.state) != "running":
+            return Health(False, f"the TaskTracker is not running: {state}")
         trouble = self.trouble
         return Health(False, f"no JobTracker: {cannot_reach({self.jobtracker: trouble})}") if trouble else HEALTHY
 
@@ -188,7 +203,7 @@ class TaskTracker:
         return work_directory
 
     def _connect_rules_and_pool(self) -> None:
-        """Forward the rules' decisions to the pool, and start the thread that forwards the pool's events to the rules."""
+        """Forward the rules' decisions to the pool."""
         program = self.program
         program.start.on_insert(self._start_attempt)
         program.feed.on_insert(
@@ -197,12 +212,19 @@ class TaskTracker:
         program.commit.on_insert(lambda row: self._send_to_attempt(row, tracker_protocol.Commit()))
         program.release.on_insert(self._release)
         program.forget_job.on_insert(self._forget)
-        threading.Thread(target=self._forward_events, name="attempts", daemon=True).start()
 
     # -- callbacks from the rules to the pool, which run in the node's thread
 
     def _start_attempt(self, row: Any) -> None:
-        """Launch the attempt that a `start` row describes."""
+        """Launch the attempt that a `start` row describes. If that fails, the attempt fails, so that its job does not wait for it."""
+        try:
+            self._launch(row)
+        except Exception as error:
+            failure = tracker_protocol.Failed(f"the TaskTracker cannot start the attempt: {type(error).__name__}: {error}")
+            self._insert_events([AttemptEvent((row.jobid, row.taskid, row.n), failure)])
+            raise
+
+    def _launch(self, row: Any) -> None:
         start = tracker_protocol.Start(
             row.jobid, row.taskid, row.n, row.kind, row.partition, row.maps, row.code, row.settings, row.signature
         )
@@ -267,19 +289,36 @@ class TaskTracker:
 
     # -- events from the pool to the rules, which a separate thread forwards
 
-    def _forward_events(self) -> None:
-        """Insert the pool's events into the rules until the pool closes.
+    @contextmanager
+    def _forwarding_events(self) -> Iterator[None]:
+        """Let a thread insert the pool's events into the rules, for the duration of a `with` block."""
+        thread = threading.Thread(target=self._forward_events, name="attempts", daemon=True)
+        thread.start()
+        try:
+            yield
+        finally:
+            # The thread must end before the node stops, or it would insert rows that no tick takes.
+            self.pool.end_events()
+            thread.join()
 
-        Failed fetches of map output go to the collection `misses`, and state changes go to `says`.
-        """
-        for events in self.pool.events():
-            for event in events:
-                match event.message:
-                    case tracker_protocol.FetchProblem(map_taskid, map_n):
-                        jobid, reduce_taskid, reduce_n = event.key
-                        self.program.misses.insert((jobid, map_taskid, map_n, reduce_taskid, reduce_n, next(self._seq)))
-            states = [(event.key, _attempt_state(event.message)) for event in events]
-            self.program.says.insert(*((*key, next(self._seq), *state) for key, state in states if state))
+    def _forward_events(self) -> None:
+        """Insert the pool's events into the rules until they end. An error ends the node."""
+        try:
+            for events in self.pool.events():
+                self._insert_events(events)
+        except BaseException as error:
+            # Otherwise the heartbeats would go on, and the JobTracker would wait for ever for the attempts of this tracker.
+            self.node.abort(error)
+
+    def _insert_events(self, events: list[AttemptEvent]) -> None:
+        """Insert failed fetches of map output into the collection `misses`, and state changes into `says`."""
+        for event in events:
+            match event.message:
+                case tracker_protocol.FetchProblem(map_taskid, map_n):
+                    jobid, reduce_taskid, reduce_n = event.key
+                    self.program.misses.insert((jobid, map_taskid, map_n, reduce_taskid, reduce_n, next(self._seq)))
+        states = [(event.key, _attempt_state(event.message)) for event in events]
+        self.program.says.insert(*((*key, next(self._seq), *state) for key, state in states if state))
 
 
 def _attempt_state(message: tracker_protocol.FromWorker) -> tuple[str, str, float, tuple[Any, ...], str] | None:

@@ -189,7 +189,7 @@ class WorkerPool:
         self._slots = slots
         private_directory(directory)
         self._hello = tracker_protocol.Hello(secret, fs_secret, str(directory), data_address, self.limits.memory_bytes)
-        self._events: queue.SimpleQueue[list[AttemptEvent] | None] = queue.SimpleQueue()
+        self._events: queue.SimpleQueue[list[AttemptEvent] | BaseException | None] = queue.SimpleQueue()
         self._pending_events: list[AttemptEvent] = []
         self._flush_timer: asyncio.TimerHandle | None = None
         self._queued_calls: deque[tuple[Callable[..., object], tuple[object, ...]]] = deque()  # Calls queued by other threads.
@@ -207,7 +207,7 @@ class WorkerPool:
         self._loop.call_soon(self._check)
         if self.limits.memory_bytes and not os_compat.LIMITS_MEMORY:
             self._loop.call_soon(self._check_memory)
-        self._thread = threading.Thread(target=self._loop.run_forever, name="pool", daemon=True)
+        self._thread = threading.Thread(target=self._run_loop, name="pool", daemon=True)
         self._thread.start()
 
     # -- calls from other threads
@@ -230,9 +230,19 @@ class WorkerPool:
         self._wait(self._forget, jobid)
 
     def events(self) -> Iterator[list[AttemptEvent]]:
-        """Yield batches of events in order until the pool is closed. Only one thread may call this."""
+        """Yield batches of events in order until `end_events` or `close`. Only one thread may call this.
+
+        Raises:
+            BaseException: the error that has interrupted the pool's event loop. Events may be lost then.
+        """
         while (events := self._events.get()) is not None:
+            if isinstance(events, BaseException):
+                raise events
             yield events
+
+    def end_events(self) -> None:
+        """Let `events` return after the batches that are waiting now."""
+        self._events.put(None)
 
     def close(self) -> None:
         """Kill all workers and stop the pool. Wait up to `CLOSE_TIMEOUT_S` for the processes to exit."""
@@ -244,7 +254,7 @@ class WorkerPool:
         self._soon(self._loop.stop)
         self._thread.join(CLOSE_TIMEOUT_S)
         self._loop.close()
-        self._events.put(None)
+        self.end_events()
 
     @property
     def processes(self) -> dict[Key, int]:
@@ -268,6 +278,16 @@ class WorkerPool:
             pass
 
     # -- methods that run in the pool's thread
+
+    def _run_loop(self) -> None:
+        """Run the event loop until `close` stops it. This is the main function of the pool's thread."""
+        try:
+            self._loop.run_forever()
+        except BaseException as error:
+            self._events.put(error)
+            # `close` still needs the loop to kill the workers. The error may have left queued calls behind.
+            self._loop.call_soon(self._run_queued_calls)
+            self._loop.run_forever()
 
     def _run_queued_calls(self) -> None:
         """Run all calls that other threads have queued."""

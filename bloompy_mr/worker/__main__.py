@@ -103,6 +103,12 @@ class TaskWorker:
                     self.messages.put(message)
         except (EOFError, OSError):
             os._exit(0)
+        except BaseException:
+            # Without this thread, the main thread would wait for messages until the attempt times out. The tracker notices an exit at once.
+            try:
+                os.write(self._log, traceback.format_exc().encode(errors="replace"))
+            finally:
+                os._exit(1)
 
     def report_progress(self) -> None:
         """Poll the running attempt, and send `Progress` whenever the attempt has advanced or has called `task_context.alive`."""

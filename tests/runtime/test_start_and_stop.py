@@ -68,7 +68,8 @@ def test_any_order_from_any_thread_keeps_rows_and_address(seed, tmp_path):
 
 def test_a_row_inserted_while_the_node_is_stopped_is_stored_after_the_next_start(tmp_path):
     node = Node(Notes(), LOCAL, store=tmp_path / "notes.db").start().stop()
-    node.program.note.insert("meanwhile")
+    with pytest.warns(RuntimeWarning, match="waits until the program runs again"):
+        node.program.note.insert("meanwhile")
     assert node.program.note.rows() == set()
     node.start().stop()
     with Node(Notes(), LOCAL, store=tmp_path / "notes.db") as later:

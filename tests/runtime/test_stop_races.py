@@ -214,7 +214,8 @@ def test_start_after_ctrl_c_has_interrupted_stop():
 
 def test_ticks_that_the_store_has_missed_prevent_a_restart():
     node = Node(Notes(), LOCAL, store=MemoryStore()).start().stop()
-    node.program.note.insert(1)
+    with pytest.warns(RuntimeWarning, match="has stopped"):
+        node.program.note.insert(1)
     node.program.tick()
     with pytest.raises(UsageError, match="has ticked since it stopped"):
         node.start()

@@ -133,12 +133,13 @@ class DemoCluster(LocalServers):
         return f"the leading NameNode, {address},{self._kill(f'namenode-{self._members.index(address) + 1}')}"
 
     def _kill(self, name: str) -> str:
-        server = self._servers.pop(name)
+        server = self._take_server(self._servers, name)
         server.kill()
         return f" (process {server.process.pid}) by SIGKILL" if isinstance(server, ProcessServer) else " by closing its sockets"
 
     def start_namenode(self, address: str) -> None:
         """Restart the NameNode at an address with its old store, and wait until it listens."""
+        self._check_running()
         self._start_namenode(address).wait_until_listening()
 
     def check(self) -> None:
