@@ -8,6 +8,7 @@ import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from bloompy.base.os_compat import fdatasync
 from bloompy.errors import BloomError, StoreError
 from bloompy.interfaces import StoreFull
 from bloompy.stores.disk_space import NO_DESCRIPTORS, NO_SPACE, allocate
@@ -61,17 +62,25 @@ def _as_store_error(path: str, action: str, error: sqlite3.Error | OSError) -> S
 
 
 def _probe(path: str) -> int | None:
-    """Try to write a temporary file beside the store. Return the errno of the failure, or None if it worked."""
+    """Try to write and fsync a temporary file beside the store. Return the errno of the failure, or None if it worked."""
     try:
         with tempfile.TemporaryFile(dir=os.path.dirname(os.path.realpath(path))) as file:
             allocate(file.fileno(), 0, _PROBE_BYTES)
+            # A disk that copies on write, or is thinly provisioned, reports its lack of room only at the fsync.
+            # The bytes are random, because zeros take no room on a disk that compresses.
+            file.write(os.urandom(_PROBE_BYTES))
+            file.flush()
+            fdatasync(file.fileno())
     except OSError as error:
         return error.errno
     return None
 
 
 _AMBIGUOUS_CODES = (sqlite3.SQLITE_IOERR, sqlite3.SQLITE_CANTOPEN)
-"""SQLite reports an exhausted quota and too many open files with these codes. SQLite hides the errno, so `_probe` has to find it."""
+"""SQLite reports an exhausted quota, a full disk at an fsync, and too many open files with these codes.
+
+SQLite hides the errno, so `_probe` has to find it.
+"""
 
 _HINTS = {
     sqlite3.SQLITE_CORRUPT: BAD_COPY_HINT,

@@ -39,10 +39,11 @@ from zlib import crc32
 
 from msgspec.msgpack import Decoder
 
+from bloompy.base.os_compat import fdatasync
 from bloompy.errors import StoreError
 from bloompy.stores.change_codec import Encoded, add_later, decoded
 from bloompy.stores.disk_space import free_bytes
-from bloompy.stores.main_file_creation import check_not_empty, create_main_file
+from bloompy.stores.main_file_creation import check_not_empty, create_main_file, has_data
 from bloompy.stores.main_file_seal import MainFileChecksum
 from bloompy.stores.page_gap_erasure import PageGaps
 from bloompy.stores.write_ahead_log import Mark, new_id
@@ -85,6 +86,8 @@ _WAIT_S = 0.1
 """A node waits this long for a locked file, because `is_in_use` in another process locks it for a moment."""
 _WAL_BYTES = 8 * 2**20
 """The WAL shrinks to this size after a large transaction. Usually it is half as large."""
+_REWRITTEN_BYTES = 2**20
+"""`make_wal_durable` writes this many bytes at a time."""
 _MAX_PAGES = 2**32 - 2
 """The largest page count that SQLite allows."""
 # The file shrinks only if its unused pages exceed both this count and this fraction. A smaller number of pages will soon be filled by new
@@ -124,6 +127,7 @@ class MainFile:
             create_main_file(name, _new_tables())
         # Check this before connecting: SQLite would delete the WAL of an empty file.
         check_not_empty(path, os.path.getsize(name))
+        self._has_inherited_wal = has_data(f"{name}-wal")  # true until `make_wal_durable` has succeeded
         self.connection = sqlite3.connect(name, timeout=_WAIT_S, isolation_level=None)
         OPEN_HERE.append(name)
         self.connection.create_function("left_out", 3, self._on_row_removed)
@@ -146,17 +150,39 @@ class MainFile:
         if self.format == FORMAT:
             self.seal = self._stored_seal()
 
+    def make_wal_durable(self) -> None:
+        """If an earlier user of the file has left a WAL, write the same bytes to it again, and fsync it.
+
+        The last fsync of that WAL may have failed. The kernel then still shows its last transaction, but will never write it to the disk.
+        SQLite takes this transaction for committed. If it began to copy those pages into the main file, a crash would leave a damaged file.
+
+        Raises:
+            OSError: if the disk fails, or has no room.
+        """
+        if not self._has_inherited_wal:
+            return
+        with open(f"{self.name}-wal", "r+b") as wal:
+            while data := wal.read(_REWRITTEN_BYTES):
+                wal.seek(-len(data), os.SEEK_CUR)
+                wal.write(data)
+            wal.flush()
+            fdatasync(wal.fileno())
+        self._has_inherited_wal = False
+
     def truncate_wal(self) -> None:
         """Copy all pages from SQLite's WAL into the main file, and truncate the WAL."""
+        self.make_wal_durable()
         self.connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")
 
     def checkpoint(self) -> None:
         """Copy all pages from SQLite's WAL into the main file. The WAL keeps its disk space for the next transactions."""
+        self.make_wal_durable()
         self.connection.execute("PRAGMA wal_checkpoint(RESTART)")
 
     @contextmanager
     def transaction(self) -> Iterator[None]:
         """Run the block as one transaction, which also stores the seal. After an error, the file and the seal are as they were."""
+        self.make_wal_durable()
         seal_before = self.seal.encoded()
         self._checked_rows = {}
         try:
@@ -185,9 +211,8 @@ class MainFile:
 
     def put_last(self, changes: Encoded, log: Mark) -> None:
         """Do a last `put` before the file is closed, and leave SQLite's WAL empty."""
-        # The commit can skip its fsync, because `truncate_wal` fsyncs everything.
-        # If we crash in between, the store's log still has the changes.
-        self.connection.execute("PRAGMA synchronous = NORMAL")
+        # This commit needs its own fsync, too. If only the fsync in `truncate_wal` failed, SQLite would retry it when the file is closed.
+        # The retry could succeed without writing anything, and SQLite would copy pages that are not durable into the main file.
         self.put(changes, log)
         self.truncate_wal()
 
@@ -361,6 +386,15 @@ class MainFile:
             StoreError: if SQLite cannot close the file.
         """
         try:
+            self.make_wal_durable()  # SQLite copies the WAL into the file when it closes it.
+        except OSError:
+            self.leave()
+        else:
+            self._disconnect()
+
+    def _disconnect(self) -> None:
+        """Close the connection to SQLite, and the other descriptors of the file."""
+        try:
             self.connection.close()
         except sqlite3.Error as error:
             raise StoreError(f"{self.path} cannot be closed: {error}") from error
@@ -375,7 +409,7 @@ class MainFile:
             self.connection.setconfig(sqlite3.SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, True)  # type: ignore[attr-defined]
         else:
             self.connection.interrupt()  # this stops SQLite before it copies the first page
-        self.close()
+        self._disconnect()
 
     # -- formats
 

@@ -84,6 +84,7 @@ def open_without_writing(name: str, path: str) -> tuple[MainFile, Mark | None, E
             add_later(changes, decoded(tick))
         main.check_rows()
         if not log_id and os.path.exists(log):
+            main.make_wal_durable()  # The seal that makes the log needless may be only in the WAL.
             os.unlink(log)
     except BaseException:
         main.leave()
