@@ -21,6 +21,7 @@ from bloompy.ir.nodes import Const, Global, Python, Variable
 from bloompy.values.aggregates import AGGREGATES
 from bloompy.values.partial_aggregates import partial_of
 from bloompy_mr.data.named_zones import as_instant
+from tests.campaigns.seeds import Seeds
 
 pytest.importorskip("pyarrow")
 
@@ -119,10 +120,12 @@ def spelled(value: Any) -> Any:
     return sorted(map(repr, value)) if isinstance(value, frozenset) else repr(value)
 
 
-def test_floats_of_every_size_are_spelled_as_by_repr() -> None:
-    random = Random(0)
-    groups = [[float(f"{digits}e{exponent}")] for exponent in range(-30, 30) for digits in ("1", "-1.5", "9.999999999999999")]
-    groups += [[unpack("d", random.randbytes(8))[0]] for _ in range(100)]
-    groups += [[random.random() * 10**exponent + 0.0001 for _ in range(100)] for exponent in range(-4, 17)]
-    for floats in [*groups, *([value] for value in VALUES[float])]:
-        assert to_python(_format_column(from_python(floats))) == list(map(repr, floats))
+@pytest.mark.campaign(size=1)
+def test_floats_of_every_size_are_spelled_as_by_repr(seeds: Seeds) -> None:
+    for seed in seeds:
+        random = Random(seed)
+        groups = [[float(f"{digits}e{exponent}")] for exponent in range(-30, 30) for digits in ("1", "-1.5", "9.999999999999999")]
+        groups += [[unpack("d", random.randbytes(8))[0]] for _ in range(100)]
+        groups += [[random.random() * 10**exponent + 0.0001 for _ in range(100)] for exponent in range(-4, 17)]
+        for floats in [*groups, *([value] for value in VALUES[float])]:
+            assert to_python(_format_column(from_python(floats))) == list(map(repr, floats))

@@ -20,6 +20,7 @@ import pytest
 from bloompy_mr.columns import table_cache
 from bloompy_mr.flows import evaluation, flow
 from bloompy_mr.flows.job_runner import FlowJobRunner
+from tests.campaigns.seeds import Seeds
 from tests.flows.harness import imported
 from tests.flows.inprocess import InProcess
 from tests.flows.tasks import PageRank
@@ -187,9 +188,8 @@ def rows(flow: Any, run: Any) -> Any:
     return sorted(repr([sorted(map(repr, one)) if isinstance(one, frozenset) else one for one in row]) for row in flow.out), by_columns
 
 
-@pytest.mark.parametrize("seeds", [range(40), range(3184, 3185), *(pytest.param(range(first, first + 500), marks=pytest.mark.slow) for first in range(40, 20_000, 500))], ids=str)
-def test_columns_give_what_rows_give(seeds: range, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A long campaign: `pytest -m slow tests/flows/test_columns.py`."""
+@pytest.mark.campaign(size=40, regressions=[3184])
+def test_columns_give_what_rows_give(seeds: Seeds, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     went = 0
     for seed in seeds:
         text = Text(Random(seed))
@@ -210,7 +210,8 @@ def test_columns_give_what_rows_give(seeds: range, tmp_path: Path, monkeypatch: 
                 expected, _ = rows(made(), lambda one: one.run(small=200, workers=2, split_bytes=3000))
         assert (found, by_tasks) == (expected, expected), f"seed {seed}\n{program.read_text()}"
         went += by_columns
-    assert went >= len(seeds) // 5
+    if seeds.are_fixed:
+        assert went >= seeds.size // 5
 
 
 PIECES = ["a", "b", "A", "ann", "É", "İ", "ΑΣ", "\u2019", " ", " ", "  ", "\n", "\n", "\r\n", "\t"]
@@ -239,8 +240,8 @@ class P(Flow):
 """
 
 
-@pytest.mark.parametrize("seeds", [range(40), *(pytest.param(range(first, first + 500), marks=pytest.mark.slow) for first in range(40, 5_000, 500))], ids=str)
-def test_words_are_those_of_python(seeds: range, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.campaign(size=40)
+def test_words_are_those_of_python(seeds: Seeds, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     texts = pytest.importorskip("bloompy_mr.columns.string_methods")
     assert set(texts.WHITESPACE) == {one for one in map(chr, range(0x3100)) if one.isspace()}
     monkeypatch.setattr("bloompy_mr.columns.line_reader.PIECE_BYTES", 200)
@@ -260,7 +261,8 @@ def test_words_are_those_of_python(seeds: range, tmp_path: Path, monkeypatch: py
         found, by_columns = rows(made(), lambda one: one.run(small=0, workers=2, split_bytes=1000))
         assert found == expected, f"seed {seed}\n{program.read_text()}"
         went += by_columns
-    assert went > len(seeds) * 0.7
+    if seeds.are_fixed:
+        assert went > seeds.size * 0.7
 
 
 def test_more_groups_than_a_process_should_hold_are_left_to_tasks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -305,10 +307,11 @@ class P(Flow):
 """
 
 
-def test_numbers_one_a_line_and_lines_that_are_no_records(tmp_path: Path) -> None:
+@pytest.mark.campaign(size=24)
+def test_numbers_one_a_line_and_lines_that_are_no_records(seeds: Seeds, tmp_path: Path) -> None:
     odd = ["", ",", " , ", '"",""', "a,b", "a", ",b", " ", "\t,", '"', "a,b,c"]
     went = 0
-    for seed in range(24):
+    for seed in seeds:
         random, path = Random(seed), tmp_path / f"{seed}.{'txt' if seed % 2 else 'csv'}"
         if seed % 2:
             lines = random.choices([*USUAL["float"], *random.sample(ODD["float"], random.choice([0, 0, 2]))], k=300)
@@ -324,7 +327,8 @@ def test_numbers_one_a_line_and_lines_that_are_no_records(tmp_path: Path) -> Non
         found, by_columns = rows(made(), lambda one: one.run(small=0, workers=2, split_bytes=1000))
         assert found == expected, f"seed {seed}\n{program.read_text()}"
         went += by_columns
-    assert went > 12
+    if seeds.are_fixed:
+        assert went > seeds.size // 2
 
 
 def test_the_whole_record_with_the_greatest_value_is_found_by_columns(tmp_path: Path) -> None:

@@ -22,6 +22,7 @@ from hypothesis import strategies as st
 from bloompy_mr.errors import DataError, InputError, JobError
 from bloompy_mr.flows.formats import number_date_normalization
 from bloompy_mr.flows.formats.reader import Bad
+from tests.campaigns.seeds import Seeds
 from tests.flows.harness import rows, saved, written
 
 VISITS = "user, url, time: int"
@@ -141,19 +142,19 @@ NAMED = {"date": date, "datetime": datetime, "time": time, "Decimal": Decimal, "
     (COLUMNS, ["o.csv", "o.tsv", "o.jsonl", "o.rows", "o.parquet", "o.csv.gz", "o.rows.gz"]),
     (MORE, ["o.csv", "o.jsonl", "o.rows", "o.jsonl.xz", "o.rows.xz"]),
 ], ids=["plain", "more"])  # fmt: skip
-def test_what_is_written_is_read_again(tmp_path: Path, columns: dict[str, Any], names: list[str]):
+@settings(max_examples=8)
+@given(data=st.data())
+def test_what_is_written_is_read_again(tmp_path_factory: Any, columns: dict[str, Any], names: list[str], data: st.DataObject):
+    if "o.parquet" in names:
+        pytest.importorskip("pyarrow")  # Otherwise Hypothesis would take the missing package for a failure, and shrink it.
     schema = "key: int -> " + ", ".join(f"c{i}: {kind}" for i, kind in enumerate(columns))
-
-    @settings(max_examples=8)
-    @given(st.lists(st.tuples(st.integers(0, 99), *columns.values()), max_size=4))
-    def check(table: list[tuple[Any, ...]]):
-        for name in names:
-            path = written(tmp_path / name, schema, table, NAMED)
-            found = rows(path, schema, scope=NAMED, **({"multiline": True} if "sv" in name else {}))
-            assert found == table, name
-            assert [list(map(type, row)) for row in found] == [list(map(type, row)) for row in table]
-
-    check()
+    table = data.draw(st.lists(st.tuples(st.integers(0, 99), *columns.values()), max_size=4))
+    directory = tmp_path_factory.mktemp("written")
+    for name in names:
+        path = written(directory / name, schema, table, NAMED)
+        read = rows(path, schema, scope=NAMED, **({"multiline": True} if "sv" in name else {}))
+        assert read == table, name
+        assert [list(map(type, row)) for row in read] == [list(map(type, row)) for row in table]
 
 
 @pytest.mark.parametrize("name", ["o.csv", "o.tsv"])
@@ -250,10 +251,12 @@ def test_what_is_written_otherwise_than_declared_is_never_guessed(tmp_path: Path
         rows(saved(tmp_path / "t.txt", text), f"a: {kind}", scope=NAMED, **options)
 
 
-def test_orders_by_day_need_no_strptime_for_each():
+@pytest.mark.campaign(size=50)
+def test_orders_by_day_need_no_strptime_for_each(seeds: Seeds):
     """A sum of 5 million orders by day, written as 31.03.2024, would take ten times as long."""
-    random, before = Random(1), number_date_normalization._plain_date.cache_info().misses
-    for _ in range(50):
+    before = number_date_normalization._plain_date.cache_info().misses
+    for seed in seeds:
+        random = Random(seed)
         how = random.choice("./- ").join(random.sample(["%d", "%m", "%Y"], 3)) + random.choice(["", " %H:%M", "T%H:%M:%S"])
         days = [datetime(1000, 1, 1) + timedelta(minutes=random.randrange(5 * 10**8)) for _ in range(9)]
         texts = [day.strftime(how) for day in days]

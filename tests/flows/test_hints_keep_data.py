@@ -20,6 +20,7 @@ from bloompy_mr.flows.formats.file_discovery import find_files
 from bloompy_mr.flows.formats.options import FileOptions
 from bloompy_mr.flows.formats.reader import Bad
 from bloompy_mr.io.file_systems import files_of
+from tests.campaigns.seeds import Seeds
 from tests.flows.harness import rows, saved
 
 SCHEMA = "id: int, name, note, age: int"
@@ -65,10 +66,11 @@ def letters_of(record: Any) -> tuple[int, str, int]:
     return key, re.sub(r'[",;\t]', "", name + note), age
 
 
-def test_a_missing_or_stray_quote_never_costs_a_record(tmp_path: Path):
-    random = Random(1)
+@pytest.mark.campaign(size=400)
+def test_a_missing_or_stray_quote_never_costs_a_record(seeds: Seeds, tmp_path: Path):
     results = {"read": 0, "refused": 0}
-    for _ in range(400):
+    for seed in seeds:
+        random = Random(seed)
         table, text = random_file(random, TEXTS)
         path = saved(tmp_path / "t.csv", text)
         assert [found for _, found in outcomes(path, {})] == [table], text  # The hints lead somewhere.
@@ -87,7 +89,8 @@ def test_a_missing_or_stray_quote_never_costs_a_record(tmp_path: Path):
             assert list(map(letters_of, found)) == list(map(letters_of, table)), (damaged, options)
             assert len(set(without_quotes(found)) - set(without_quotes(table))) <= 1, (damaged, options)
         results["read" if successes else "refused"] += 1
-    assert min(results.values()) > 10
+    if seeds.are_fixed:
+        assert min(results.values()) > 10
 
 
 def test_skipping_bad_records_does_not_hide_merged_ones(tmp_path: Path):
@@ -103,9 +106,10 @@ def test_a_record_may_be_longer_than_a_batch(tmp_path: Path):
     assert rows(saved(tmp_path / "t.csv", f'a\n"{text}"\n'), "a", multiline=True) == [(text,)]
 
 
-def test_quotes_that_a_backslash_escapes_are_not_misread(tmp_path: Path):
-    random = Random(2)
-    for _ in range(60):
+@pytest.mark.campaign(size=60)
+def test_quotes_that_a_backslash_escapes_are_not_misread(seeds: Seeds, tmp_path: Path):
+    for seed in seeds:
+        random = Random(seed)
         table, text = random_file(random, ["Al", 'say "hi"', '5" nail', 'a "b", c'], doublequote=False, escapechar="\\", quoting=csv.QUOTE_ALL)
         assert [found for _, found in outcomes(saved(tmp_path / "t.csv", text), {})] == [table], text
     assert rows(saved(tmp_path / "t.csv", 'a,b\n"C:\\",1\n'), "a, b") == [("C:\\", "1")]

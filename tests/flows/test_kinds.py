@@ -16,6 +16,7 @@ from typing import Any
 import pytest
 
 from bloompy_mr.flows import evaluation
+from tests.campaigns.seeds import Seeds
 from tests.flows.harness import imported
 from tests.flows.inprocess import InProcess
 
@@ -199,10 +200,8 @@ def made(seed: int, directory: Path) -> tuple[Any, Path]:
         return imported(program).P, program
 
 
-@pytest.mark.parametrize(
-    "seeds", [range(16), *(pytest.param(range(first, first + 500), marks=pytest.mark.slow) for first in range(16, 10_000, 500))], ids=str
-)
-def test_truths_and_dates_are_those_of_python(seeds: range, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.campaign(size=16)
+def test_truths_and_dates_are_those_of_python(seeds: Seeds, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     went = 0
     for seed in seeds:
         flow, program = made(seed, tmp_path)
@@ -217,4 +216,5 @@ def test_truths_and_dates_are_those_of_python(seeds: range, tmp_path: Path, monk
         assert (found, by_tasks) == (expected, expected), f"seed {seed}\n{program.read_text()}"
         assert not found or records_in(files[0]) == records_in(files[1]), f"seed {seed}\n{program.read_text()}"
         went += by_columns
-    assert went >= len(seeds) // 3
+    if seeds.are_fixed:
+        assert went >= seeds.size // 3

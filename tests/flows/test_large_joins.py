@@ -20,6 +20,7 @@ from bloompy.errors import KeyConflict
 from bloompy_mr import Flow, files
 from bloompy_mr.flows import evaluation, report
 from bloompy_mr.flows.job_runner import FlowJobRunner
+from tests.campaigns.seeds import Seeds
 from tests.flows.inprocess import InProcess
 
 pytest.importorskip("pyarrow")
@@ -129,8 +130,14 @@ def shrink_limits(monkeypatch: pytest.MonkeyPatch, held_bytes: int, batch_bytes:
         monkeypatch.setattr(module, "MAX_PAIRS", max_pairs)
 
 
-@pytest.mark.parametrize("seed", [seed if seed < 4 else pytest.param(seed, marks=pytest.mark.slow) for seed in range(40)])
-def test_large_joins_give_the_rows_of_a_tick(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.campaign(size=4)
+def test_large_joins_give_the_rows_of_a_tick(seeds: Seeds, monkeypatch: pytest.MonkeyPatch) -> None:
+    for seed in seeds:
+        with monkeypatch.context() as patch:
+            compare_with_a_tick(seed, patch)
+
+
+def compare_with_a_tick(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     random = Random(seed)
     random_shop(random)
     if seed % 2:  # Then rows wait in files, and a frequent key comes in several batches on both sides.

@@ -17,6 +17,7 @@ from bloompy import agg, interface, rule
 from bloompy_mr import Flow, files
 from bloompy_mr.flows import evaluation, flow
 from bloompy_mr.flows.job_runner import FlowJobRunner
+from tests.campaigns.seeds import Seeds
 from tests.flows.harness import imported
 from tests.flows.inprocess import InProcess
 from tests.flows.test_columns import Text
@@ -55,9 +56,8 @@ def records_in(path: Path) -> list[list[str]]:
         return list(csv.reader(source, delimiter="," if packed else "\t"))
 
 
-@pytest.mark.parametrize("seeds", [range(24), *(pytest.param(range(first, first + 500), marks=pytest.mark.slow) for first in range(24, 10_000, 500))], ids=str)
-def test_records_come_in_the_order_of_the_input(seeds: range, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A long campaign: `pytest -m slow tests/flows/test_listing.py`."""
+@pytest.mark.campaign(size=24)
+def test_records_come_in_the_order_of_the_input(seeds: Seeds, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("bloompy_mr.columns.csv_parser.PIECE_BYTES", 500)
     went = 0
     for seed in seeds:
@@ -84,7 +84,8 @@ def test_records_come_in_the_order_of_the_input(seeds: range, tmp_path: Path, mo
             went += by_columns and bool(found[0]) and not any(step.by_job for step in report.steps)
         assert found[0] == found[1], f"seed {seed}\n{program.read_text()}"
         assert not found[0] or records_in(files[0]) == records_in(files[1]), f"seed {seed}\n{program.read_text()}"
-    assert went > len(seeds) // 12
+    if seeds.are_fixed:
+        assert went > seeds.size // 12
 
 
 class Truth(Flow):

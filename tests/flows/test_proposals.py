@@ -17,6 +17,7 @@ from bloompy_mr import Flow
 from bloompy_mr.commands import mr
 from bloompy_mr.flows.formats import schema_inference
 from bloompy_mr.flows.input_file_collections import DataSet
+from tests.campaigns.seeds import Seeds
 from tests.flows.harness import rows_of, saved
 
 
@@ -53,8 +54,9 @@ PROGRAMS = {
 """The dialect, decimal separator, date format, missing value and encoding with which a program saves a table."""
 
 
+@pytest.mark.campaign(size=12)
 @pytest.mark.parametrize("program", PROGRAMS)
-def test_a_saved_table_comes_back(tmp_path: Path, program: str):
+def test_a_saved_table_comes_back(seeds: Seeds, tmp_path: Path, program: str):
     dialect, decimal, date_format, missing, encoding = PROGRAMS[program]
 
     def cell(value: Any) -> str:
@@ -64,8 +66,8 @@ def test_a_saved_table_comes_back(tmp_path: Path, program: str):
             return value.strftime(date_format)
         return missing if value is None else str(value)
 
-    random = Random(program)
-    for _ in range(12):
+    for seed in seeds:
+        random = Random(f"{program} {seed}")
         columns = random.sample(CODES + VALUES, random.randint(2, 5))
         table = [tuple(column[i % len(column)] for column in columns) for i in range(random.randint(3, 6))]
         out = io.StringIO()
@@ -157,10 +159,11 @@ ODD_FIELDS = ["a", "A", "", " ", "1", "2", "007", "+1", "-", "1,5", "1.250", '"x
 ODD_FIELDS += ["²", "$5", "(5)", '\\"', "\\", "\r", "class", "_", "1 000", "9" * 5000, "# c"]
 
 
-def test_any_file_gives_a_valid_class_or_a_message(tmp_path: Path):
-    random = Random(1)
+@pytest.mark.campaign(size=200)
+def test_any_file_gives_a_valid_class_or_a_message(seeds: Seeds, tmp_path: Path):
     exit_codes = set[int]()
-    for _ in range(200):
+    for seed in seeds:
+        random = Random(seed)
         fields = random.sample(ODD_FIELDS, 4)
         width = random.randint(1, 3)
         lines = [",".join(random.choices(fields, k=random.choice([width, width, width, 2]))) for _ in range(random.randint(1, 5))]
@@ -171,4 +174,6 @@ def test_any_file_gives_a_valid_class_or_a_message(tmp_path: Path):
             assert "t.csv" in done.stderr, lines
         else:
             exec(done.stdout, {})
-    assert exit_codes == {0, 1}
+    assert exit_codes <= {0, 1}
+    if seeds.are_fixed:
+        assert exit_codes == {0, 1}

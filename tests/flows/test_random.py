@@ -12,6 +12,7 @@ import pytest
 from attrs import evolve
 
 from bloompy.errors import BloomError, KeyConflict
+from tests.campaigns.seeds import Seeds
 from tests.flows.harness import imported
 from tests.flows.inprocess import InProcess
 from tests.random.growing import random_growing
@@ -69,8 +70,8 @@ def comparable(row: tuple[Any, ...]) -> tuple[Any, ...]:
     return tuple("NaN" if value != value else value for value in row)
 
 
-@pytest.mark.parametrize("seeds", [range(12), range(223, 224), range(917, 918), range(1334, 1335), *(pytest.param(range(first, first + 50), marks=pytest.mark.slow) for first in range(12, 2000, 50))], ids=str)
-def test_jobs_give_what_ticks_give(seeds: range, tmp_path: Path) -> None:
+@pytest.mark.campaign(size=12, regressions=[223, 917, 1334])
+def test_jobs_give_what_ticks_give(seeds: Seeds, tmp_path: Path) -> None:
     for seed in seeds:
         random, directory = Random(seed), tmp_path / f"{seed}"
         directory.mkdir()

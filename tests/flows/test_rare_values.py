@@ -1,7 +1,7 @@
 """Random flows over files whose first rows are harmless. Far down come a None, another type, a huge number, or a rare branch.
 
 A run tries its rules on the first rows, and guesses the types of untyped columns from them. So only later rows show whether columns
-raise the errors, and write the bytes, that rows do. A long campaign: `pytest -m slow tests/flows/test_rare_values.py`.
+raise the errors, and write the bytes, that rows do.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ import pytest
 
 from bloompy.errors import BloomError
 from bloompy_mr.flows import evaluation
+from tests.campaigns.seeds import Seeds
 from tests.flows.harness import imported
 from tests.flows.inprocess import InProcess
 
@@ -234,18 +235,18 @@ def outcome(flow: Any, path: Path, **options: Any) -> tuple[Any, bool]:
     return path.read_bytes().split(b"\n"), report.steps[-1].by_columns
 
 
-def seed_ranges(quick: int) -> list[Any]:
-    return [range(quick), *(pytest.param(range(first, first + 500), marks=pytest.mark.slow) for first in range(quick, 5_000, 500))]
+@pytest.mark.campaign(size=16)
+def test_later_rows_give_the_same_errors_and_bytes(seeds: Seeds, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    by_columns = sum(compare_ways(seed, False, tmp_path, monkeypatch) for seed in seeds)
+    if seeds.are_fixed:
+        assert by_columns >= seeds.size // 4
 
 
-@pytest.mark.parametrize("seeds", seed_ranges(16), ids=str)
-def test_later_rows_give_the_same_errors_and_bytes(seeds: range, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert sum(compare_ways(seed, False, tmp_path, monkeypatch) for seed in seeds) >= len(seeds) // 4
-
-
-@pytest.mark.parametrize("seeds", seed_ranges(12), ids=str)
-def test_large_joins_give_the_same_errors_and_lines(seeds: range, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert sum(compare_ways(seed, True, tmp_path, monkeypatch) for seed in seeds) >= len(seeds) // 8
+@pytest.mark.campaign(size=12)
+def test_large_joins_give_the_same_errors_and_lines(seeds: Seeds, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    by_columns = sum(compare_ways(seed, True, tmp_path, monkeypatch) for seed in seeds)
+    if seeds.are_fixed:
+        assert by_columns >= seeds.size // 8
 
 
 def compare_ways(seed: int, joins: bool, directory: Path, monkeypatch: pytest.MonkeyPatch) -> bool:

@@ -13,6 +13,7 @@ import pytest
 from bloompy import agg, interface, module, rule, scratch
 from bloompy_mr import Flow, files
 from bloompy_mr.errors import FlowRefused
+from tests.campaigns.seeds import Seeds
 from tests.flows.harness import imported
 from tests.flows.inprocess import InProcess
 
@@ -74,8 +75,8 @@ def as_lists(module: Any, statements: list[tuple[str, str]], rows: dict[str, lis
     return {name: list(map(tuple, getattr(held, name))) for name, _ in statements}
 
 
-@pytest.mark.parametrize("seeds", [[*range(9), 67], *(pytest.param(range(first, first + 100), marks=pytest.mark.slow) for first in range(16, 3000, 100))], ids=str)
-def test_collections_are_lists(seeds: range, tmp_path: Path) -> None:
+@pytest.mark.campaign(size=9, regressions=[67])
+def test_collections_are_lists(seeds: Seeds, tmp_path: Path) -> None:
     for seed in seeds:
         random, path = Random(seed), tmp_path / f"records{seed}.py"
         text, statements = program(random)

@@ -27,6 +27,7 @@ from bloompy_mr.flows.read_sets import only_splits
 from bloompy_mr.flows.work import RuleWork
 from bloompy_mr.jobs.work_interface import TaskContext
 from bloompy_mr.worker.crash_breadcrumbs import CrashBreadcrumb
+from tests.campaigns.seeds import Seeds
 from tests.flows.inprocess import InProcess
 from tests.flows.tasks import HappyEndings, PageRank
 
@@ -296,15 +297,16 @@ class Others(Flow):
         self.few <= ((word, agg.count()) for line in self.lines for word in line.text.strip().split() if len(line.text) < 9)
 
 
+@pytest.mark.campaign(size=3)
 @pytest.mark.parametrize("flow", [Words, Others])
-def test_words_are_those_of_the_lines(flow: type[Flow], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_words_are_those_of_the_lines(flow: type[Flow], seeds: Seeds, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     for one in machine_of(flow()).program.rules:
         assert only_splits(one, one.query.body[0]) == (flow is Words), one.query  # type: ignore[arg-type]
-    for seed, split_bytes in enumerate((50, 300, 5000)):
+    for seed in seeds:
         for name in ("one", "two"):
             Path(f"{name}.txt").write_text("".join(Random(f"{name} {seed}").choices(SIGNS, k=400)), encoding="utf-8", newline="")
-        compare(tmp_path / f"{seed}", flow, split_bytes=split_bytes)
+        compare(tmp_path / f"{seed}", flow, split_bytes=(50, 300, 5000)[seed % 3])
 
 
 # -- what is wrong with records, and where

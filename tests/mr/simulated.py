@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any
 
 from attrs import define, evolve, field
 
-from bloompy.sim import Simulation
+from bloompy.sim import Faults, Simulation
+from bloompy.sim.search.campaign import campaign
 from bloompy_mr.examples.wordcount import make
 from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs import jobfile
@@ -14,6 +16,7 @@ from bloompy_mr.jobs.client_protocol import ANSWERED
 from bloompy_mr.jobtracker import JobTracker
 from bloompy_mr.rules.messages import Messages
 from bloompy_mr.rules.slots import Slots
+from tests.campaigns.seeds import Seeds
 from tests.mr.common import SECRET
 
 
@@ -127,3 +130,15 @@ def run_job(
     (over,) = tracker.over
     assert over.status == "SUCCEEDED"
     return sim.now - began, tracker
+
+
+def search_with_faults(test: Callable[[Simulation], None], faults: Faults, seeds: Seeds, *, runs: int, every_kind: bool = False) -> None:
+    """Make `runs` runs for the seed that a loop over `seeds` is trying, and raise the error of a failing one.
+
+    The first run has no faults, and each later one depends on those before it. So a seed stands for a whole series, which it repeats.
+    """
+    assert seeds.current is not None
+    result = campaign(test, first_seed=seeds.current * runs, runs=runs, faults=faults)
+    # Without a failure, `check` asks which kinds of faults have happened. With fresh seeds, that depends on luck.
+    if result.failure is not None or result.interrupted or seeds.are_fixed:
+        result.check(every_kind=every_kind)

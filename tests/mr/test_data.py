@@ -45,6 +45,7 @@ from bloompy_mr.jobs.task_progress import TaskProgress
 from bloompy_mr.worker import reduce_task
 from bloompy_mr.worker.map_task import MapOutputBuffer, run_map
 from bloompy_mr.worker.reduce_task import FetchedRuns
+from tests.campaigns.seeds import Seeds
 
 
 @dataclass
@@ -368,10 +369,12 @@ def test_sorted_rows_are_found_as_in_a_dictionary(keys: list[Any]) -> None:
     assert all(found[key] is row and row in found.values() for key, row in rows.items())
 
 
+@pytest.mark.campaign(size=30)
 @pytest.mark.parametrize("depth", [2, 6])
-def test_keys_in_keys_have_one_order_and_arrive_as_they_are(depth: int):
-    chance, nans = random.Random(depth), dict[type, Any]()
-    for _ in range(30):
+def test_keys_in_keys_have_one_order_and_arrive_as_they_are(depth: int, seeds: Seeds):
+    nans = dict[type, Any]()
+    for seed in seeds:
+        chance = random.Random(seed)
         parts = chance.choice([ODD[:6], ODD[6:9], ODD[9:10], chance.sample(ODD, 3)])
         first = chance.choice([1, "ann", (2, "b")])
         keys = dict.fromkeys(with_shared_nans((first, nested(chance, parts, depth)), nans) for _ in range(chance.choice([1, 2, 20])))
@@ -386,9 +389,10 @@ def test_keys_in_keys_have_one_order_and_arrive_as_they_are(depth: int):
 PARTS = [1, "a", None, 2.5, True, (), ("a", 1), ((1, "a"), (2, "b")), (((1,),),), ((((1,),),),), b"x", 2**70, "\ud800", [1], (1, [2]), (b"x",), ((2**70,),)]
 
 
-def test_rows_are_read_as_they_were_written() -> None:
+@pytest.mark.campaign(size=200)
+def test_rows_are_read_as_they_were_written(seeds: Seeds) -> None:
     """`sessions ending in the best page` of benchmarks.flows takes a third longer if each tuple in a row is packed by itself."""
-    for seed in range(200):
+    for seed in seeds:
         chance = random.Random(seed)
         some = chance.sample(PARTS[: chance.choice([8, 10, len(PARTS)])], 3)
         rows, file = [tuple(chance.choices(some, k=chance.randrange(4))) for _ in range(chance.randrange(5))], io.BytesIO()
@@ -404,14 +408,16 @@ HELD: dict[str, Any] = {
 }
 
 
+@pytest.mark.campaign(size=10)
 @pytest.mark.parametrize("in_order", [False, True])
 @pytest.mark.parametrize("values", HELD)
-def test_keys_of_any_number_of_values(monkeypatch: pytest.MonkeyPatch, values: str, in_order: bool):
+def test_keys_of_any_number_of_values(monkeypatch: pytest.MonkeyPatch, values: str, in_order: bool, seeds: Seeds):
     monkeypatch.setattr(sorted_run_format, "BLOCK_BYTES", 64)
     monkeypatch.setattr(sorted_run_format, "LONG_BYTES", 128)
     monkeypatch.setattr(run_merge, "AHEAD_BYTES", 256)
-    chance, by = random.Random(values), value_sort_key(packed=False)
-    for _ in range(10):
+    by = value_sort_key(packed=False)
+    for seed in seeds:
+        chance = random.Random(f"{values} {seed}")
         sessions = [("ann", ((1, 2.5, "a"),) * count) for count in range(1, 9)]
         kinds: list[Any] = [range(12), ["a", "b", "long" * 9], sessions] + ([[None, 1.5, "a", (1, 2)]] if chance.random() < 0.3 else [])
         keys = chance.choice(kinds)

@@ -247,7 +247,7 @@ def test_asyncio_uses_it(executor: Executor) -> None:
 
 @pytest.mark.slow
 def test_dask_uses_it(executor: Executor) -> None:
-    """Slow, because each worker imports dask: `python -m pytest -m slow tests/mr/test_executor.py`."""
+    """Slow, because each worker imports dask."""
     dask, bag = pytest.importorskip("dask"), pytest.importorskip("dask.bag")
     squares = bag.from_sequence(range(100), npartitions=10).map(lambda x: x * x).sum()
     total, pid = dask.compute(squares, dask.delayed(os.getpid)(), scheduler=executor)

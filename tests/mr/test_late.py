@@ -9,10 +9,10 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from bloompy.sim import Faults, Simulation
-from bloompy.sim.search.campaign import campaign
 from bloompy_mr.rules.matching import SPECULATIVE
+from tests.campaigns.seeds import Seeds
 from tests.mr.late_statement import Choice, late_choices
-from tests.mr.simulated import run_job
+from tests.mr.simulated import run_job, search_with_faults
 from tests.mr.stage import Stage, called
 
 
@@ -86,14 +86,6 @@ def test_rules_and_statement_choose_the_same_in_every_tick(kind: str, stream: An
     play(kind, stream)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("kind", ["late", "default"])
-@settings(max_examples=1000)
-@given(stream=streams())
-def test_rules_and_statement_choose_the_same_in_many_streams(kind: str, stream: Any) -> None:
-    play(kind, stream)
-
-
 @pytest.mark.parametrize("kind", ["late", "default"])
 def test_the_streams_do_make_late_choose(kind: str) -> None:
     """A stream in which it does, so that the comparison above is not about nothing."""
@@ -106,7 +98,9 @@ def test_the_streams_do_make_late_choose(kind: str) -> None:
 JOBS = [{"maps": 12, "reduces": 1}, {"maps": 12, "reduces": 4}, {"maps": 30, "reduces": 3}, {"maps": 6, "reduces": 2}]
 
 
-@pytest.mark.parametrize(("slow", "job"), [("t1", JOBS[0]), *(pytest.param(slow, job, marks=pytest.mark.slow) for slow in ("t1", "t3") for job in JOBS)])
+@pytest.mark.parametrize(("slow", "job"), [
+    pytest.param(slow, job, marks=() if (slow, job) == ("t1", JOBS[0]) else pytest.mark.slow) for slow in ("t1", "t3") for job in JOBS
+])  # fmt: skip
 def test_a_slow_tracker_costs_a_job_at_most_half_of_its_time(job: dict[str, int], slow: str) -> None:
     """Of three trackers one is fifty times slower; compared with the job on the other two."""
     speeds = dict.fromkeys(("t1", "t2", "t3"), 1.0)
@@ -122,8 +116,10 @@ def test_whatever_is_lost_there_are_early_answers_and_the_job_succeeds() -> None
 
 
 @pytest.mark.slow
-def test_there_are_early_answers_in_many_runs() -> None:
-    campaign(answers_early, runs=20, faults=LOSSES).check()
+@pytest.mark.campaign(size=1)
+def test_there_are_early_answers_wherever_the_search_puts_faults(seeds: Seeds) -> None:
+    for _ in seeds:
+        search_with_faults(answers_early, LOSSES, seeds, runs=8, every_kind=True)
 
 
 def answers_early(sim: Simulation) -> None:

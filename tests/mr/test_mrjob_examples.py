@@ -1,6 +1,6 @@
 """mrjob's own examples give the same output as with mrjob, once their imports are changed. They are read from the installed package.
 
-`python -m pytest -m slow tests/mr/test_mrjob_examples.py` runs all 14 that need neither Spark nor a Hadoop jar for their input or steps.
+These are all 14 that need neither Spark nor a Hadoop jar for their input or steps.
 """
 
 from __future__ import annotations

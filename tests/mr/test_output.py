@@ -19,6 +19,7 @@ from bloompy_mr.client import _check_output
 from bloompy_mr.errors import JobError
 from bloompy_mr.io.file_systems import files_of, join
 from bloompy_mr.io.output_commit import SUCCESS, JobOutput, complete, leftovers, part_name, workplace_of
+from tests.campaigns.seeds import Seeds
 from tests.mr.common import MR, SECRET, TEXT, counts_of
 
 PARTS = 3
@@ -49,14 +50,17 @@ class Steps:
         return step
 
 
+def directory_in(root: str, name: str) -> str:
+    """Make an empty directory in a file system."""
+    directory = f"{root}/{name}"
+    files_of(directory, SECRET).make_directory(directory)
+    return directory
+
+
 @pytest.fixture(params=["local", pytest.param("fs", marks=pytest.mark.slow)])
 def base(request: pytest.FixtureRequest, tmp_path: Path) -> str:
     """An empty directory, local or of a file system."""
-    if request.param == "local":
-        return str(tmp_path)
-    made = f"{request.getfixturevalue('root')}/{tmp_path.name}"
-    files_of(made, SECRET).make_directory(made)
-    return made
+    return str(tmp_path) if request.param == "local" else directory_in(request.getfixturevalue("root"), tmp_path.name)
 
 
 def written(directory: str, job: str, parts: int = PARTS) -> JobOutput:
@@ -109,9 +113,26 @@ def die() -> None:
     raise Died
 
 
-@pytest.mark.parametrize("afterwards", ["another attempt", "the end of the job", "a later job"])
-@pytest.mark.parametrize("case", ["missing", "empty", "filled"])
-def test_output_is_whole_or_not_there_whenever_its_writer_dies(base: str, case: str, afterwards: str, monkeypatch: pytest.MonkeyPatch) -> None:
+DIRECTORIES = ["missing", "empty", "filled"]
+AFTERWARDS = ["another attempt", "the end of the job", "a later job"]
+
+
+@pytest.mark.parametrize("afterwards", AFTERWARDS)
+@pytest.mark.parametrize("case", DIRECTORIES)
+def test_output_is_whole_or_not_there_whenever_its_writer_dies(tmp_path: Path, case: str, afterwards: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    let_the_writer_die(str(tmp_path), case, afterwards, monkeypatch)
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=3)
+def test_so_it_is_in_a_file_system(root: str, tmp_path: Path, seeds: Seeds, monkeypatch: pytest.MonkeyPatch) -> None:
+    # The first three pairs have each directory, and each way to go on.
+    pairs = [(case, AFTERWARDS[(i + shift) % 3]) for shift in range(3) for i, case in enumerate(DIRECTORIES)]
+    for case, afterwards in seeds.cases(pairs):
+        let_the_writer_die(directory_in(root, f"{tmp_path.name}-{seeds.current}"), case, afterwards, monkeypatch)
+
+
+def let_the_writer_die(base: str, case: str, afterwards: str, monkeypatch: pytest.MonkeyPatch) -> None:
     outcomes = set()
     for at in range(200):
         directory = prepared(base, case, at)
@@ -137,8 +158,19 @@ def test_output_is_whole_or_not_there_whenever_its_writer_dies(base: str, case: 
     assert outcomes == ({PARTS} if afterwards == "another attempt" else {0, PARTS})
 
 
-@pytest.mark.parametrize("case", ["missing", "empty", "filled"])
-def test_of_two_jobs_with_one_output_directory_one_is_there_and_the_other_is_told(base: str, case: str, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("case", DIRECTORIES)
+def test_of_two_jobs_with_one_output_directory_one_is_there_and_the_other_is_told(tmp_path: Path, case: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    let_two_jobs_race(str(tmp_path), case, monkeypatch)
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=1)
+def test_two_jobs_also_race_safely_in_a_file_system(root: str, tmp_path: Path, seeds: Seeds, monkeypatch: pytest.MonkeyPatch) -> None:
+    for case in seeds.cases(DIRECTORIES):
+        let_two_jobs_race(directory_in(root, f"{tmp_path.name}-{case}"), case, monkeypatch)
+
+
+def let_two_jobs_race(base: str, case: str, monkeypatch: pytest.MonkeyPatch) -> None:
     losers = set()
     for at in range(200):
         directory, told = prepared(base, case, at), list[str]()
@@ -233,10 +265,15 @@ def check(output: Path) -> bool:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(4))
-def test_a_run_killed_at_any_moment(text: Path, tmp_path: Path, seed: int) -> None:
+@pytest.mark.campaign(size=2)
+def test_a_run_killed_at_any_moment(text: Path, tmp_path: Path, seeds: Seeds) -> None:
     """Client, JobTracker and TaskTracker are one process here; its workers die with it."""
-    chance, output = random.Random(seed), tmp_path / "results" / "out"
+    for seed in seeds:
+        kill_until_there_is_output(text, tmp_path / str(seed) / "out", seed)
+
+
+def kill_until_there_is_output(text: Path, output: Path, seed: int) -> None:
+    chance = random.Random(seed)
     output.mkdir(parents=True)
     if seed % 2:
         (output / "notes").touch()

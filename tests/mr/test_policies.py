@@ -1,7 +1,4 @@
-"""Fair sharing, capacity queues, delay scheduling and native speculation: against their statements, and under faults.
-
-The long campaigns: python -m pytest -m slow tests/mr/test_policies.py
-"""
+"""Fair sharing, capacity queues, delay scheduling and native speculation: against their statements, and under faults."""
 
 from __future__ import annotations
 
@@ -14,7 +11,6 @@ import pytest
 from attrs import evolve
 
 from bloompy.sim import Faults, Simulation
-from bloompy.sim.search.campaign import campaign
 from bloompy.tools.rule_count_command import count_target
 from bloompy_mr.examples.wordcount import make
 from bloompy_mr.io.splits import Split
@@ -22,17 +18,15 @@ from bloompy_mr.jobs import jobfile
 from bloompy_mr.policies import POLICIES, SPECULATIONS, Queue, jobtracker_class
 from bloompy_mr.rules.messages import Messages
 from bloompy_mr.rules.slots import Slots
+from tests.campaigns.seeds import Seeds
 from tests.mr.common import SECRET
 from tests.mr.policy_streams import USERS, Stream
+from tests.mr.simulated import search_with_faults
 from tests.mr.test_restart import Life
 
 Choice = tuple[str, float, str]
 """Policy, locality wait, speculation."""
 QUICK = [("fair", 2.0, "none"), ("capacity", 2.0, "native")]
-
-
-def cases(quick: list[Any], slow: list[Any]) -> list[Any]:
-    return [*quick, *(pytest.param(*case, marks=pytest.mark.slow) for case in slow)]
 
 
 def test_a_policy_is_a_few_rules() -> None:
@@ -43,18 +37,49 @@ def test_a_policy_is_a_few_rules() -> None:
 
 # -- against the statements
 
-COMPARED = [*product(POLICIES, (0.0, 2.0), ("none", "native"))]
+
+def compared(policy: str) -> list[Choice]:
+    """Return the choices with a policy for which there is a statement."""
+    return list(product([policy], (2.0, 0.0), ("native", "none")))
 
 
-@pytest.mark.parametrize(("choice", "seeds", "evaluator"), cases(
-    [(choice, 2, "codegen") for choice in QUICK],
-    [*((choice, 30, "codegen") for choice in COMPARED), *((choice, 5, "naive") for choice in COMPARED)],
-), ids=str)  # fmt: skip
-def test_rules_and_statement_choose_the_same_in_every_tick(choice: Choice, seeds: int, evaluator: str) -> None:
-    seen = sum((Stream(seed, *choice, evaluator=evaluator).play(60) for seed in range(seeds)), Counter[str]())
+def unmet_clauses(choice: Choice, seen: Counter[str]) -> set[str]:
+    """Return the events that a choice must handle, and that have not happened in its streams."""
     policy, wait_s, speculation = choice
     needed = {"retried": True, "lost": True, "at limit": policy == "capacity", "waited": wait_s, "speculative": speculation == "native"}
-    assert {what for what in needed if needed[what]} <= seen.keys(), "the streams are too tame"
+    return {event for event in needed if needed[event] and not seen[event]}
+
+
+@pytest.mark.parametrize("choice", QUICK, ids=str)
+def test_two_streams_meet_each_clause_of_a_statement(choice: Choice) -> None:
+    """A stream compares rules and statement in every tick. If streams were too tame, that would prove nothing."""
+    assert not unmet_clauses(choice, sum((Stream(seed, *choice).play(60) for seed in range(2)), Counter[str]()))
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=1)
+@pytest.mark.parametrize("policy", POLICIES)
+def test_rules_and_statement_choose_the_same_in_every_tick(policy: str, seeds: Seeds) -> None:
+    seen = {choice: Counter[str]() for choice in compared(policy)}
+    for seed in seeds:
+        for choice, events in seen.items():
+            events.update(Stream(seed, *choice).play(60))
+    if seeds.are_fixed:
+        # CI plays further streams, until it has compared each clause for each choice.
+        for choice, events in seen.items():
+            for seed in range(seeds.size, 30):
+                if unmet_clauses(choice, events):
+                    events.update(Stream(seed, *choice).play(60))
+            assert not unmet_clauses(choice, events), f"the streams are too tame for {choice}"
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=2)
+def test_the_reference_evaluator_chooses_the_same(seeds: Seeds) -> None:
+    """It takes ten times as long, so each seed has only one choice. Successive seeds have different policies."""
+    choices = [choice for alike in zip(*map(compared, reversed(list(POLICIES))), strict=True) for choice in alike]
+    for seed in seeds:
+        Stream(seed, *choices[seed % len(choices)], evaluator="naive").play(60)
 
 
 # -- under faults
@@ -110,10 +135,15 @@ def test_all_jobs_succeed_under_faults_and_nothing_is_left_of_them(choice: Choic
     all_jobs_succeed(choice, Simulation(0, faults=FAULTS, trace=False))
 
 
+CHOICES = [(policy, wait_s, speculation) for wait_s in (2.0, 0.0) for speculation in SPECULATIONS for policy in POLICIES]
+"""The first six have each policy with both kinds of LATE. `QUICK` has the other kinds of speculation."""
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize("choice", list(product(POLICIES, (0.0, 2.0), SPECULATIONS)), ids=str)
-def test_all_jobs_succeed_in_many_runs(choice: Choice) -> None:
-    campaign(partial(all_jobs_succeed, choice), runs=15, faults=FAULTS).check(every_kind=False)
+@pytest.mark.campaign(size=6)
+def test_all_jobs_succeed_with_any_scheduling(seeds: Seeds) -> None:
+    for seed in seeds:
+        search_with_faults(partial(all_jobs_succeed, CHOICES[seed % len(CHOICES)]), FAULTS, seeds, runs=3)
 
 
 def all_jobs_succeed(choice: Choice, sim: Simulation) -> None:

@@ -12,6 +12,7 @@ import pytest
 from bloompy import agg, row, rule, scratch, table
 from bloompy_mr.jobtracker import JobTracker
 from bloompy_mr.rules.matching import greedy_matching
+from tests.campaigns.seeds import Seeds
 from tests.mr.stage import KINDS, Stage, called
 
 
@@ -27,9 +28,10 @@ def plain_matching(candidates: list[Any]) -> tuple[Any, ...]:
     return tuple((*task, tracker) for task, tracker in given.items())
 
 
-def test_with_one_pool_the_matching_is_the_plain_one_in_whatever_order_candidates_come() -> None:
-    random = Random(1)
-    for _ in range(1000):
+@pytest.mark.campaign(size=1000)
+def test_with_one_pool_the_matching_is_the_plain_one_in_whatever_order_candidates_come(seeds: Seeds) -> None:
+    for seed in seeds:
+        random = Random(seed)
         free = {tracker: random.randint(-2, 3) for tracker in "abcde"}
         pages = [((random.randrange(3),), random.randrange(2), tuple(sorted(random.sample(range(8), random.randint(1, 5))))) for _ in range(4)]
         candidates = [(*page, free[one], free[one] + random.randrange(4), one) for page in set(pages) for one in random.sample("abcde", 3)]
@@ -38,8 +40,14 @@ def test_with_one_pool_the_matching_is_the_plain_one_in_whatever_order_candidate
         assert greedy_matching(offers) == plain_matching(candidates)
 
 
-def test_offers_to_the_emptiest_trackers_give_what_offers_to_all_give() -> None:
-    random, few, all_ = Random(1), Stage(slow_start=1.0), Stage(slow_start=1.0, offer_to=1000)
+@pytest.mark.campaign(size=1)
+def test_offers_to_the_emptiest_trackers_give_what_offers_to_all_give(seeds: Seeds) -> None:
+    for seed in seeds:
+        compare_offers(Random(seed))
+
+
+def compare_offers(random: Random) -> None:
+    few, all_ = Stage(slow_start=1.0), Stage(slow_start=1.0, offer_to=1000)
 
     def both(*parts: str) -> None:
         assert few.do(" & ".join(parts)) == all_.do(" & ".join(parts))

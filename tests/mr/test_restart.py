@@ -1,7 +1,4 @@
-"""A JobTracker with a store crashes, and its jobs continue. The stories are in `stories/restart.txt`.
-
-More seeds: python -m pytest -m slow tests/mr/test_restart.py
-"""
+"""A JobTracker with a store crashes, and its jobs continue. The stories are in `stories/restart.txt`."""
 
 from __future__ import annotations
 
@@ -25,7 +22,6 @@ from attrs import evolve
 from bloompy import Node
 from bloompy.errors import CallTimeout
 from bloompy.sim import Faults, Simulation
-from bloompy.sim.search.campaign import campaign
 from bloompy_mr import Client, Job, JobTracker, TaskTracker
 from bloompy_mr.errors import UnknownJob
 from bloompy_mr.examples.wordcount import make
@@ -34,8 +30,9 @@ from bloompy_mr.jobs import jobfile
 from bloompy_mr.policies import jobtracker_class
 from bloompy_mr.rules.messages import Messages
 from bloompy_mr.rules.slots import Slots
+from tests.campaigns.seeds import Seeds
 from tests.mr.common import MR, SECRET, counts_of, until
-from tests.mr.simulated import Workers
+from tests.mr.simulated import Workers, search_with_faults
 
 MAPS, REDUCES, JOBS = 8, 2, 2
 SCHEDULING = [("fcfs", 0, "late"), ("fair", 1, "native"), ("capacity", 0, "late-published"), ("fcfs", 0, "none")]
@@ -100,9 +97,10 @@ def test_no_task_runs_again_because_the_jobtracker_has_crashed(seed: int) -> Non
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("scheduling", SCHEDULING, ids=str)
-def test_no_task_runs_again_in_many_runs(scheduling: tuple[str, float, str]) -> None:
-    campaign(partial(no_task_runs_again, scheduling), runs=50, faults=FAULTS).check(every_kind=False)
+@pytest.mark.campaign(size=len(SCHEDULING))
+def test_no_task_runs_again_with_any_scheduling(seeds: Seeds) -> None:
+    for seed in seeds:
+        search_with_faults(partial(no_task_runs_again, SCHEDULING[seed % len(SCHEDULING)]), FAULTS, seeds, runs=6)
 
 
 def no_task_runs_again(scheduling: tuple[str, float, str], sim: Simulation) -> None:
@@ -186,6 +184,7 @@ def test_the_calls_of_an_executor_outlast_a_restart(tmp_path: Path, caplog: pyte
             until(client.jobs)
             client._rpc._client.timeout_s = 0.1
         until(lambda: future.done() or "trying for up to 600 s" in caplog.text)
+        client._rpc._client.timeout_s = 60.0
         with node(first.address), TaskTracker(first.address, secret=SECRET), executor:
             assert future.result(120) == 1
 

@@ -12,6 +12,7 @@ import pytest
 
 from bloompy_mr.jobs.client_protocol import QUESTIONS
 from bloompy_mr.rules.short_jobs import percentile_of
+from tests.campaigns.seeds import Seeds
 from tests.mr.stage import BEGIN, SECRET, Stage
 from tests.stories import live, stories
 
@@ -24,9 +25,13 @@ def test_it_goes_so(story: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("story", [one for one in TOLD if not one.startswith("tasktracker")])
-def test_the_reference_evaluator_tells_the_same(story: str) -> None:
-    live(TOLD[story], lambda **options: Stage(**options, evaluator="naive").do)
+@pytest.mark.campaign(size=20)
+def test_the_reference_evaluator_tells_the_same(seeds: Seeds) -> None:
+    """That evaluator is slow. In the order of their headings, the first stories are a sample of all files."""
+    of_jobtracker = [story for story in TOLD if not story.startswith("tasktracker")]
+    for story in seeds.cases(sorted(of_jobtracker, key=lambda story: story.partition(": ")[2])):
+        print(story)  # The report of a failure shows it.
+        live(TOLD[story], lambda **options: Stage(**options, evaluator="naive").do)
 
 
 @pytest.mark.parametrize("known", ["1", "9"])

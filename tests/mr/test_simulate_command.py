@@ -14,6 +14,7 @@ from attrs import asdict
 from bloompy_mr.commands.simulate import _CLUSTER
 from bloompy_mr.errors import InputError
 from bloompy_mr.simulation import SimulatedCluster, SimulatedJob, cdfs, read_jobs
+from tests.campaigns.seeds import Seeds
 from tests.mr.test_commands import invoke
 
 SVG = "{http://www.w3.org/2000/svg}"
@@ -43,14 +44,22 @@ def test_policies_are_compared_in_a_table_in_json_and_in_a_picture(jobs: Path, t
 
 
 @pytest.mark.slow
-def test_the_docs_have_the_table_and_picture_of_their_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """`python -m pytest -m slow tests/mr/test_simulate_command.py`, in two minutes."""
+@pytest.mark.campaign(size=1)
+def test_the_docs_have_the_table_and_picture_of_their_command(seeds: Seeds, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The whole command takes two minutes, so the first case simulates only its first policy."""
     monkeypatch.chdir(Path(__file__).parents[2])
     page = Path("docs/scheduling.md").read_text(encoding="utf-8")
     (command,) = re.findall(r"```bash\nbloompy mr (simulate benchmarks/.*?)```", page, re.DOTALL)
-    table = invoke(*shlex.split(command.replace("\\\n", "")), "--svg", tmp_path / "drawn.svg").stdout
-    assert f"```text\n{table}```" in page
-    assert (tmp_path / "drawn.svg").read_bytes() == Path("docs/policies.svg").read_bytes()
+    words = [*shlex.split(command.replace("\\\n", "")), "--svg", str(tmp_path / "drawn.svg")]
+    for is_whole in seeds.cases([False, True]):
+        if is_whole:
+            assert f"```text\n{invoke(*words).stdout}```" in page
+            assert (tmp_path / "drawn.svg").read_bytes() == Path("docs/policies.svg").read_bytes()
+        else:
+            table = invoke(*words[: words.index("--versus")], *words[-2:]).stdout.splitlines()
+            assert len(table) == 4
+            # The other policies have longer names, so the page has wider columns.
+            assert {tuple(line.split()) for line in table} <= {tuple(line.split()) for line in page.splitlines()}
 
 
 def test_a_line_of_the_picture_rises_at_each_duration() -> None:

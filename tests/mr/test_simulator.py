@@ -14,6 +14,7 @@ from bloompy_mr.jobtracker import FcfsJobTracker, JobTracker
 from bloompy_mr.policies import POLICIES, SPECULATIONS, jobtracker_class
 from bloompy_mr.simulation import JobResult, SimulatedCluster, SimulatedJob, Simulator, simulate
 from bloompy_mr.simulation import simulator as running
+from tests.campaigns.seeds import Seeds
 from tests.mr.simulated import run_job
 
 EVEN: dict[str, Any] = {"spread": 1.0, "heartbeat_s": 5.0}
@@ -71,20 +72,24 @@ def random_run(seed: int, jobtracker: Any = JobTracker) -> tuple[SimulatedCluste
     return cluster, simulate(jobtracker, jobs, cluster, seed=seed)
 
 
-@pytest.mark.parametrize("seed", range(4))
-def test_all_tasks_succeed_and_no_tracker_runs_more_than_its_slots(seed: int) -> None:
-    check(*random_run(seed))
+@pytest.mark.campaign(size=4)
+def test_all_tasks_succeed_and_no_tracker_runs_more_than_its_slots(seeds: Seeds) -> None:
+    for seed in seeds:
+        check(*random_run(seed), fills_slots=seeds.are_fixed)
+
+
+CHOICES = [(policy, wait_s, speculation) for wait_s, speculation, policy in product((5, 0), SPECULATIONS, POLICIES)]
+"""The first half has each policy with each kind of speculation."""
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("choice", list(product(POLICIES, (0, 5), SPECULATIONS)), ids=str)
-def test_so_it_is_with_every_policy(choice: tuple[str, float, str]) -> None:
-    """`python -m pytest -m slow tests/mr/test_simulator.py`"""
-    for seed in range(4, 9):
-        check(*random_run(seed, jobtracker_class(*choice)))
+@pytest.mark.campaign(size=len(CHOICES) // 2)
+def test_so_it_is_with_every_policy(seeds: Seeds) -> None:
+    for seed in seeds:
+        check(*random_run(seed, jobtracker_class(*CHOICES[seed % len(CHOICES)])), fills_slots=seeds.are_fixed)
 
 
-def check(cluster: SimulatedCluster, results: list[JobResult]) -> None:
+def check(cluster: SimulatedCluster, results: list[JobResult], *, fills_slots: bool) -> None:
     changes: dict[tuple[str, str], Counter[float]] = {}
     for result in results:
         assert result.status == "SUCCEEDED"
@@ -93,7 +98,8 @@ def check(cluster: SimulatedCluster, results: list[JobResult]) -> None:
             assert 0 <= one.start_s <= one.end_s <= result.took_s + 1e-9
             for time_s, change in ((one.start_s, 1), (one.end_s, -1)):
                 changes.setdefault((one.tracker, one.kind), Counter())[round(result.job.submit_s + time_s, 4)] += change
-    assert max(max(accumulate(one[time_s] for time_s in sorted(one))) for one in changes.values()) == cluster.map_slots
+    most_at_once = max(max(accumulate(by_time[time_s] for time_s in sorted(by_time))) for by_time in changes.values())
+    assert most_at_once == cluster.map_slots if fills_slots else most_at_once <= cluster.map_slots
 
 
 def test_a_seed_repeats_its_run() -> None:

@@ -1,14 +1,10 @@
-"""A JobTracker with hot standbys, made by `replicated`: its leader dies, and its jobs continue.
-
-More seeds and policies, and the work of an operator: python -m pytest -m slow tests/mr/test_standbys.py
-"""
+"""A JobTracker with hot standbys, made by `replicated`: its leader dies, and its jobs continue."""
 
 from __future__ import annotations
 
 import json
 import os
 import subprocess
-import sys
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -19,13 +15,13 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from click.testing import CliRunner
+from click.testing import CliRunner, Result
 
 from bloompy import agg, interface, row, rule
 from bloompy.engine.rule_codegen.disk_cache import rules_cache_entry
 from bloompy.errors import CallTimeout
 from bloompy.sim import Faults, Simulation
-from bloompy.sim.search.campaign import campaign
+from bloompy.tools.commands import main
 from bloompy.tools.server_launchers import free_addresses
 from bloompy.ui.cluster.site import cluster_site
 from bloompy_mr import Client, Flow, Job, TaskTracker, files
@@ -36,8 +32,10 @@ from bloompy_mr.policies import Fcfs, jobtracker_class, make_jobtracker
 from bloompy_mr.rules.messages import Messages
 from bloompy_paxos import replicated
 from bloompy_paxos.replication.errors import NotReplicable
+from tests.campaigns.seeds import Seeds
 from tests.certificates import Certificates
 from tests.mr.common import MR, SECRET, TEXT, counts_of, until
+from tests.mr.simulated import search_with_faults
 from tests.mr.test_restart import MAPS, REDUCES, SCHEDULING, Life, add_trackers, submitted
 
 TASKS = MAPS + REDUCES + 1
@@ -97,9 +95,11 @@ def test_no_task_runs_again_because_the_leader_has_crashed() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("scheduling", SCHEDULING, ids=str)
-def test_no_task_runs_again_in_many_runs(scheduling: tuple[str, float, str]) -> None:
-    campaign(partial(no_task_runs_again, scheduling), runs=5, faults=FAULTS).check(every_kind=False)
+@pytest.mark.campaign(size=1)
+def test_no_task_runs_again_with_any_scheduling(seeds: Seeds) -> None:
+    for seed in seeds:
+        # The test above has the first scheduling, so CI begins with the second.
+        search_with_faults(partial(no_task_runs_again, SCHEDULING[(seed + 1) % len(SCHEDULING)]), FAULTS, seeds, runs=3)
 
 
 @pytest.mark.parametrize(("down_s", "repeats_tasks"), [(5.0, False), (15.0, True)])
@@ -235,10 +235,10 @@ class Group:
         for member in list(self.processes):
             self.kill(member)
 
-    def operate(self, *arguments: str) -> subprocess.CompletedProcess[str]:
-        """Run a command of `bloompy group`."""
-        command = [sys.executable, "-m", "bloompy", "group", *arguments, "--group", self.address]
-        return subprocess.run(command, env=ENVIRONMENT, text=True, capture_output=True)
+    def operate(self, *arguments: str) -> Result:
+        """Run a command of `bloompy group`. Tests poll with it, so it starts no process."""
+        command = ["group", *arguments, "--group", self.address]
+        return CliRunner().invoke(main, command, env={"BLOOMPY_SECRET": SECRET.decode()}, catch_exceptions=False)
 
     def leader(self) -> str:
         def leaders() -> list[str]:
@@ -311,7 +311,7 @@ def test_a_job_survives_the_replacement_of_a_member_a_new_policy_and_a_second_se
         [new] = free_addresses(1, but=group.members)
         group.start([new], "--joins")
         for order in (["add", new], ["remove", lost], ["seal"]):
-            assert (result := group.operate(*order)).returncode == 0, result.stderr
+            assert (result := group.operate(*order)).exit_code == 0, result.stderr
         group.close()
         group.start([member for member in group.members if member != lost], *changes)
         group.start([new], *changes, "--joins")

@@ -30,6 +30,7 @@ from bloompy_mr.streaming.key_fields import KeyFields, StreamingKeys, parts_of
 from bloompy_mr.streaming.map_reduce_tasks import StreamingWork
 from bloompy_mr.worker import map_task
 from bloompy_mr.worker.reduce_task import FetchedRuns
+from tests.campaigns.seeds import Seeds
 from tests.mr.common import MR, SECRET, TEXT, counts_of, lines_of, until
 
 Run = Callable[..., Result]
@@ -229,15 +230,17 @@ def test_the_children_of_a_command_end_when_its_task_is_killed(streaming: Run, c
 # -- keys
 
 
+@pytest.mark.campaign(size=1)
 @pytest.mark.skipif(not shutil.which("sort") or sys.platform != "linux", reason="needs GNU sort")
 @pytest.mark.parametrize("options", ["-k2,2", "-k2,2n", "-k2,2nr -k1,1r", "-k2r", "-k1.2,1.3 -k3n", "-k3,3r -k2.2", "-k1.2,1.6r", "-k1,2.5r"])
-def test_keys_sort_as_with_sort(options: str) -> None:
-    draw = random.Random(options)
+def test_keys_sort_as_with_sort(options: str, seeds: Seeds) -> None:
     words = [b"abc", b"abcd", b"ab\0", b"\xffab", b"-12", b"1.50", b"010", b"-.25", b"9" * 25, b"-0.0", b"3xy"]
-    lines = [b":".join(draw.choices(words, k=3)) for _ in range(300)]
     keys = StreamingKeys(separator=b":", sorted_by=parts_of(options, "options"))
-    peer = subprocess.run(["sort", "-t:", *options.split()], input=b"\n".join(lines), env={**os.environ, "LC_ALL": "C"}, capture_output=True)
-    assert list(keys.in_order(lines)) == peer.stdout.split(b"\n")[:-1]
+    for seed in seeds:
+        draw = random.Random(f"{options} {seed}")
+        lines = [b":".join(draw.choices(words, k=3)) for _ in range(300)]
+        peer = subprocess.run(["sort", "-t:", *options.split()], input=b"\n".join(lines), env={**os.environ, "LC_ALL": "C"}, capture_output=True)
+        assert list(keys.in_order(lines)) == peer.stdout.split(b"\n")[:-1]
 
 
 @pytest.mark.parametrize("options", ["", "-k1,1nr -k2,2r"])

@@ -21,6 +21,7 @@ from bloompy_mr.tracker import worker_pool
 from bloompy_mr.tracker.tasklogs import LEFT_OUT_BYTES, Key
 from bloompy_mr.worker import tracker_protocol
 from bloompy_mr.worker.job_adapter import FunctionWork
+from tests.campaigns.seeds import Seeds
 from tests.mr.common import SECRET, lines_of, until
 from tests.mr.test_processes import Bench
 
@@ -68,12 +69,18 @@ def ends(bench: Bench, key: Key) -> list[tracker_protocol.FromWorker]:
     return [one.message for one in bench.events if one.key == key and isinstance(one.message, tracker_protocol.Done | tracker_protocol.Failed)]
 
 
-def test_each_attempt_runs_once_and_has_its_own_end_and_log(bench: Bench, tmp_path: Path) -> None:
-    deeds = random.Random(1).choices(["none", "print", "raise", "exit"], [30, 4, 1, 1], k=120)
-    keys = launched(bench, tmp_path, deeds)
+@pytest.mark.campaign(size=1)
+def test_each_attempt_runs_once_and_has_its_own_end_and_log(bench: Bench, tmp_path: Path, seeds: Seeds) -> None:
+    for seed in seeds:
+        (tmp_path / str(seed)).mkdir()
+        check_ends_and_logs(bench, tmp_path / str(seed), random.Random(seed).choices(["none", "print", "raise", "exit"], [30, 4, 1, 1], k=120))
+
+
+def check_ends_and_logs(bench: Bench, directory: Path, deeds: list[str]) -> None:
+    keys = launched(bench, directory, deeds)
     until(lambda: all(ends(bench, key) for key in keys))
     bench.pool.forget(keys[0][0])
-    assert ran(tmp_path) == Counter(range(len(deeds)))
+    assert ran(directory) == Counter(range(len(deeds)))
     for number, (key, deed) in enumerate(zip(keys, deeds, strict=True)):
         assert [type(one) for one in ends(bench, key)] == [tracker_protocol.Failed if deed in ("raise", "exit") else tracker_protocol.Done]
         assert bench.pool.logs.read(key)[LEFT_OUT_BYTES:] == (b"%d\n" % number if deed == "print" else b"")
@@ -91,9 +98,17 @@ def test_each_attempt_knows_its_own_numbers(cluster: LocalCluster, tmp_path: Pat
     assert lines_of(tmp_path / "out") == [f"{jobid} {x} {x} {x}" for x in range(30)]
 
 
-def test_kills_at_any_moment_lose_no_other_attempt(bench: Bench, tmp_path: Path) -> None:
-    keys, killed = launched(bench, tmp_path, ["none"] * 200), set[Key]()
-    until(lambda: ran(tmp_path))
+@pytest.mark.campaign(size=1)
+def test_kills_at_any_moment_lose_no_other_attempt(bench: Bench, tmp_path: Path, seeds: Seeds) -> None:
+    """The operating system chooses the moments, so a seed only counts the turns."""
+    for seed in seeds:
+        (tmp_path / str(seed)).mkdir()
+        kill_some_attempts(bench, tmp_path / str(seed))
+
+
+def kill_some_attempts(bench: Bench, directory: Path) -> None:
+    keys, killed = launched(bench, directory, ["none"] * 200), set[Key]()
+    until(lambda: ran(directory))
     for _ in range(12):
         held = [key for worker in list(bench.pool._workers) for key in (worker.key, *list(worker.ahead)[:2])]
         for key in held[len(killed) % 3 :: 3]:
