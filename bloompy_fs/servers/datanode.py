@@ -286,8 +286,12 @@ class DataNodeServer:
         damaged_chunks = self.damaged
 
         def while_running(callback: Callable[..., None]) -> Callable[..., None]:
-            # The HTTP server stops after the rules, and may still store a chunk. The next start finds that chunk on the disk.
-            return lambda *arguments: callback(*arguments) if self.node.state != "stopped" else None
+            def report(*arguments: int) -> None:
+                # The HTTP server stops after the rules, and may still store a chunk. The next start finds that chunk on the disk.
+                if self.node.state != "stopped":
+                    callback(*arguments)
+
+            return report
 
         def stored(chunk: int, length: int) -> None:
             chunk_lengths[chunk] = length

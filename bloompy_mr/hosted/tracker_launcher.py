@@ -5,6 +5,7 @@ from __future__ import annotations
 import socket
 import threading
 import time
+from contextlib import suppress
 
 from attrs import field, frozen
 
@@ -67,7 +68,8 @@ def start(spec: TrackerLaunchSpec) -> str:
         limits=spec.limits,
     )
     with _LOCK:
-        stop(spec.name)
+        with suppress(Exception):  # A TaskTracker that has failed raises its error, which it has logged already.
+            stop(spec.name)
         _RUNNING[spec.name] = tracker.__enter__()
     threading.Thread(target=_stop_when_abandoned, args=(spec, tracker), name="bloompy guest", daemon=True).start()
     return tracker.address

@@ -2,6 +2,8 @@
 
 import asyncio
 import threading
+import warnings
+from types import SimpleNamespace
 
 import pytest
 
@@ -12,6 +14,7 @@ from bloompy_fs import DataNodeServer, FsError
 from bloompy_fs.client import file_writer
 from bloompy_fs.client.chunk_appender import ChunkAppender
 from bloompy_fs.cluster import LocalCluster
+from bloompy_fs.hdfs.rpc_server import _RpcConnection
 from bloompy_fs.testing import HdfsCluster
 from tests.never_waits import HANG_S, Planted, assert_all_refuse, assert_clear, in_thread, raise_planted
 from tests.runtime.waiting import until_sync
@@ -77,6 +80,27 @@ async def test_the_death_of_a_task_of_a_datanode_reaches_those_who_wait_for_it(c
     for outcome in (wait, server.wait()):
         with pytest.raises(Planted):
             await outcome
+
+
+@pytest.mark.anyio
+async def test_a_chunk_that_arrives_after_the_rules_have_stopped_gives_no_warning(cluster, tmp_path):
+    async with DataNodeServer(cluster.namenode, tmp_path, secret="another secret, so that it does not join") as server:
+        pass
+    with warnings.catch_warnings(action="error"):
+        server.plane.events.stored(1, 10)
+
+
+@pytest.mark.anyio
+async def test_the_namenode_hangs_up_on_a_client_of_hdfs_whose_task_has_died():
+    async def die():
+        raise_planted()
+
+    has_hung_up = asyncio.Event()
+    connection = _RpcConnection.__new__(_RpcConnection)
+    connection._tasks = set()
+    connection._transport = SimpleNamespace(abort=has_hung_up.set)
+    connection._spawn(die())
+    await asyncio.wait_for(has_hung_up.wait(), HANG_S)
 
 
 def test_the_files_of_a_closed_client_refuse_calls_but_can_be_given_up(cluster, fs):

@@ -1,10 +1,12 @@
 """Nobody waits for ever for a client, an executor or a cluster: one that was never started, is closed or has died gives a clear error."""
 
+import os
 import subprocess
 import sys
 import time
 import warnings
 from contextlib import suppress
+from types import SimpleNamespace
 
 import pytest
 
@@ -14,6 +16,7 @@ from bloompy_mr.errors import CallFailed, ClusterError, JobFailed
 from bloompy_mr.executor import call_state
 from bloompy_mr.executor.executor import ClusterExecutor
 from bloompy_mr.jobs.jobfile import JobFile
+from bloompy_mr.worker.__main__ import TaskWorker
 from tests.mr.common import SECRET, until
 from tests.never_waits import (
     HANG_S,
@@ -126,6 +129,15 @@ def test_an_error_in_the_thread_that_takes_a_result_fails_its_future(cluster, mo
 def test_servers_that_were_never_started_say_so():
     assert_all_refuse(LocalCluster(), {}, ["MODULE", "fs_credentials", "prefix", "until"], says="LocalCluster is not running")
     assert_all_refuse(TaskTracker("127.0.0.1:1", secret=SECRET), {}, [], says="TaskTracker is not running")
+
+
+def test_a_worker_that_can_no_longer_listen_exits_and_says_why(tmp_path, monkeypatch):
+    statuses = []
+    monkeypatch.setattr(os, "_exit", statuses.append)
+    with open(tmp_path / "log", "wb") as log:
+        TaskWorker.listen(SimpleNamespace(_inbox=SimpleNamespace(read=raise_planted), _log=log.fileno()))
+    assert statuses == [1]
+    assert "Planted" in (tmp_path / "log").read_text()
 
 
 def kill_forwarder(cluster):
