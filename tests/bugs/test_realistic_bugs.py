@@ -11,30 +11,40 @@ QUICK = ["original.memory_ack", "original.lease_pause", "first.expired_reply", "
 """Bugs that need a late crash, a pause at a rare moment, or a fault that outlasts a timeout. They are found within a few runs."""
 
 
-@pytest.mark.parametrize("name", [pytest.param(name, marks=[pytest.mark.slow] if number % 6 else []) for number, name in enumerate(NAMES)
-                                  if not name.startswith("original.")])  # fmt: skip
-def test_the_witness_shows_the_bug_and_not_its_repair(name):
+@pytest.mark.slow
+@pytest.mark.campaign(size=12)
+def test_the_witness_shows_the_bug_and_not_its_repair(seeds):
     """These tokens were made with 681e0285, so this also shows that old tokens repeat."""
-    bug = load(name)
-    assert replay(scenario_of(bug), bug.WITNESS).failed
-    assert not replay(scenario_of(bug, repaired=True), bug.WITNESS).failed
+    every_sixth_first = [name for offset in range(6) for name in NAMES[offset::6] if not name.startswith("original.")]
+    for name in seeds.cases(every_sixth_first):
+        bug = load(name)
+        assert replay(scenario_of(bug), bug.WITNESS).failed, name
+        assert not replay(scenario_of(bug, repaired=True), bug.WITNESS).failed, name
 
 
-@pytest.mark.parametrize("name", QUICK)
+@pytest.mark.parametrize("name", [pytest.param(QUICK[0], marks=pytest.mark.slow), *QUICK[1:]])
 def test_one_campaign_finds(name):
     assert measure(name, 1).finds == 1
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("folder", "least"), [("original", 0.95), ("first", 0.85), ("second", 0.85), ("third", 0.75), ("fourth", 0.8), ("fifth", 0.85)]
-)
-def test_most_campaigns_find_their_bug(folder, least):
-    finds = [measure(name, 5).finds for name in NAMES if name.startswith(f"{folder}.")]
-    assert sum(finds) >= least * 5 * len(finds), finds
+# In these campaigns, a seed only selects a case. The searches have the seeds of `python -m tests.bugs`, so no verdict is luck.
+
+LEAST_SHARES = {"original": 0.95, "first": 0.85, "second": 0.85, "third": 0.75, "fourth": 0.8, "fifth": 0.85}
+"""For each folder, the share of campaigns that must find their bug."""
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", NAMES)
-def test_no_campaign_blames_a_repair(name):
-    assert measure(name, 2, repaired=True).errors == ()
+@pytest.mark.campaign(size=1)
+def test_most_campaigns_find_their_bug(seeds):
+    folders = [([name for name in NAMES if name.startswith(f"{folder}.")], share) for folder, share in LEAST_SHARES.items()]
+    # A whole folder takes a minute or more, so a small sample comes first.
+    for names, least_share in seeds.cases([(QUICK[2:], 0.85), *folders]):
+        finds = {name: measure(name, 5).finds for name in names}
+        assert sum(finds.values()) >= least_share * 5 * len(names), finds
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=1)
+def test_no_campaign_blames_a_repair(seeds):
+    for name in seeds.cases([*QUICK[2:], *QUICK[:2], *(name for name in NAMES if name not in QUICK)]):
+        assert measure(name, 2, repaired=True).errors == (), name

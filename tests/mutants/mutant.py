@@ -61,6 +61,11 @@ class Mutant:
     easy: bool = False
 
     @property
+    def title(self) -> str:
+        """The subject and the name, as the table shows them. No two rows have the same title."""
+        return f"{self.subject.name}: {self.name}"
+
+    @property
     def expected(self) -> bool:
         """Whether a counterexample is."""
         return bool(self.breaks)

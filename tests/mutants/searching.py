@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 from typing import Any
 
 from attrs import frozen
 
-from bloompy.sim.search.campaign import campaign
+from bloompy.sim.search.campaign import Campaign, campaign
 from bloompy.sim.search.running import Outcome, replay
 
 from .mutant import Mutant
@@ -19,6 +20,9 @@ RUNS = 20_000
 SHRINK_RUNS = 2_000
 RIGHT_RUNS = 300
 """Most runs of a row that should have no counterexample."""
+
+MAX_MEDIAN_FAULTS = 3
+"""Half of the shrunk counterexamples must need this many faults, or fewer."""
 
 _OPTIONS: dict[str, Any] = {"trace": False}
 
@@ -61,19 +65,31 @@ class Found:
         return "found" if self.right else "WRONG" if self.mutant.expected else "FALSE ALARM"
 
 
-def search(mutant: Mutant, *, runs: int | None = None, limit_s: float = LIMIT_S, shrink_runs: int = SHRINK_RUNS) -> Found:
+class _OutOfCpuError(Exception):
+    """Ends a campaign between two runs. Its argument is the number of runs so far."""
+
+
+def search(
+    mutant: Mutant, *, runs: int | None = None, limit_s: float = LIMIT_S, cpu_limit_s: float | None = None, shrink_runs: int = SHRINK_RUNS
+) -> Found:
     """Search a row for a counterexample, shrink it, and replay it.
 
     Args:
         mutant: the row.
         runs: most runs; by default as many as fit for a mutant, and `RIGHT_RUNS` where none is expected; never more than the subject's.
-        limit_s: most seconds of searching.
+        limit_s: most seconds of searching, on all cores.
+        cpu_limit_s: most seconds of CPU time, in place of `limit_s`. The search then makes the same runs in one process, and a busy
+            machine does not make it miss a mutant.
         shrink_runs: most runs of shrinking.
     """
     test, faults = mutant.test(), mutant.faults or mutant.subject.faults
     start = time.monotonic()
     most = min(runs or (RUNS if mutant.expected else RIGHT_RUNS), mutant.subject.runs or RUNS)
-    first = campaign(test, runs=most, faults=faults, time_limit_s=limit_s, options=_OPTIONS, shrink_runs=shrink_runs)
+    limits: dict[str, Any] = {"time_limit_s": limit_s} if cpu_limit_s is None else {"processes": 1, "on_run": _stop_after(cpu_limit_s)}
+    try:
+        first = campaign(test, runs=most, faults=faults, options=_OPTIONS, shrink_runs=shrink_runs, **limits)
+    except _OutOfCpuError as error:
+        first = Campaign(runs=error.args[0])
     seconds = time.monotonic() - start
     if first.failure is None:
         return Found(mutant=mutant, runs=first.runs, seconds=seconds, search_s=seconds)
@@ -88,6 +104,17 @@ def search(mutant: Mutant, *, runs: int | None = None, limit_s: float = LIMIT_S,
         words=tuple(shrunk.outcome.schedule.words()),
         replayed=_same(replay(test, shrunk.outcome.word, options=_OPTIONS), shrunk.outcome),
     )
+
+
+def _stop_after(cpu_s: float) -> Callable[[Campaign], None]:
+    """Return a function for `on_run` that ends the campaign when this process has used that much more CPU time."""
+    deadline_s = time.process_time() + cpu_s
+
+    def on_run(so_far: Campaign) -> None:
+        if time.process_time() >= deadline_s:
+            raise _OutOfCpuError(so_far.runs)
+
+    return on_run
 
 
 def _said(outcome: Outcome) -> str:

@@ -3,35 +3,52 @@
 from __future__ import annotations
 
 import statistics
+from collections import Counter
 
 import pytest
 from attrs import evolve
 
-from .__main__ import main
+from tests.campaigns.seeds import Seeds
+
+from .__main__ import advice_on_known_misses, main
+from .known_misses import KNOWN_MISSES, MAX_MISSED_SHARE
 from .mutant import Mutant
-from .searching import search
+from .searching import MAX_MEDIAN_FAULTS, SHRINK_RUNS, Found, search
 from .table import mutants
 
 ROWS = mutants()
 WRONG = [row for row in ROWS if row.expected]
 SUBJECTS = list(dict.fromkeys(row.subject.name for row in ROWS))
 EASY = [row for row in ROWS if row.easy]
-IN_STORIES = [row for row in WRONG if row.subject.runs == 1]
+
+MISS_CPU_S = 240
+"""A mutant counts as missed after this much CPU time. On two cores, the table's minute gives it half as much."""
+
+CLEAR_CPU_S = 120
+"""The search of a right program ends after this much CPU time, even if it has not made all its runs."""
+
+QUICK_SUBJECTS = ("reliable delivery", "Lamport clocks", "unique ids", "timers", "retry", "leases", "Paxos", "two-phase commit")
+"""The subjects whose runs take only milliseconds."""
 
 
-def sampled(rows: list[Mutant], quick: list[Mutant]) -> list[object]:
-    """All rows, those that are not quick marked as slow."""
-    return [pytest.param(row, id=f"{row.subject.name}: {row.name}", marks=() if row in quick else pytest.mark.slow) for row in rows]
+def is_story(row: Mutant) -> bool:
+    """Return whether the row's test chooses its own faults, and so needs only one run."""
+    return row.subject.runs == 1
 
 
-def first_edits() -> list[Mutant]:
-    """One of each program."""
-    return list({row.subject.modules: row for row in reversed(ROWS) if row.edits}.values())
+def in_turns(rows: list[Mutant]) -> list[Mutant]:
+    """Order rows so that the first few are a cheap and varied sample: the subjects take turns, and the quick ones begin."""
+    turns = Counter[str]()
+    keys = {}
+    for row in rows:
+        turns[row.subject.name] += 1
+        keys[row.title] = (row.subject.name not in QUICK_SUBJECTS, turns[row.subject.name])
+    return sorted(rows, key=lambda row: keys[row.title])
 
 
 def test_the_corpus_is_large_and_its_rows_are_told_apart() -> None:
     assert len(WRONG) >= 60
-    assert len({(row.subject.name, row.name) for row in ROWS}) == len(ROWS)
+    assert len({row.title for row in ROWS}) == len(ROWS)
     assert all(row.why for row in ROWS if row.edits and not row.expected), "a harmless edit says why it is"
     assert all(any(not row.edits for row in ROWS if row.subject.name == subject) for subject in SUBJECTS)
 
@@ -42,38 +59,83 @@ def test_every_edit_still_fits() -> None:
         assert bool(row.diff) == bool(row.edits)
 
 
-@pytest.mark.parametrize("row", sampled([row for row in ROWS if row.edits], first_edits()))
-def test_every_edit_makes_a_program(row: Mutant) -> None:
-    assert row.programs() is not None
+def test_few_mutants_are_known_misses_and_each_has_its_reason() -> None:
+    assert len(KNOWN_MISSES) < MAX_MISSED_SHARE * len(WRONG)
+    assert all(KNOWN_MISSES.values())
+    # A story chooses its faults, so a miss is not bad luck: the story no longer reaches its situation, and must be mended.
+    assert set(KNOWN_MISSES) <= {row.title for row in WRONG if not is_story(row) and not row.easy}
 
 
-@pytest.mark.parametrize("row", sampled(EASY, [row for row in EASY if "," not in row.subject.name]))
+@pytest.mark.slow
+@pytest.mark.campaign(size=100)
+def test_every_edit_makes_a_program(seeds: Seeds) -> None:
+    # One edit of each program comes first. MultiPaxos takes twenty times as long to compile as the others, so its other edits come last.
+    edited = [row for row in ROWS if row.edits]
+    first_titles = {row.subject.modules: row.title for row in reversed(edited)}.values()
+    for row in seeds.cases(sorted(edited, key=lambda row: (row.title not in first_titles, row.title.startswith("MultiPaxos")))):
+        print(row.title)
+        assert row.programs() is not None
+
+
+@pytest.mark.parametrize(
+    "row", [pytest.param(row, id=row.title, marks=() if row.subject.name in QUICK_SUBJECTS else pytest.mark.slow) for row in EASY]
+)
 def test_what_is_easily_found_is_found_and_replayed(row: Mutant) -> None:
-    found = search(row, runs=50, shrink_runs=0)
-    assert (found.verdict, found.replayed) == ("found", True), found
+    result = search(row, runs=50, cpu_limit_s=MISS_CPU_S, shrink_runs=0)
+    assert (result.verdict, result.replayed) == ("found", True), result
+
+
+# In these campaigns, a seed only selects a row. Each search begins with the default seed, so its verdict is the same every time.
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("row", sampled([row for row in ROWS if not row.expected], []))
-def test_nothing_is_found_where_nothing_is_wrong(row: Mutant) -> None:
-    found = search(row)
-    assert found.verdict == "none", found
-
-
-@pytest.mark.parametrize("row", sampled(IN_STORIES, []))
-def test_every_story_finds_its_mutants(row: Mutant) -> None:
-    """A story chooses its faults, so a miss is not bad luck: the story no longer reaches its situation."""
-    found = search(row, shrink_runs=0)
-    assert found.verdict == "found", found
+@pytest.mark.campaign(size=2)
+def test_nothing_is_found_where_nothing_is_wrong(seeds: Seeds) -> None:
+    for row in seeds.cases(in_turns([row for row in ROWS if not row.expected])):
+        print(row.title)
+        result = search(row, cpu_limit_s=CLEAR_CPU_S)
+        assert result.verdict == "none", f"{row.title}: {result.error}"
 
 
 @pytest.mark.slow
-def test_nearly_all_mutants_are_found_with_few_faults_and_replayed() -> None:
-    found = [search(row) for row in WRONG]
-    caught = [one for one in found if one.right]
-    assert len(caught) >= 0.95 * len(WRONG), [f"{one.mutant.subject.name}: {one.mutant.name}: {one.verdict}" for one in found if not one.right]
-    assert all(one.replayed for one in caught)
-    assert statistics.median(one.faults for one in caught) <= 3
+@pytest.mark.campaign(size=10)
+def test_every_story_finds_its_mutants(seeds: Seeds) -> None:
+    for row in seeds.cases(in_turns([row for row in WRONG if is_story(row)])):
+        assert_found_and_replayed(row, shrink_runs=0)  # the story has chosen its faults, and each further run takes a second
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=12)
+def test_random_faults_find_all_other_mutants_but_the_known_misses(seeds: Seeds) -> None:
+    rows = in_turns([row for row in WRONG if not is_story(row) and row.title not in KNOWN_MISSES])
+    fault_counts = [assert_found_and_replayed(row).faults for row in seeds.cases(rows)]
+    if seeds.are_fixed or len(fault_counts) == len(rows):
+        assert statistics.median(fault_counts) <= MAX_MEDIAN_FAULTS
+
+
+def assert_found_and_replayed(row: Mutant, shrink_runs: int = SHRINK_RUNS) -> Found:
+    """Search, shrink and replay as the table does, and return the result."""
+    print(row.title)
+    result = search(row, cpu_limit_s=MISS_CPU_S, shrink_runs=shrink_runs)
+    assert result.verdict == "found", f"{row.title}: {result.verdict} after {result.runs} runs. {result.error}"
+    assert result.replayed, f"{row.title}: the token does not repeat {result.error}"
+    return result
+
+
+def test_a_search_ends_when_its_cpu_time_is_spent() -> None:
+    row = next(row for row in ROWS if row.title == "timers: (right)")
+    result = search(row, cpu_limit_s=0.0)
+    assert (result.runs, result.verdict) == (1, "none")
+
+
+def test_the_table_says_how_to_update_the_known_misses(monkeypatch: pytest.MonkeyPatch) -> None:
+    missed, listed, caught = EASY[:3]
+    for row in (listed, caught):
+        monkeypatch.setitem(KNOWN_MISSES, row.title, "it is rare")
+    results = [Found(mutant=row, runs=7, seconds=0, search_s=0) for row in (missed, listed)]
+    results.append(Found(mutant=caught, runs=7, seconds=0, search_s=0, error=caught.breaks[0]))
+    _, to_add, _, to_remove = advice_on_known_misses(results)
+    assert (to_add, to_remove) == (f'    {missed.title!r}: "",  # NOT FOUND after 7 runs', f"    {caught.title!r}")
 
 
 def test_the_command_prints_the_table_and_its_figures(capsys: pytest.CaptureFixture[str]) -> None:
