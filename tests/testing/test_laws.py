@@ -2,21 +2,36 @@
 
 from __future__ import annotations
 
+from functools import partial
+from itertools import product
+
+import hypothesis
 import pytest
 from hypothesis import strategies as st
 
 from bloompy import lattice
-from bloompy.errors import UsageError
+from bloompy.errors import DoubtfulTest, NothingChecked, UsageError
 from bloompy.testing import laws
 
 FEW = 8
 """Examples of what is known to hold, which are tried in every run of the tests."""
 
 ENOUGH_TO_CHANGE = 30
-"""Examples of a condition: with fewer, some are false in all of them, and the law cannot fail."""
+"""Examples of a condition: with fewer, it is often false in all of them, and the law cannot fail."""
+
+MANY = 1_000
+"""Examples among which every seed has a growing value, a changing result, or a counterexample. The first counterexample ends a check."""
 
 VALUES = {lattice.lset: st.frozensets(st.integers(1, 3))}
 """Sets of the elements that the conditions below ask for."""
+
+
+def assert_holds(check, *arguments, examples=FEW, **options):
+    """Check a law that is known to hold. A few examples may all be trivial, and the check then rightly objects. Many must not be."""
+    try:
+        check(*arguments, examples=examples, **options)
+    except (NothingChecked, DoubtfulTest):
+        check(*arguments, examples=MANY, **options)
 
 
 @pytest.mark.parametrize(
@@ -25,16 +40,17 @@ VALUES = {lattice.lset: st.frozensets(st.integers(1, 3))}
     ids=lambda kind: kind.__name__,
 )
 def test_the_lattices_keep_the_laws(kind):
-    laws.check_lattice(kind, examples=FEW)
+    assert_holds(laws.check_lattice, kind)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [lattice.lmax, lattice.lmin], ids=lambda kind: kind.__name__)
 @pytest.mark.parametrize("values", [st.text(), st.floats(allow_nan=False), st.tuples(st.text(), st.integers()), st.binary(), st.booleans()])
 def test_lmax_and_lmin_of_anything_with_an_order(kind, values):
     class of_values(kind):
         numbers = False
 
-    laws.check_lattice(of_values, values, examples=FEW)
+    assert_holds(laws.check_lattice, of_values, values)
 
 
 @pytest.mark.parametrize(
@@ -49,7 +65,7 @@ def test_the_morphisms_are(function):
     kind, *others = lattice.growth_of(function).parameters
     elements = st.sampled_from([1, "a"])  # so few that a value often gains the one that is asked for
     values = {lattice.lset: st.frozensets(elements), lattice.lbag: st.lists(elements, max_size=3).map(lattice.Bag)}.get(kind)
-    laws.check_morphism(function, values=[values, elements] if None in others else [], examples=ENOUGH_TO_CHANGE)
+    assert_holds(laws.check_morphism, function, values=[values, elements] if None in others else [], examples=ENOUGH_TO_CHANGE)
 
 
 @pytest.mark.parametrize(
@@ -58,14 +74,16 @@ def test_the_morphisms_are(function):
     ids=lambda function: function.__qualname__,
 )
 def test_the_monotone_functions_are_and_are_no_morphisms(function):
-    laws.check_monotone(function, examples=FEW)
+    assert_holds(laws.check_monotone, function)
     with pytest.raises(laws.LawBroken, match="a morphism"):
-        laws.check_morphism(function, examples=50)
+        laws.check_morphism(function, examples=MANY)
 
 
 @pytest.mark.parametrize("of", [lattice.lmin, lattice.lset, lattice.lmap[lattice.lmax]], ids=lambda kind: kind.__name__)
 def test_at_is_a_morphism(of):
-    laws.check_morphism(lattice.lmap.at, of=[lattice.lmap[of], None], to=of, values=[None, st.sampled_from("abz")], examples=FEW)
+    maps = st.dictionaries(st.sampled_from("ab"), laws.values_of(of))  # so few keys that a map often gains the one that is asked for
+    values = [maps, st.sampled_from("abz")]
+    assert_holds(laws.check_morphism, lattice.lmap.at, of=[lattice.lmap[of], None], to=of, values=values, examples=ENOUGH_TO_CHANGE)
 
 
 @pytest.mark.parametrize(
@@ -99,7 +117,7 @@ def test_at_is_a_morphism(of):
     ],
 )
 def test_the_forms_that_the_compiler_takes_for_monotone_are(kinds, to, function):
-    laws.check_monotone(function, of=kinds, to=to, values=[VALUES.get(kind) for kind in kinds], examples=ENOUGH_TO_CHANGE)
+    assert_holds(laws.check_monotone, function, of=kinds, to=to, values=[VALUES.get(kind) for kind in kinds], examples=ENOUGH_TO_CHANGE)
 
 
 # --- broken ones ------------------------------------------------------------------------------------------------
@@ -111,13 +129,20 @@ def broken(bottom=0, **namespace):
     return type(lattice.Lattice)("wrong", (lattice.Lattice,), {"bottom": bottom, "merge": staticmethod(merge), **namespace})
 
 
+def overflowing_sum(a, b):
+    """A merge that is idempotent and commutative, and keeps the law of the bottom. So every counterexample shows a later law."""
+    if a == b or 0 in (a, b):
+        return max(a, b)
+    return 0 if a + b > 4 else a + b
+
+
 @pytest.mark.parametrize(
     ("kind", "law"),
     [
         (broken(merge=lambda a, b: a + b), "idempotence"),
         (broken(merge=lambda a, b: a), "commutativity"),
         (broken(merge=lambda a, b: a if a == b else a + b), "associativity|new_of"),
-        (broken(merge=lambda a, b: a if a == b else 0 if a + b > 4 else a + b), "associativity|new_of"),
+        (broken(merge=overflowing_sum), "associativity|new_of"),
         (broken(bottom=5), r"merge\(bottom, a\) == a"),
         (broken(merge=max, order=-1), "order"),
         (broken(merge=min, bottom=9, truth=True), "truth"),
@@ -127,8 +152,8 @@ def broken(bottom=0, **namespace):
     ],
 )
 def test_a_broken_lattice_is_found(kind, law):
-    with pytest.raises(laws.LawBroken, match=rf"merge of wrong: .*{law}") as caught:
-        laws.check_lattice(kind, st.integers(0, 9))
+    with pytest.raises(laws.LawBroken, match=rf"merge of wrong: .*({law})") as caught:
+        laws.check_lattice(kind, st.integers(0, 9), examples=MANY)
     assert caught.value.values
 
 
@@ -152,9 +177,9 @@ def test_false_claims_are_found_with_a_counterexample():
     with pytest.raises(laws.LawBroken, match=r"claims_too_much: the result grows with argument 1 \(monotone\)") as caught:
         laws.check_monotone(claims_too_much)
     assert caught.value.values == {"a": frozenset(), "grown": frozenset({0}), "f(a)": 0, "f(grown)": -1}
-    laws.check_monotone(no_morphism, values=[None, st.integers(0, 3)], examples=FEW)
+    assert_holds(laws.check_monotone, no_morphism, values=[None, st.integers(0, 3)])
     with pytest.raises(laws.LawBroken, match=r"no_morphism: f\(merge\(a, b\)\) == merge\(f\(a\), f\(b\)\)") as caught:
-        laws.check_morphism(no_morphism, values=[None, st.integers(0, 3)])
+        laws.check_morphism(no_morphism, values=[None, st.integers(0, 3)], examples=MANY)
     assert set(caught.value.values) == {"a", "b", "argument 2", "f(merge(a, b))", "merge(f(a), f(b))"}
 
 
@@ -164,3 +189,31 @@ def test_what_is_to_be_tried_must_be_said():
     assert "of=[lattice.lset]" in caught.value.hint
     with pytest.raises(UsageError, match="nothing to try for the lattice wrong"):
         laws.check_lattice(broken())
+
+
+# --- other seeds ------------------------------------------------------------------------------------------------
+
+
+def calls_of(test):
+    """Yield one call of a test for each combination of its parameters."""
+    choices = []
+    for names, cases in (mark.args for mark in getattr(test, "pytestmark", ()) if mark.name == "parametrize"):
+        choices.append([{names: case} if isinstance(names, str) else dict(zip(names, case, strict=True)) for case in cases])
+    for combination in product(*choices):
+        yield partial(test, **{name: value for arguments in combination for name, value in arguments.items()})
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=1)
+def test_all_tests_of_this_file_pass_with_any_seed(seeds, monkeypatch):
+    """The checks have a fixed seed, but their examples change with the version of Hypothesis, and with edits of `laws.py`."""
+
+    def given_with_seed(seed, strategy):
+        return lambda law: hypothesis.seed(seed)(hypothesis.given(strategy)(law))
+
+    tests = [test for name, test in globals().items() if name.startswith("test_") and test is not test_all_tests_of_this_file_pass_with_any_seed]
+    for seed in seeds:
+        monkeypatch.setattr(laws, "given", partial(given_with_seed, seed))
+        for test in tests:
+            for call in calls_of(test):
+                call()
