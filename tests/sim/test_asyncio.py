@@ -448,6 +448,7 @@ def digests():
     return [outcome.sim.trace.digest for outcome in outcomes]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("hash_seed", ["1", "2"])
 def test_a_run_repeats_exactly_in_another_process(hash_seed):
     script = "from tests.sim.test_asyncio import digests; print(digests())"
@@ -456,16 +457,19 @@ def test_a_run_repeats_exactly_in_another_process(hash_seed):
     assert printed.strip() == str(digests()) == str(digests())
 
 
-def test_workers_under_faults_do_the_same_with_the_naive_evaluator_and_in_a_replay():
+@pytest.mark.slow
+@pytest.mark.campaign(size=20)
+def test_workers_under_faults_do_the_same_with_the_naive_evaluator_and_in_a_replay(seeds):
     fault_kinds = set()
-    for seed in range(20):
+    for seed in seeds:
         first = run_once(workers_with_callbacks, seed=seed, faults=Faults.mix())
         naive = run_once(partial(workers_with_callbacks, evaluator="naive"), seed=seed, faults=Faults.mix())
         replay = run_once(workers_with_callbacks, seed=seed, schedule=first.schedule)
         assert first.error is None
         assert first.sim.trace.digest == naive.sim.trace.digest == replay.sim.trace.digest, seed
         fault_kinds.update(decision.kind for decision in first.schedule.decisions)
-    assert {"drop", "crash", "pause"} <= fault_kinds
+    if seeds.are_fixed:
+        assert {"drop", "crash", "pause"} <= fault_kinds
 
 
 def spawn_as_before(sim, coroutine):
@@ -512,6 +516,7 @@ def log_of_random_clients(seed, spawn):
     return log, sim.trace.digest
 
 
-@pytest.mark.parametrize("seed", range(30))
-def test_clients_keep_the_order_of_earlier_releases(seed):
-    assert log_of_random_clients(seed, Simulation.spawn) == log_of_random_clients(seed, spawn_as_before)
+@pytest.mark.campaign(size=30)
+def test_clients_keep_the_order_of_earlier_releases(seeds):
+    for seed in seeds:
+        assert log_of_random_clients(seed, Simulation.spawn) == log_of_random_clients(seed, spawn_as_before)

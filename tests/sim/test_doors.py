@@ -20,6 +20,7 @@ import pytest
 
 from bloompy import Bloom, rule, table
 from bloompy.sim import Simulation
+from tests.campaigns.seeds import Seeds
 from tests.sim.test_asyncio import EVERYTHING, simulate_everything
 from tests.sim.test_simulation import campaign
 
@@ -57,9 +58,10 @@ def close_all(monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(owner, name, closed)
 
 
-def test_nothing_of_a_run_goes_through_another_door() -> None:
+@pytest.mark.campaign(size=6)
+def test_nothing_of_a_run_goes_through_another_door(seeds: Seeds) -> None:
     campaign(0)  # what is compiled and loaded once is there
-    for seed in range(6):
+    for seed in seeds:
         with pytest.MonkeyPatch.context() as doors:
             close_all(doors)
             campaign(seed)

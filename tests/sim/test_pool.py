@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+from itertools import chain
+
 import pytest
 
 from bloompy import Bloom, channel, interface, invariant, lattice, param, rule, scratch, table
@@ -12,6 +14,7 @@ from bloompy.engine.incremental_evaluator import WARM
 from bloompy.errors import InvariantViolation, NodeStopped
 from bloompy.program import machine_of
 from bloompy.sim import EvaluatorPool, Faults, Simulation
+from tests.campaigns.seeds import Seeds
 from tests.sim.programs import Broadcast, Journal
 
 
@@ -31,9 +34,11 @@ def run(seed: int, pool: EvaluatorPool | None) -> Simulation:
     return sim
 
 
-def test_runs_with_a_pool_are_those_without() -> None:
+@pytest.mark.campaign(size=6)
+def test_runs_with_a_pool_are_those_without(seeds: Seeds) -> None:
     pool = EvaluatorPool()
-    for seed in [*range(6), *range(6)]:
+    # In the second round, the pool has evaluators that have made the same run before.
+    for seed in chain(seeds, seeds):
         pooled = run(seed, pool)
         pooled.close()
         assert pooled.trace.difference(run(seed, None).trace) is None

@@ -20,6 +20,7 @@ from bloompy.errors import (
 from bloompy.sim import Faults, Schedule, Simulation
 from bloompy.sim.schedule import decode_token, encode_token
 from bloompy.testing import random_faults
+from tests.campaigns.seeds import Seeds
 from tests.sim.programs import Beat, Broadcast, Fragile, Journal, Ping, Service
 
 # --- running ----------------------------------------------------------------------------------------------------
@@ -334,15 +335,17 @@ def campaign(seed: int, schedule: Schedule | None = None) -> Simulation:
     return sim
 
 
-def test_a_schedule_repeats_the_run_exactly() -> None:
+@pytest.mark.campaign(size=12)
+def test_a_schedule_repeats_the_run_exactly(seeds: Seeds) -> None:
     kinds: set[str] = set()
-    for seed in range(12):
+    for seed in seeds:
         drawn = campaign(seed)
         again = campaign(seed, Schedule.decode(drawn.schedule.encode()))
         assert again.trace.difference(drawn.trace) is None
         assert set(again.schedule.words()) == set(drawn.schedule.words())
         kinds |= {one.kind for one in drawn.schedule.decisions}
-    assert kinds >= {"drop", "duplicate", "delay", "corrupt", "link", "partition", "crash", "pause", "skew", "drift", "disk", "draw"}
+    if seeds.are_fixed:
+        assert kinds >= {"drop", "duplicate", "delay", "corrupt", "link", "partition", "crash", "pause", "skew", "drift", "disk", "draw"}
 
 
 def test_without_decisions_nothing_goes_wrong() -> None:

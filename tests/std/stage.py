@@ -8,7 +8,7 @@
 
 A line takes the `seconds` that it says, or 0.1 s; a question takes none. Every 0.1 s those nodes tick for which there is something to do.
 What comes of a line are the outputs of all nodes, in their order; "bc received x" is said by both, "bb received x" twice by one. A story is
-played by both evaluators, and by each of the programs in `program=FifoDelivery|CausalDelivery`: what comes of a line has to be the same.
+played by each of the programs in `program=FifoDelivery|CausalDelivery`: what comes of a line has to be the same.
 """
 
 from __future__ import annotations
@@ -178,8 +178,8 @@ class Stage(Stepped):
 
 
 def begin(program: str, **options: Any) -> Callable[[str], str]:
-    """The same story with each program and evaluator."""
-    stages = [Stage(one, evaluator=evaluator, **options) for one in program.split("|") for evaluator in ("codegen", "naive")]
+    """The same story with each program."""
+    stages = [Stage(name, **options) for name in program.split("|")]
     return lambda line: " OR ".join(sorted({stage.do(line) for stage in stages}))
 
 

@@ -1,6 +1,6 @@
 """Chord: a sorted ring over joins, crashes and partitions, and the node that a key belongs to. Under random faults: `tests/mutants/chord.py`.
 
-`python -m pytest -m slow tests/std/test_chord.py` holds the figures of docs/std/chord.md.
+The campaigns at the end check the figures of docs/std/chord.md.
 """
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from math import log2
 from statistics import fmean
-from typing import Any
+from typing import Any, NamedTuple
 
 import pytest
 
@@ -16,6 +16,7 @@ from bloompy.errors import UsageError
 from bloompy.sim import Simulation
 from bloompy.std import Chord, stable_hash
 from bloompy.std.chord import TURN, ahead, way
+from tests.campaigns.seeds import Seeds
 from tests.mutants.chord import QUICK, is_sorted, owner
 from tests.std.churn import Ring
 
@@ -102,20 +103,31 @@ def test_who_asks_for_what_has_no_hash_is_told_and_the_ring_goes_on() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("count", [100, 1_000])
-def test_lookups_take_half_a_logarithm_of_hops(count: int) -> None:
-    ring = Ring(count, finished=True)
-    ring.sim.run(for_s=6)
-    ring.run(10, every_s=0.2)
-    assert all(lookup.consistent for lookup in ring.lookups)
-    assert fmean(answer.hops for lookup in ring.lookups for answer in lookup.answers) <= log2(count) / 2 + 1
+@pytest.mark.campaign(size=1)
+def test_lookups_take_half_a_logarithm_of_hops(seeds: Seeds) -> None:
+    for count in seeds.cases([30, 100, 1_000]):
+        ring = Ring(count, finished=True)
+        ring.sim.run(for_s=6)
+        ring.run(10, every_s=0.2)
+        assert all(lookup.consistent for lookup in ring.lookups), f"{count} nodes"
+        assert fmean(answer.hops for lookup in ring.lookups for answer in lookup.answers) <= log2(count) / 2 + 1, f"{count} nodes"
+
+
+class Churn(NamedTuple):
+    """How many nodes a ring has, how long each stays, how long the test looks up keys, and which share of them must be consistent."""
+
+    nodes: int
+    session_min: float
+    minutes: int
+    least_share: float
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("session_min", "least"), [(47, 0.999), (8, 0.95)])
-def test_lookups_are_consistent_while_nodes_come_and_go(session_min: float, least: float) -> None:
-    ring = Ring(100, session_min * 60, seed=1)
-    ring.sim.run(for_s=60)
-    for _ in range(5):
-        ring.run(60, every_s=0.5)
-    assert fmean(lookup.consistent for lookup in ring.lookups) >= least
+@pytest.mark.campaign(size=1)
+def test_lookups_are_consistent_while_nodes_come_and_go(seeds: Seeds) -> None:
+    for churn in seeds.cases([Churn(15, 8, 1, 0.95), Churn(100, 47, 5, 0.999), Churn(100, 8, 5, 0.95)]):
+        ring = Ring(churn.nodes, churn.session_min * 60, seed=1)
+        ring.sim.run(for_s=60)
+        for _ in range(churn.minutes):
+            ring.run(60, every_s=0.5)
+        assert fmean(lookup.consistent for lookup in ring.lookups) >= churn.least_share, churn

@@ -9,10 +9,11 @@ import pytest
 
 from bloompy import Bloom, Node, interface, module, rule, table
 from bloompy.sim import Faults, Simulation
-from bloompy.sim.search.campaign import campaign
 from bloompy.std import BestEffortDelivery, CausalDelivery, Delivery, FifoDelivery, ReliableDelivery
+from tests.campaigns.seeds import Seeds
 from tests.runtime.waiting import until
 from tests.std.scenarios import told
+from tests.std.under_faults import check_under_faults
 
 RELIABLE = [ReliableDelivery, FifoDelivery, CausalDelivery]
 
@@ -49,8 +50,9 @@ def test_protocols_are_swapped_by_the_name_of_a_module(protocol: type[Delivery],
     assert a.posted.rows() == {("b", 1), ("b", 2), ("a", 3)}
 
 
+@pytest.mark.campaign(size=8)
 @pytest.mark.parametrize("protocol", RELIABLE)
-def test_what_is_derived_from_a_message_is_on_disk_with_it(protocol: type[Delivery]) -> None:
+def test_what_is_derived_from_a_message_is_on_disk_with_it(protocol: type[Delivery], seeds: Seeds) -> None:
     def scenario(sim: Simulation) -> None:
         a, b = (sim.add(mailing(protocol), name) for name in "ab")
         for no in range(6):
@@ -61,7 +63,7 @@ def test_what_is_derived_from_a_message_is_on_disk_with_it(protocol: type[Delive
         sim.run(for_s=5)
         assert b.inbox.rows() == {("a", one.row[1], "x") for one in told(sim, "post")}
 
-    campaign(scenario, runs=8, faults=Faults.mix(crashes=3, power_loss=0.8, partitions=0)).check()
+    check_under_faults(scenario, Faults.mix(crashes=3, power_loss=0.8, partitions=0), seeds)
 
 
 async def over_tcp(protocol: type[Delivery]) -> set:

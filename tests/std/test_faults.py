@@ -7,8 +7,10 @@ import pytest
 from bloompy.sim import Faults, Simulation
 from bloompy.sim.search.campaign import campaign
 from bloompy.std import AccrualFailureDetector, Membership
+from tests.campaigns.seeds import Seeds
 from tests.mutants import failure_detector, ids_and_timers, leases, mirror, two_phase_commit, voting
 from tests.mutants.mutant import Subject, right
+from tests.std.under_faults import check_under_faults
 
 USUAL = Faults.mix(crashes=2, disk_errors=1, corrupt=0.02, delay_s=(0.0, 0.3), down_s=(0.0, 0.3), pause_s=(0.01, 0.4), partition_s=(0.01, 0.6), skew_s=100.0)
 PROTOCOLS = [
@@ -21,12 +23,16 @@ PROTOCOLS = [
     (ids_and_timers.FLAKES, USUAL),
     (ids_and_timers.RETRY, Faults(drop=0.3, duplicate=0.2, delay=0.3, pauses=2, pause_s=(0.01, 0.4))),
 ]
+DEAR = (mirror.MIRROR, failure_detector.DETECTOR)
 
 
-@pytest.mark.parametrize("runs", [5, pytest.param(1000, marks=pytest.mark.slow)])
-@pytest.mark.parametrize(("subject", "faults"), [pytest.param(*each, id=each[0].name) for each in PROTOCOLS])
-def test_what_the_page_promises_holds(subject: Subject, faults: Faults, runs: int) -> None:
-    campaign(right(subject).test(), runs=runs, faults=faults).check(every_kind=False)
+@pytest.mark.campaign(size=5)
+@pytest.mark.parametrize(
+    ("subject", "faults"),
+    [pytest.param(subject, faults, id=subject.name, marks=[pytest.mark.slow] if subject in DEAR else []) for subject, faults in PROTOCOLS],
+)
+def test_what_the_page_promises_holds(subject: Subject, faults: Faults, seeds: Seeds) -> None:
+    check_under_faults(right(subject).test(), faults, seeds, every_kind=False)
 
 
 @pytest.mark.slow
@@ -40,7 +46,9 @@ def test_two_leases_at_once_where_clocks_run_beyond_the_bound() -> None:
     assert found.runs < 150
 
 
-def test_members_agree_once_the_faults_end() -> None:
+@pytest.mark.slow
+@pytest.mark.campaign(size=4)
+def test_members_agree_once_the_faults_end(seeds: Seeds) -> None:
     def test(sim: Simulation) -> None:
         for name in "abcd":
             sim.add(Membership, name, seeds=("a", "b"), interval_s=0.2, timeout_s=0.6, increment_s=0.2)
@@ -54,10 +62,12 @@ def test_members_agree_once_the_faults_end() -> None:
         for node in sim.up:
             assert {row.member for row in node.live} == set("abd")
 
-    campaign(test, runs=4, faults=Faults.mix(crashes=2)).check(every_kind=False)
+    check_under_faults(test, Faults.mix(crashes=2), seeds, every_kind=False)
 
 
-def test_the_accrual_detector_is_complete_under_faults() -> None:
+@pytest.mark.slow
+@pytest.mark.campaign(size=4)
+def test_the_accrual_detector_is_complete_under_faults(seeds: Seeds) -> None:
     def test(sim: Simulation) -> None:
         for name in "abc":
             sim.add(AccrualFailureDetector, name, peers=tuple("abc"), interval_s=0.2, first_gap_s=0.2)
@@ -68,4 +78,4 @@ def test_the_accrual_detector_is_complete_under_faults() -> None:
         for node in sim.up:
             assert "c" in {row.peer for row in node.suspected}
 
-    campaign(test, runs=4, faults=Faults.mix()).check(every_kind=False)
+    check_under_faults(test, Faults.mix(), seeds, every_kind=False)

@@ -17,19 +17,17 @@ from bloompy import Bloom, Node, module, std
 from bloompy.base import os_compat
 from bloompy.errors import InvariantViolation, ParameterError, RowError, UsageError
 from bloompy.sim import Simulation
-from bloompy.sim.search.campaign import campaign
 from bloompy.std import Gather, measure_load, meter
+from tests.campaigns.seeds import Seeds
 from tests.mutants.gather import FAULTS, figures
 from tests.runtime.waiting import until_sync
-
-
-def test_roots_come_to_the_right_figures_under_faults() -> None:
-    campaign(partial(figures, std), runs=4, faults=FAULTS).check()
+from tests.std.under_faults import check_under_faults
 
 
 @pytest.mark.slow
-def test_roots_come_to_the_right_figures_in_300_networks() -> None:
-    campaign(partial(figures, std, most=8), runs=300, faults=FAULTS).check()
+@pytest.mark.campaign(size=6)
+def test_roots_come_to_the_right_figures_under_faults(seeds: Seeds) -> None:
+    check_under_faults(partial(figures, std, most=8), FAULTS, seeds)
 
 
 def wired(names: str, *wires: tuple[str, ...], **options: Any) -> Simulation:

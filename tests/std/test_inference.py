@@ -10,18 +10,19 @@ from bloompy import rule
 from bloompy.errors import UsageError
 from bloompy.sim import Faults, Simulation
 from bloompy.std import Inference
-from bloompy.testing import random_faults
 from bloompy.testing.networks import Network
+from tests.campaigns.seeds import Seeds
 from tests.mutants.inference import INFERENCE
 from tests.mutants.mutant import right
+from tests.std.under_faults import check_under_faults
 
 from .sensors import expected, reading, sensors
 
 
 @pytest.mark.slow
-def test_nodes_come_to_exact_beliefs_in_200_networks() -> None:
-    """A few of these are among the quick tests of `tests/mutants`."""
-    random_faults(runs=200, faults=INFERENCE.faults)(right(INFERENCE).test())()
+@pytest.mark.campaign(size=6)
+def test_nodes_come_to_exact_beliefs_in_random_networks(seeds: Seeds) -> None:
+    check_under_faults(right(INFERENCE).test(), INFERENCE.faults, seeds)
 
 
 def test_each_part_of_a_network_believes_what_it_knows() -> None:
@@ -45,10 +46,9 @@ def test_each_part_of_a_network_believes_what_it_knows() -> None:
     assert settled(within_s=2)
 
 
-def test_beliefs_are_the_same_to_the_last_bit_whatever_comes_first() -> None:
-    found = set()
-    for seed in range(3):
-        sim = Simulation(seed, faults=Faults(delay=0.5, delay_s=(0.0, 0.05)) if seed else None, trace=False)
+@pytest.mark.campaign(size=2)
+def test_beliefs_are_the_same_to_the_last_bit_whatever_comes_first(seeds: Seeds) -> None:
+    def beliefs(sim: Simulation) -> set[tuple[object, ...]]:
         network = Network(sim, Inference, "abcd")
         for one, other in ("ab", "bc", "cd", "bd"):
             network.upsert(one, "wire", (other, 1))
@@ -57,8 +57,12 @@ def test_beliefs_are_the_same_to_the_last_bit_whatever_comes_first() -> None:
         for node in "abcd":
             network.upsert(node, "factor", *((node, str(i), ("x", "y"), (reading(draw), reading(draw))) for i in range(3)))
         sim.run(for_s=3)
-        found.add(frozenset(tuple(belief) for node in sim for belief in node.belief))
-    assert [len(beliefs) for beliefs in found] == [8]
+        return {tuple(belief) for node in sim for belief in node.belief}
+
+    without_delays = beliefs(Simulation(trace=False))
+    assert len(without_delays) == 8
+    for seed in seeds:
+        assert beliefs(Simulation(seed, faults=Faults(delay=0.5, delay_s=(0.0, 0.05)), trace=False)) == without_delays
 
 
 def test_a_doubt_says_what_is_wrong_with_the_factors() -> None:

@@ -15,6 +15,7 @@ import pytest
 from bloompy import std
 from bloompy.errors import CounterexampleFound
 from bloompy.sim.exploring import Model, View
+from tests.campaigns.seeds import Seeds
 from tests.mutants.table import rows_of
 
 HOLDERS = ("ann", "bob")
@@ -107,21 +108,28 @@ def takeover(programs: Any, within_s: float = 2, delay_s: float = 0, term_s: flo
     return model
 
 
-@pytest.mark.parametrize(
-    "make_model",
-    [
-        pytest.param(growing_tokens, id="any delay"),
-        pytest.param(takeover, id="takeover"),
-        pytest.param(skewed_clocks, id="skewed clocks", marks=pytest.mark.slow),
-        pytest.param(release, id="release", marks=pytest.mark.slow),
-        pytest.param(partial(release, crashes=True), id="release and restart", marks=pytest.mark.slow),
-        pytest.param(partial(any_delay, until_s=4, renew_s=1.0), id="any delay, two terms", marks=pytest.mark.slow),
-        pytest.param(partial(skewed_clocks, until_s=5, renew_s=2.0), id="skewed clocks, renewals", marks=pytest.mark.slow),
-        pytest.param(partial(takeover, within_s=6, delay_s=1, term_s=3.0, until_s=12), id="takeover, delays", marks=pytest.mark.slow),
-    ],
-)
+@pytest.mark.parametrize("make_model", [growing_tokens, takeover], ids=["any delay", "takeover"])
 def test_leases_keep_their_guarantees(make_model: Callable[[Any], Model]) -> None:
     make_model(std).explore().raise_if_failed()
+
+
+LARGE_MODELS: dict[str, Callable[[Any], Model]] = {
+    "skewed clocks": skewed_clocks,
+    "takeover, delays": partial(takeover, within_s=6, delay_s=1, term_s=3.0, until_s=12),
+    "release": release,
+    "release and restart": partial(release, crashes=True),
+    "skewed clocks, renewals": partial(skewed_clocks, until_s=5, renew_s=2.0),
+    "any delay, two terms": partial(any_delay, until_s=4, renew_s=1.0),
+}
+"""The models that take seconds or more to search, from the smallest to the largest."""
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=5)
+def test_leases_keep_their_guarantees_in_large_models(seeds: Seeds) -> None:
+    for name in seeds.cases(list(LARGE_MODELS)):
+        print(name)
+        LARGE_MODELS[name](std).explore().raise_if_failed()
 
 
 def test_two_nodes_hold_the_lease_if_clocks_differ_by_more_than_the_margin_allows() -> None:

@@ -11,8 +11,9 @@ import pytest
 
 from bloompy import std
 from bloompy.sim import Faults
-from bloompy.sim.search.campaign import campaign
+from tests.campaigns.seeds import Seeds
 from tests.std import scenarios as say
+from tests.std.under_faults import check_under_faults
 
 MIX = Faults.mix(crashes=2)
 LATE = Faults.mix(drop=0.2, duplicate=0.2, delay=0.5, delay_s=(0.0, 1.0), crashes=2)
@@ -33,28 +34,41 @@ PROMISES = {
     "versioned store, quorums": (partial(say.no_lost_write, store=std.VersionedStore, write_copies=2, read_copies=2), 8, MIX),
     "cart": (partial(say.same_receipts, cart=std.DisorderlyCart), 12, MIX),
 }
-FOR_LONG: dict[str, tuple[int, dict[str, int]]] = {
-    "reliable delivery": (100, {"count": 20}),
-    "FIFO delivery": (100, {"count": 20}),
-    "causal delivery": (100, {"count": 20}),
-    "reliable multicast": (60, {"count": 10}),
-    "total order": (60, {"count": 10}),
-    "key-value server": (150, {"operations": 12}),
-    "replicated store": (200, {"count": 30}),
-    "versioned store": (200, {"rounds": 8}),
-    "versioned store, quorums": (200, {"rounds": 8}),
-    "cart": (300, {}),
+"""For each promise: its scenario, the number of runs in CI, and its faults."""
+
+LONGER: dict[str, dict[str, int]] = {
+    "reliable delivery": {"count": 20},
+    "FIFO delivery": {"count": 20},
+    "causal delivery": {"count": 20},
+    "reliable multicast": {"count": 10},
+    "total order": {"count": 10},
+    "key-value server": {"operations": 12},
+    "replicated store": {"count": 30},
+    "versioned store": {"rounds": 8},
+    "versioned store, quorums": {"rounds": 8},
+    "cart": {},
 }
+"""The arguments that make a scenario long enough for many crashes and partitions."""
+
+QUICK = ("reliable delivery", "FIFO delivery", "reliable multicast", "Lamport clock", "replicated store", "cart")
 
 
-@pytest.mark.parametrize("promise", PROMISES)
-def test_it_is_kept_under_faults(promise: str) -> None:
-    scenario, runs, faults = PROMISES[promise]
-    campaign(scenario, runs=runs, faults=faults).check()
+def with_marks(promise: str) -> object:
+    """Return the promise as a parameter that has its own number of runs."""
+    _, runs, _ = PROMISES[promise]
+    size = pytest.mark.campaign(size=runs)
+    return pytest.param(promise, marks=[size] if promise in QUICK else [size, pytest.mark.slow])
+
+
+@pytest.mark.parametrize("promise", [with_marks(promise) for promise in PROMISES])
+def test_it_is_kept_under_faults(promise: str, seeds: Seeds) -> None:
+    scenario, _, faults = PROMISES[promise]
+    check_under_faults(scenario, faults, seeds)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("promise", FOR_LONG)
-def test_it_is_kept_for_long(promise: str) -> None:
-    runs, options = FOR_LONG[promise]
-    campaign(partial(PROMISES[promise][0], **options), runs=runs, faults=LONG, first_seed=1_000).check()
+@pytest.mark.campaign(size=5)
+@pytest.mark.parametrize("promise", LONGER)
+def test_it_is_kept_in_long_runs_with_many_crashes_and_disk_errors(promise: str, seeds: Seeds) -> None:
+    scenario, _, _ = PROMISES[promise]
+    check_under_faults(partial(scenario, **LONGER[promise]), LONG, seeds)

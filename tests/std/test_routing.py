@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from random import Random
 
 import anyio
@@ -11,18 +12,26 @@ from bloompy import Node
 from bloompy.errors import InvariantViolation, ParameterError
 from bloompy.sim import Faults, Simulation
 from bloompy.std import Routing
-from bloompy.testing import check_global, together
+from bloompy.testing import together
 from bloompy.testing.networks import Network, links
+from tests.campaigns.seeds import Seeds
 from tests.runtime.waiting import until
+from tests.std.under_faults import check_random_networks
 
 from .graphs import NAMES, arrives, distances, longest, random_graph
 
 FAULTS = Faults.mix(drop=0.1, crashes=2, partitions=2)
 
 
-def test_routes_are_those_of_dijkstra_and_arrive() -> None:
+@pytest.mark.campaign(size=2)
+def test_routes_are_those_of_dijkstra_and_arrive(seeds: Seeds) -> None:
     """Also over rings of links without cost."""
-    one, random = together(Routing)(), Random(1)
+    for seed in seeds:
+        check_routes_of_growing_graphs(Random(seed))
+
+
+def check_routes_of_growing_graphs(random: Random) -> None:
+    one = together(Routing)()
     for size in (1, 2, 3, 5, 9, 9, 9, 9, 9, 9):
         names = NAMES[:size]
         graph = random_graph(random, names, random.randint(0, 2 * size), most=random.choice([0, 1, 5]))
@@ -36,18 +45,31 @@ def test_routes_are_those_of_dijkstra_and_arrive() -> None:
         assert all(arrives({ends: row.hop for ends, row in found.items()}, *ends) for ends in found)
 
 
-def test_nodes_come_to_the_routes_of_one_place() -> None:
-    check_global(Routing, links("wire", changes=4), nodes=5, runs=6, faults=FAULTS)
+@pytest.mark.slow
+@pytest.mark.campaign(size=8)
+def test_nodes_come_to_the_routes_of_one_place(seeds: Seeds) -> None:
+    check_random_networks(Routing, links("wire"), FAULTS, seeds, nodes=7)
+
+
+PACE_DELAYS = 3
+"""After a deletion, a node holds back new routes for `pace_s`, which is as long as this many message delays."""
 
 
 @pytest.mark.slow
-def test_nodes_come_to_the_routes_of_one_place_in_1000_networks() -> None:
-    check_global(Routing, links("wire"), nodes=7, runs=1000, faults=FAULTS)
+@pytest.mark.campaign(size=2)
+def test_a_change_is_known_everywhere_after_few_message_delays(seeds: Seeds) -> None:
+    """A new or cheaper link: twice as many as the longest of the cheapest ways has links. After a cut, the old routes must go first."""
+    for seed in seeds:
+        check_delays_of_changes(Random(seed), delays_after_cut=lambda nodes, most_links: nodes + PACE_DELAYS + 2 * most_links)
 
 
-def test_a_change_is_known_everywhere_after_few_message_delays() -> None:
-    """A new or cheaper link: twice as many as the longest of the cheapest ways has links. Links cut: as many as there are nodes."""
-    names, random = [f"n{i}" for i in range(8)], Random(3)
+@pytest.mark.slow
+def test_a_usual_cut_is_known_after_as_many_message_delays_as_there_are_nodes() -> None:
+    check_delays_of_changes(Random(3), delays_after_cut=lambda nodes, most_links: nodes)
+
+
+def check_delays_of_changes(random: Random, delays_after_cut: Callable[[int, int], int]) -> None:
+    names = [f"n{i}" for i in range(8)]
     graph = random_graph(random, names, 10, most=9) | {ends: 9 for i in range(7) for ends in ((names[i], names[i + 1]), (names[i + 1], names[i]))}
     sim = Simulation()
     network = Network(sim, Routing, names, beat_s=1e6, ttl_s=1e7)
@@ -73,7 +95,7 @@ def test_a_change_is_known_everywhere_after_few_message_delays() -> None:
         network.run(for_s=2 * longest(graph, names) * 0.001 + 0.0005)
         assert right()
         change(one, other, None)
-        network.run(for_s=len(names) * 0.001 + 0.0005)
+        network.run(for_s=delays_after_cut(len(names), longest(graph, names)) * 0.001 + 0.0005)
         assert right()
         change(one, other, 1)
         network.run(for_s=(2 + 2 * longest(graph, names)) * 0.001 + 0.0005)  # first, the two greet each other
@@ -81,7 +103,7 @@ def test_a_change_is_known_everywhere_after_few_message_delays() -> None:
     lost = "n5"
     for other in [to for node, to in graph if node == lost]:
         change(lost, other, None)
-    network.run(for_s=len(names) * 0.001 + 0.0005)
+    network.run(for_s=delays_after_cut(len(names), longest(graph, names)) * 0.001 + 0.0005)
     assert right()
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -13,5 +14,6 @@ STORIES = {f"{path.stem}: {title}": lines for path in sorted(Path(__file__).pare
 
 
 @pytest.mark.parametrize("story", STORIES)
-def test_story(story: str) -> None:
-    live(STORIES[story], begin)
+@pytest.mark.parametrize("evaluator", ["codegen", pytest.param("naive", marks=pytest.mark.slow)])
+def test_story(story: str, evaluator: str) -> None:
+    live(STORIES[story], partial(begin, evaluator=evaluator))

@@ -1,4 +1,4 @@
-"""System R's search against trying all orders. More seeds: `python -m pytest -m slow tests/std/test_system_r.py`."""
+"""System R's search against trying all orders."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from bloompy import Bloom, exec_source, rule, scratch, table
 from bloompy.errors import UsageError
 from bloompy.stages import staged
 from bloompy.std import SystemR, join_orders
+from tests.campaigns.seeds import Seeds
 
 TABLES, COLUMNS = ("t0", "t1", "t2", "t3"), ("a", "b")
 
@@ -51,10 +52,14 @@ class Query:
         return True
 
 
-@pytest.mark.parametrize("products", [False, True])
-@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 20))])
-def test_it_finds_the_cheapest_of_all_orders(seed: int, products: bool) -> None:
-    draw = random.Random(seed)
+@pytest.mark.campaign(size=1)
+@pytest.mark.parametrize("products", [False, pytest.param(True, marks=pytest.mark.slow)])
+def test_it_finds_the_cheapest_of_all_orders(products: bool, seeds: Seeds) -> None:
+    for seed in seeds:
+        check_random_queries(random.Random(seed), products)
+
+
+def check_random_queries(draw: random.Random, products: bool) -> None:
     rows = {name: draw.choice([1, 3, 40, 1000]) for name in TABLES}
     values = {(name, column): draw.randint(1, rows[name]) for name in TABLES for column in COLUMNS if draw.random() < 0.8}
     queries = [Query(draw, rows, values) for _ in range(12)]

@@ -9,16 +9,24 @@ import pytest
 
 from bloompy.sim import Faults
 from bloompy.std import Trees
-from bloompy.testing import check_global, together
+from bloompy.testing import together
 from bloompy.testing.networks import Network, links
+from tests.campaigns.seeds import Seeds
+from tests.std.under_faults import check_random_networks
 
 from .graphs import NAMES, distances, is_tree, random_graph
 
 FAULTS = Faults.mix(drop=0.1, crashes=2, partitions=2)
 
 
-def test_trees_of_random_graphs() -> None:
-    one, random = together(Trees)(), Random(2)
+@pytest.mark.campaign(size=1, regressions=[2])
+def test_trees_of_random_graphs(seeds: Seeds) -> None:
+    for seed in seeds:
+        check_trees_of_growing_graphs(Random(seed))
+
+
+def check_trees_of_growing_graphs(random: Random) -> None:
+    one = together(Trees)()
     for size in (1, 2, 3, 5, 9, 9, 9, 9, 9, 9):
         names = NAMES[:size]
         graph = random_graph(random, names, random.randint(0, 2 * size), most=random.choice([0, 1, 5]))
@@ -57,10 +65,7 @@ def changes(network: Network) -> None:
     links("wire", changes=4)(network)
 
 
-def test_nodes_come_to_the_trees_of_one_place() -> None:
-    check_global(Trees, changes, nodes=5, runs=5, faults=FAULTS)
-
-
 @pytest.mark.slow
-def test_nodes_come_to_the_trees_of_one_place_in_1000_networks() -> None:
-    check_global(Trees, changes, nodes=7, runs=1000, faults=FAULTS)
+@pytest.mark.campaign(size=8)
+def test_nodes_come_to_the_trees_of_one_place(seeds: Seeds) -> None:
+    check_random_networks(Trees, changes, FAULTS, seeds, nodes=7)

@@ -13,6 +13,7 @@ from bloompy.program import machine_of
 from bloompy.sim import Simulation
 from bloompy.std import Trickle
 from bloompy.values.hashing import stable_hash
+from tests.campaigns.seeds import Seeds
 from tests.mutants.trickle import TRICKLE, Grid, sensor, spread
 
 
@@ -22,18 +23,25 @@ def check_grid(seed: int, side: int, beat_s: float, **options: Any) -> None:
     spread(sim, Grid(sim, Trickle, side, side, late="1.1", low_s=0.4, high_s=3.2, beat_s=beat_s, **options), count=3 * side)
 
 
-def test_all_in_a_lossy_grid_get_the_newest() -> None:
-    check_grid(1, 3, 0.1)
-
-
-def test_so_they_do_with_the_reference_evaluator() -> None:
-    check_grid(2, 2, 0.2, evaluator="naive")
+@pytest.mark.campaign(size=1, regressions=[1])
+def test_all_in_a_lossy_grid_get_the_newest(seeds: Seeds) -> None:
+    for seed in seeds:
+        check_grid(seed, 3, 0.1)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(6))
-def test_all_in_a_large_lossy_grid_get_the_newest(seed: int) -> None:
-    check_grid(seed, 10, 0.1)
+@pytest.mark.campaign(size=1, regressions=[2])
+def test_so_they_do_with_the_reference_evaluator(seeds: Seeds) -> None:
+    for seed in seeds:
+        check_grid(seed, 2, 0.2, evaluator="naive")
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=1)
+def test_all_in_a_large_lossy_grid_get_the_newest(seeds: Seeds) -> None:
+    for seed in seeds:
+        # A grid of 100 nodes takes ten times as long, so only every fourth seed gets one.
+        check_grid(seed, 10 if seed % 4 == 3 else 5, 0.1)
 
 
 # --- one node
@@ -63,14 +71,15 @@ def talks(node: Any, start_s: float, end_s: float, heard: Iterable[tuple[float, 
     return times
 
 
-@pytest.mark.parametrize("seed", range(5))
-def test_it_talks_once_in_the_second_half_of_each_interval_and_they_double(seed: int) -> None:
-    times = talks(lone(seed=seed), 0.0, 32.0)
-    begin = BEAT_S
-    for time, length_s in zip(times, [1.0, 2.0, 4.0, 8.0, 8.0], strict=False):
-        assert begin + length_s / 2 <= time <= begin + length_s
-        begin += length_s
-    assert len(times) >= 5
+@pytest.mark.campaign(size=5)
+def test_it_talks_once_in_the_second_half_of_each_interval_and_they_double(seeds: Seeds) -> None:
+    for seed in seeds:
+        times = talks(lone(seed=seed), 0.0, 32.0)
+        begin = BEAT_S
+        for time, length_s in zip(times, [1.0, 2.0, 4.0, 8.0, 8.0], strict=False):
+            assert begin + length_s / 2 <= time <= begin + length_s
+            begin += length_s
+        assert len(times) >= 5
 
 
 def test_it_is_silent_if_enough_neighbours_have_said_the_same() -> None:

@@ -531,6 +531,7 @@ def test_it():
 """
 
 
+@pytest.mark.slow
 def test_pytest_and_hypothesis_load_nothing_of_the_language_and_know_row_classes_all_the_same(tmp_path):
     path = tmp_path / "test_it.py"
     path.write_text(LIGHT)

@@ -67,26 +67,31 @@ def compare(monkeypatch, seed, max_states, **kind):
 KINDS = {"untimed": {}, "steps": {"extras": True}, "timed": {"timed": True, "extras": True}}
 
 
-@pytest.mark.parametrize(("kind", "seeds"), [("untimed", range(20)), ("steps", range(20, 30)), ("timed", range(20))])
+@pytest.mark.slow
+@pytest.mark.campaign(size=20)
+@pytest.mark.parametrize("kind", KINDS)
 def test_random_clusters(monkeypatch, kind, seeds):
-    endings = Counter(compare(monkeypatch, seed, 150, **KINDS[kind]) for seed in seeds)
-    assert endings["refused"] < len(seeds) / 4
+    endings = Counter(compare(monkeypatch, seed, 600, **KINDS[kind]) for seed in seeds)
+    if seeds.are_fixed:
+        assert min(endings["failed"], endings["complete"], endings["limit"]) > seeds.size / 20 > endings["refused"], endings
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("kind", "count"), [("untimed", 2000), ("steps", 300), ("timed", 700)])
-def test_many_random_clusters(monkeypatch, kind, count):
-    endings = Counter(compare(monkeypatch, seed, 600, **KINDS[kind]) for seed in range(count))
-    print(endings)
-    assert min(endings["failed"], endings["complete"], endings["limit"]) > count / 20 > endings["refused"]
-
-
-@pytest.mark.parametrize("seed", range(0, 30, 6))
-def test_both_evaluators_agree_when_time_passes(seed):
+@pytest.mark.campaign(size=5)
+def test_both_evaluators_agree_when_time_passes(seeds):
     """The search runs one machine at many times, backwards too. The reference evaluator has no index that could mind."""
-    results = [random_cluster(seed, timed=True, evaluator=evaluator).explore(max_states=120, walks=0) for evaluator in ("codegen", "naive")]
-    assert len({frozenset(view.content() for view in result.views()) for result in results if result.complete}) < 2
-    assert len({(result.states, result.complete, result.counterexample is None) for result in results}) == 1
+
+    def explore(seed, evaluator):
+        try:
+            result = random_cluster(seed, timed=True, evaluator=evaluator).explore(max_states=120, walks=0)
+        except UsageError:  # An atomic node never finishes its work, or time cannot pass.
+            assert not seeds.are_fixed
+            return "refused"
+        contents = {view.content() for view in result.views()} if result.complete else None
+        return result.states, result.complete, result.counterexample is None, contents
+
+    for seed in seeds:
+        assert explore(seed, "codegen") == explore(seed, "naive")
 
 
 def test_numpy_finds_the_same_states_in_the_same_order_when_codes_get_longer(monkeypatch):
@@ -100,16 +105,21 @@ def test_numpy_finds_the_same_states_in_the_same_order_when_codes_get_longer(mon
     assert with_numpy._all._packing.bit_count > 64
 
 
+@pytest.mark.campaign(size=1)
 @pytest.mark.parametrize("is_crowded", [False, True])
 @pytest.mark.parametrize("word_count", [1, 3])
-def test_the_table_of_codes_behaves_like_a_dictionary(monkeypatch, word_count, is_crowded):
+def test_the_table_of_codes_behaves_like_a_dictionary(monkeypatch, word_count, is_crowded, seeds):
     pytest.importorskip("numpy")
     if is_crowded:  # The table then fills up as a large one does, and even further.
         monkeypatch.setattr("bloompy.sim.exploring.search.numpy_code_table._SPARSE_TABLE_SLOTS", 0)
         monkeypatch.setattr("bloompy.sim.exploring.search.numpy_code_table._MAX_LOAD", 1.0)
+    for seed in seeds:
+        compare_code_table_with_dictionary(Random(seed), word_count)
+
+
+def compare_code_table_with_dictionary(random, word_count):
     from bloompy.sim.exploring.search.numpy_code_table import CodeTable, select, to_words
 
-    random = Random(word_count)
     table, numbers = CodeTable(word_count), {}
     for _ in range(12):
         # These codes differ in few bits, as the codes of states do.
@@ -124,25 +134,28 @@ def test_the_table_of_codes_behaves_like_a_dictionary(monkeypatch, word_count, i
             numbers.setdefault(code, len(numbers) + 1)
 
 
-def test_the_compact_list_of_parents_behaves_like_a_list():
+@pytest.mark.campaign(size=1)
+def test_the_compact_list_of_parents_behaves_like_a_list(seeds):
     np = pytest.importorskip("numpy")
     from bloompy.sim.exploring.search.numpy_parent_list import ParentList
 
-    random = Random(0)
-    expected = [-1, -1, 0]
-    parents = ParentList(expected.copy())
-    for count in [0, 1, 7, 8, 9, 0, 300, 1]:
-        begin = len(expected)
-        for _ in range(count):
-            expected.append(expected[-1] + random.choice([0, 0, 1, 2, 100]))
-        parents.extend(np.array(expected[begin:], np.intp))
-    expected.append(expected[-1])
-    parents.append(expected[-1])
-    assert [parents[index] for index in range(len(parents))] == expected
-    with pytest.raises(IndexError):
-        parents[len(expected)]
+    for seed in seeds:
+        random = Random(seed)
+        expected = [-1, -1, 0]
+        parents = ParentList(expected.copy())
+        for count in [0, 1, 7, 8, 9, 0, 300, 1]:
+            begin = len(expected)
+            for _ in range(count):
+                expected.append(expected[-1] + random.choice([0, 0, 1, 2, 100]))
+            parents.extend(np.array(expected[begin:], np.intp))
+        expected.append(expected[-1])
+        parents.append(expected[-1])
+        assert [parents[index] for index in range(len(parents))] == expected
+        with pytest.raises(IndexError):
+            parents[len(expected)]
 
 
+@pytest.mark.slow
 def test_a_search_of_small_programs_loads_neither_asyncio_nor_openssl():
     """Together they take 8 MB, as much as 300,000 states."""
     script = """
@@ -155,6 +168,7 @@ print(sorted({"asyncio", "hashlib", "ssl"} & set(sys.modules) - before))
     assert subprocess.run([sys.executable, "-c", script], cwd=ROOT, capture_output=True, check=True, text=True).stdout == "[]\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("seed", "states", "transitions"), [(1592, 415, 1182), (1745, 408, 1314), (1901, 600, 1943)])
 def test_the_messages_of_one_tick_keep_the_order_that_earlier_releases_gave_them(seed, states, transitions):
     """These "fifo" clusters send several rows in one tick. Their counts come from the search that replayed every machine."""
@@ -162,6 +176,7 @@ def test_the_messages_of_one_tick_keep_the_order_that_earlier_releases_gave_them
     assert (result.states, result.transitions) == (states, transitions)
 
 
+@pytest.mark.slow
 def test_the_result_does_not_depend_on_the_hash_seed():
     script = """
 from tests.sim.exploring.models.paxos import Forgetful, paxos

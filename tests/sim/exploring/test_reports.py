@@ -183,10 +183,13 @@ def check_random_clusters(seeds, timed, path):
     return count
 
 
+@pytest.mark.slow
+@pytest.mark.campaign(size=15)
 @pytest.mark.parametrize("timed", [False, True])
-@pytest.mark.parametrize("seeds", [range(6), pytest.param(range(6, 200), marks=pytest.mark.slow)])
-def test_random_clusters(seeds, timed, tmp_path):
-    assert check_random_clusters(seeds, timed, tmp_path / "run.html") >= len(seeds) / 10
+def test_random_clusters(timed, tmp_path, seeds):
+    count = check_random_clusters(seeds, timed, tmp_path / "run.html")
+    if seeds.are_fixed:
+        assert count >= seeds.size / 10
 
 
 def test_a_run_without_a_clock_shows_steps_and_no_seconds():
@@ -337,6 +340,7 @@ def test_a_simulation_rejects_the_token_of_a_model():
         plan_of(encode_token(GOOD))
 
 
+@pytest.mark.slow
 def test_a_search_loads_neither_reports_nor_pages():
     code = (
         "import sys\n"

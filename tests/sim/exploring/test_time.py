@@ -74,13 +74,12 @@ def compare_with_real_runs(seed, until_s):
     return True
 
 
-def test_a_model_has_exactly_the_states_of_a_real_node():
-    assert sum(compare_with_real_runs(seed, until_s=3) for seed in range(3)) >= 2
-
-
 @pytest.mark.slow
-def test_many_models_have_exactly_the_states_of_a_real_node():
-    assert sum(compare_with_real_runs(seed, until_s=4) for seed in range(100)) >= 60
+@pytest.mark.campaign(size=5)
+def test_a_model_has_exactly_the_states_of_a_real_node(seeds):
+    compared = sum(compare_with_real_runs(seed, until_s=4) for seed in seeds)
+    if seeds.are_fixed:
+        assert compared >= 0.6 * seeds.size
 
 
 # -- delays and clocks

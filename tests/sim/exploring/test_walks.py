@@ -43,16 +43,24 @@ def test_walks_change_no_count_of_a_complete_search(monkeypatch):
     assert len({(result.ok, result.states, result.transitions, result.depth, result.ends, result.ticks) for result in (walked, plain)}) == 1
 
 
+@pytest.mark.slow
+@pytest.mark.campaign(size=10)
 @pytest.mark.parametrize("timed", [False, True])
-def test_walks_find_only_true_failures_and_the_proved_depth_is_true(timed):
+def test_walks_find_only_true_failures_and_the_proved_depth_is_true(timed, seeds):
     failures = 0
-    for seed in range(10):
+    for seed in seeds:
         try:
             whole = random_cluster(seed, timed=timed).explore(max_states=300, walks=0)
         except UsageError:
             continue
         cut = random_cluster(seed, timed=timed).explore(max_states=12, walks=0)
-        walked = random_cluster(seed, timed=timed).explore(max_states=1, walks=3)
+        try:
+            walked = random_cluster(seed, timed=timed).explore(max_states=1, walks=3)
+        except UsageError:
+            # A walk goes further than a search that stopped early, and may meet an atomic node that never finishes its work.
+            if whole.complete and whole.counterexample is None:
+                raise
+            continue
         failures += walked.counterexample is not None
         if whole.complete and whole.counterexample is None:
             assert walked.counterexample is None, seed
@@ -60,7 +68,8 @@ def test_walks_find_only_true_failures_and_the_proved_depth_is_true(timed):
             # A failure of `at_end` is noticed one level later, so the search may report a failure that is one step longer.
             assert walked.counterexample is None or len(walked.counterexample) >= len(whole.counterexample) - 1, seed
             assert cut.proved_depth is None or cut.proved_depth < len(whole.counterexample), seed
-    assert failures > 0
+    if seeds.are_fixed:
+        assert failures > 0
 
 
 def test_an_incomplete_result_says_what_is_proved_and_what_is_only_tried():
@@ -88,7 +97,8 @@ def test_a_wrong_argument_is_named(options):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(5))
-def test_walks_find_forgetful_acceptors_before_the_search_does(seed):
-    """The breadth-first search alone needs 2.2 million states."""
-    assert paxos(3, acceptor=Forgetful).explore(max_states=2_000_000, seed=seed).counterexample is not None
+@pytest.mark.campaign(size=1)
+def test_walks_find_forgetful_acceptors_before_the_search_does(seeds):
+    """The breadth-first search alone needs 2.2 million states. Walks need luck, so only these five seeds must succeed."""
+    for seed in seeds.cases(range(5)):
+        assert paxos(3, acceptor=Forgetful).explore(max_states=2_000_000, seed=seed).counterexample is not None

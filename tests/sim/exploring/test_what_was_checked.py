@@ -234,6 +234,7 @@ def test_a_doubtful_property_warns_unless_that_is_allowed(make, method, name, wo
     assert doubts(then(make(), method, "p", lambda view: True, allow=name)) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("query", "times", "clock"), [
     ("(1, self.now) for _ in self.beat", 4, "1 s for each firing"),
     ("(1, self.now) for _ in self.beat", None, "stands still"),

@@ -18,7 +18,7 @@ from tests.sim.lineage.scenarios import broadcast, leading
 
 
 def cases(some: list[Case]) -> list[Any]:
-    """Those that take seconds run with `-m slow`."""
+    """Return the cases as parameters. Those that take seconds are marked as slow."""
     return [pytest.param(case, id=case.name, marks=[pytest.mark.slow] * (case.takes_s > 0)) for case in some]
 
 

@@ -25,34 +25,39 @@ def simulated(seed: int, faults: Faults | None) -> Simulation:
     return sim
 
 
-@pytest.fixture(scope="module")
-def sims() -> list[Simulation]:
-    return [simulated(seed, Faults.mix(crashes=3)) for seed in range(4)]
+@pytest.mark.campaign(size=4)
+def test_replayed_ticks_are_those_that_happened_and_every_row_leads_back_to_its_input(seeds):
+    events = []
+    for seed in seeds:
+        sim = simulated(seed, Faults.mix(crashes=3))
+        assert_replayed_ticks_are_those_that_happened(sim)
+        assert_every_row_leads_back_to_its_input(sim)
+        if seeds.are_fixed:
+            events += sim.trace
+    if seeds.are_fixed:
+        counts = Counter(event.kind for event in events)
+        assert min(counts[kind] for kind in ("crash", "restart", "drop", "duplicate")) > 3
+        assert any(event.kind == "crash" and event.stored < event.step for event in events), "some ticks are lost"
 
 
-def test_replayed_ticks_are_those_that_happened(sims):
-    for sim in sims:
-        cluster = cluster_of(sim)
-        for (node, incarnation), run in cluster.runs.items():
-            replay = cluster.prover(node, incarnation).replay
-            for number, tick in enumerate(run.ticks, 1):
-                again = replay.tick(number)
-                assert dict(again.sent) == dict(tick.sent)
-                for told, happened in ((again.inserted, tick.inserted), (again.deleted, tick.deleted)):
-                    assert {name: set(rows) for name, rows in told.items()} == {name: set(rows) for name, rows in happened.items()}
-    counts = Counter(event.kind for sim in sims for event in sim.trace)
-    assert min(counts[kind] for kind in ("crash", "restart", "drop", "duplicate")) > 3
-    assert any(event.kind == "crash" and event.stored < event.step for sim in sims for event in sim.trace), "some ticks are lost"
+def assert_replayed_ticks_are_those_that_happened(sim):
+    cluster = cluster_of(sim)
+    for (node, incarnation), run in cluster.runs.items():
+        replay = cluster.prover(node, incarnation).replay
+        for number, tick in enumerate(run.ticks, 1):
+            again = replay.tick(number)
+            assert dict(again.sent) == dict(tick.sent)
+            for told, happened in ((again.inserted, tick.inserted), (again.deleted, tick.deleted)):
+                assert {name: set(rows) for name, rows in told.items()} == {name: set(rows) for name, rows in happened.items()}
 
 
-def test_every_row_at_the_end_leads_back_to_its_input(sims):
-    for sim in sims:
-        for node in sim.up:
-            for row in node.log:
-                found = sim.why(node.address, "log", row)
-                reached = {fact.collection for fact in found.inputs}
-                assert {"said"} <= reached <= {"said", "member", "again"}, str(found)
-                assert all(message.delivered >= message.sent for message in found.messages)
+def assert_every_row_leads_back_to_its_input(sim):
+    for node in sim.up:
+        for row in node.log:
+            found = sim.why(node.address, "log", row)
+            reached = {fact.collection for fact in found.inputs}
+            assert {"said"} <= reached <= {"said", "member", "again"}, str(found)
+            assert all(message.delivered >= message.sent for message in found.messages)
 
 
 def test_the_trace_is_followed_as_it_grows():

@@ -32,18 +32,12 @@ def compared(seed: int, crashes: int, most: int) -> LineageResult | None:
     return found
 
 
-@pytest.mark.parametrize("crashes", [0, 1])
-def test_a_verdict_is_what_trying_everything_gives(crashes):
-    found = [one for seed in range(4) if (one := compared(seed, crashes, 60)) is not None]
-    assert {(one.complete, one.found) for one in found} >= {(True, False), (False, True)}
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("first", range(100, 700, 50))
-def test_verdicts_of_many_drawn_protocols(first):
-    for seed in range(first, first + 50):
-        for crashes in (0, 1, 2):
-            compared(seed, crashes, 2_000)
+@pytest.mark.campaign(size=4)
+@pytest.mark.parametrize("crashes", [0, pytest.param(1, marks=pytest.mark.slow), pytest.param(2, marks=pytest.mark.slow)])
+def test_a_verdict_is_what_trying_everything_gives(crashes, seeds):
+    results = [compared(seed, crashes, 2_000) for seed in seeds]
+    if seeds.are_fixed and crashes < 2:
+        assert {(result.complete, result.found) for result in results if result is not None} >= {(True, False), (False, True)}
 
 
 def test_without_a_proof_nothing_is_called_complete():

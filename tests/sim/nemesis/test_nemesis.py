@@ -98,7 +98,7 @@ def with_faults_by_hand(sim):
     sim.run(for_s=2)
 
 
-def runs_of(test, faults, runs, **options):
+def runs_of(test, faults, runs, first_seed=0, **options):
     """The simulations of a campaign in which nothing fails."""
     found = []
 
@@ -106,7 +106,7 @@ def runs_of(test, faults, runs, **options):
         found.append(sim)
         test(sim)
 
-    campaign(kept, runs=runs, faults=faults, options=options).check(every_kind=False)
+    campaign(kept, runs=runs, first_seed=first_seed, faults=faults, options=options).check(every_kind=False)
     return found
 
 
@@ -131,15 +131,15 @@ def lengths(sim):
 EVERYTHING = Faults.mix(crashes=3, partitions=2, pauses=2, disk_errors=1, wipe=0.1, forever=0.1, corrupt=0.02, skew_s=0.3, drift=0.05)
 
 
-@pytest.mark.parametrize("runs", [12, pytest.param(600, marks=pytest.mark.slow)])
+@pytest.mark.campaign(size=11)
 @pytest.mark.parametrize("test", [with_a_goal, by_waiting, with_faults_by_hand])
-def test_every_run_repeats_exactly_from_its_schedule(test, runs):
+def test_every_run_repeats_exactly_from_its_schedule(test, seeds):
     def events(sim):
         """A pause or a duplicate that comes to its end early has been announced with its planned length."""
         return [re.sub(r"(pauses for|again) [0-9.]+ s", r"\1", str(event)) for event in sim.trace]
 
     faults = evolve(EVERYTHING, wipe=0) if test is with_a_goal else EVERYTHING
-    for sim in runs_of(test, faults, runs, trace=True):
+    for sim in runs_of(test, faults, 1 + seeds.size, seeds.first, trace=True):  # the first run has no faults
         again = run_once(test, seed=sim.seed, schedule=Schedule.decode(sim.schedule.encode()))
         assert events(again.sim) == events(sim), f"seed {sim.seed}"
 
@@ -155,6 +155,7 @@ def usual():
     return runs_of(with_a_goal, Faults.mix(), 200, trace=True)
 
 
+@pytest.mark.slow
 def test_faults_fall_over_the_whole_run(usual):
     crashes = [time for sim in usual for time in starts_of(sim, "crash")]
     partitions = [one.start for sim in usual for one in sim.trace.partitions]
@@ -164,6 +165,7 @@ def test_faults_fall_over_the_whole_run(usual):
         assert max(by_second.values()) < len(times) / 2
 
 
+@pytest.mark.slow
 def test_runs_use_nearly_all_faults_that_they_may_have(usual):
     for kind in ("crash", "pause", "partition"):
         counts = [sim.counts[kind] for sim in usual[1:]]
@@ -181,6 +183,7 @@ def test_a_few_runs_have_every_kind_of_fault(first_seed):
     assert campaign(test, runs=4, first_seed=first_seed, faults=Faults.mix(drop=0.001)).never_injected == ()
 
 
+@pytest.mark.slow
 def test_crashes_prefer_rare_moments_to_heartbeats(usual):
     def is_routine(event):
         return set(event.batch.events) <= {"beat", "alive"} and "copy" not in event.tick.sent
@@ -192,19 +195,23 @@ def test_crashes_prefer_rare_moments_to_heartbeats(usual):
     assert sum(at_rare_times) > 0.5 * len(at_rare_times)
 
 
+@pytest.mark.slow
 def test_the_usual_mix_has_faults_that_outlast_the_timeout_of_the_program(usual):
     assert {kind for sim in usual for kind, seconds in lengths(sim) if seconds > Store().suspect_s} >= {"delay", "partition"}
 
 
+@pytest.mark.slow
 def test_no_fault_goes_on_after_the_test_has_ended_the_faults(usual):
     assert max(sim.overhang_s for sim in usual if sim.order == "latency") <= 0.051  # a frame within its range may be in flight
 
 
-def test_ranges_that_the_test_gives_are_strict():
+@pytest.mark.campaign(size=24)
+def test_ranges_that_the_test_gives_are_strict(seeds):
     ranges = {"crash": (0.2, 0.4), "pause": (0.1, 0.3), "partition": (0.5, 0.6), "delay": (0.01, 0.02)}
     faults = Faults.mix(crashes=2, down_s=ranges["crash"], pause_s=ranges["pause"], partition_s=ranges["partition"], delay_s=ranges["delay"])
-    found = [one for sim in runs_of(by_the_clock, faults, 25) for one in lengths(sim)]
-    assert {kind for kind, _ in found} == set(ranges)
+    found = [one for sim in runs_of(by_the_clock, faults, 1 + seeds.size, seeds.first) for one in lengths(sim)]
+    if seeds.are_fixed:
+        assert {kind for kind, _ in found} == set(ranges)
     assert [(kind, seconds) for kind, seconds in found if not ranges[kind][0] <= seconds <= ranges[kind][1] + 1e-5] == []
 
 
@@ -217,8 +224,9 @@ def test_only_the_usual_mix_has_a_long_tail():
         Faults(long_tail="down")
 
 
-def test_spared_nodes_and_the_end_of_the_faults():
-    for sim in runs_of(by_the_clock, evolve(EVERYTHING, spare="a", until_s=2.0), 25, trace=True):
+@pytest.mark.campaign(size=24)
+def test_spared_nodes_and_the_end_of_the_faults(seeds):
+    for sim in runs_of(by_the_clock, evolve(EVERYTHING, spare="a", until_s=2.0), 1 + seeds.size, seeds.first, trace=True):
         assert not [one for one in sim.schedule.decisions if one.kind in ("crash", "pause", "disk", "skew", "drift") and one.at[0] == "a"]
         began = [event.time for event in sim.trace if event.kind in ("crash", "stop") or "pauses for" in event.text or event.text == "lost"]
         assert max([*began, *(one.start for one in sim.trace.partitions)], default=0) <= 2.00001

@@ -23,8 +23,9 @@ def lacking(sim):
     return [node.address for node in sim if not node.up or (1,) not in node.log]
 
 
-def test_a_right_protocol_makes_progress_when_the_faults_end():
-    for seed in range(3):
+@pytest.mark.campaign(size=3)
+def test_a_right_protocol_makes_progress_when_the_faults_end(seeds):
+    for seed in seeds:
         sim = cluster(Kept, Faults.mix(drop=0.5, spare=["a"]), seed)
         sim["a"].said.insert((1,))
         sim.run(for_s=1)
@@ -67,8 +68,9 @@ def test_a_goal_may_be_an_assertion_or_just_say_no():
     assert must(sim, lambda: None, within_s=1.0) == must(sim, lambda: True, within_s=1.0) == 0.0
 
 
-def test_a_majority_may_be_enough():
-    for seed in range(5):
+@pytest.mark.campaign(size=5)
+def test_a_majority_may_be_enough(seeds):
+    for seed in seeds:
         sim = cluster(Kept, seed=seed)
         for node in list(sim):
             node.crash()

@@ -136,6 +136,7 @@ def test_a_guessed_share_stands_for_exactly_the_shares_that_hit_the_same_frames(
     assert [observed.acts_like(share) for share in (0.4, 0.41, 0.6, 0.61)] == [False, True, True, False]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("first_failing", [RARE_SEED, 104])
 def test_the_lowest_failing_seed_wins_with_the_same_token(first_failing: int) -> None:
     def test(sim: Simulation) -> None:
@@ -231,6 +232,7 @@ def test_a_rare_side_effect_happens_once_and_in_this_process(kind: str, tmp_path
     assert {"iterator": "cannot be seen", "file": "writes the file"}.get(kind, "changes an object") in result.why_one_process
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["list", "global", "class", "mock", "file"])
 def test_a_side_effect_that_no_run_has_does_not_stop_the_workers(kind: str, tmp_path: Path) -> None:
     step, _ = side_effects(tmp_path)[kind]
@@ -263,6 +265,7 @@ def test_a_side_effect_of_a_rule_is_noticed() -> None:
     assert (result.why_one_process, result.failure, heard) == ("a run changes an object that outlives it", None, [RARE_SEED])
 
 
+@pytest.mark.slow
 def test_a_mock_in_a_library_is_watched(monkeypatch: pytest.MonkeyPatch) -> None:
     with mock.patch("os.getlogin") as spy:
         assert any(patch is spy for patch in find_patches(SharedState(echoes, [])))
@@ -319,6 +322,7 @@ def test_a_skip_in_a_worker_skips_the_test() -> None:
 # -- processes that end
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fate", ["dies", "hangs"])
 def test_the_campaign_goes_on_without_a_worker_that(fate: str, monkeypatch: pytest.MonkeyPatch) -> None:
     parent = os.getpid()
@@ -377,6 +381,7 @@ campaign(test, processes=2)
 """
 
 
+@pytest.mark.slow
 def test_workers_exit_when_their_parent_is_killed() -> None:
     reader, writer = os.pipe()
     with subprocess.Popen([sys.executable, "-c", ENDLESS, str(writer)], pass_fds=[writer], cwd=ROOT) as parent, open(reader, "rb", 0) as pipe:
@@ -398,6 +403,7 @@ def test_a_short_campaign_does_not_fork(monkeypatch: pytest.MonkeyPatch) -> None
     assert "too short" in result.why_one_process
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("needed_gain", "reason"), [(1e9, "the other cores are busy"), (0, "")])
 def test_workers_stop_if_they_gain_too_little(needed_gain: float, reason: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(parallel_runs, "_WINDOW_S", 0.0)
@@ -468,13 +474,14 @@ def test_echoes(sim, tmp_path):
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("option", "expected"),
     [
         ("--bloompy-processes=2", "; in 2 processes"),
-        pytest.param("--bloompy-processes=1", "; in one process, because", marks=pytest.mark.slow),
-        pytest.param("--bloompy-coverage", "; in one process, because", marks=pytest.mark.slow),
-        pytest.param("--bloompy-processes=all", "'all' must be a whole number, 1 or more", marks=pytest.mark.slow),
+        ("--bloompy-processes=1", "; in one process, because"),
+        ("--bloompy-coverage", "; in one process, because"),
+        ("--bloompy-processes=all", "'all' must be a whole number, 1 or more"),
     ],
 )
 def test_the_options_of_pytest(option: str, expected: str, tmp_path: Path) -> None:

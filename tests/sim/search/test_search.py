@@ -182,14 +182,17 @@ def test_two_that_go_only_together_are_left_out_together():
     assert [one.at for one in shrink(test, run_once(test, schedule=schedule)).outcome.schedule.decisions] == [("c",)]
 
 
-def test_draws_and_operations_of_the_test_shrink():
+@pytest.mark.campaign(size=5)
+def test_draws_and_operations_of_the_test_shrink(seeds):
     def test(sim):
         numbers = [sim.integer(5, 1000) for _ in range(5)]
         done = list(sim.operations(20, lambda i: i))
         assert not (max(numbers) >= 300 and {7, 11} <= set(done))
 
-    for seed in range(5):
+    for seed in seeds:
         outcome = run_once(test, seed=seed)
+        if not outcome.failed and not seeds.are_fixed:  # All five numbers may be small.
+            continue
         assert outcome.failed
         shrunk = shrink(test, outcome).outcome
         assert [one.value for one in shrunk.schedule.decisions if one.kind == "draw"] == [295]

@@ -37,15 +37,17 @@ def run(seed, *, faults=FAULTS, program=Store, read="primary", operations=40, ke
     return sim, clients.history()
 
 
-def test_under_faults_a_right_store_is_linearizable():
+@pytest.mark.campaign(size=12)
+def test_under_faults_a_right_store_is_linearizable(seeds):
     unknown, injected = 0, set()
-    for seed in range(12):
+    for seed in seeds:
         sim, history = run(seed)
         unknown += sum(each.unknown for each in history)
         injected |= set(sim.counts)
         linearizable(history, models.key_value()).require()
-    assert unknown > 10
-    assert injected >= {"drop", "duplicate", "delay", "partition", "crash"}
+    if seeds.are_fixed:
+        assert unknown > 10
+        assert injected >= {"drop", "duplicate", "delay", "partition", "crash"}
 
 
 def test_stale_reads_of_a_replica_are_found():
@@ -56,10 +58,13 @@ def test_stale_reads_of_a_replica_are_found():
     assert "impossible answer: client" in str(found)
 
 
-def test_a_put_that_is_done_twice_is_found():
+@pytest.mark.campaign(size=8)
+def test_a_put_that_is_done_twice_is_found(seeds):
     faults = Faults(duplicate=0.3, delay_s=(0.0, 0.2))
-    assert all(linearizable(run(seed, faults=faults, keys="x")[1], models.key_value()) for seed in range(8))
-    assert not all(linearizable(run(seed, faults=faults, keys="x", program=Forgetful)[1], models.key_value()) for seed in range(8))
+    for seed in seeds:
+        assert linearizable(run(seed, faults=faults, keys="x")[1], models.key_value())
+    if seeds.are_fixed:
+        assert not all(linearizable(run(seed, faults=faults, keys="x", program=Forgetful)[1], models.key_value()) for seed in seeds)
 
 
 def test_what_a_server_refuses_has_failed():

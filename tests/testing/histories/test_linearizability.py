@@ -62,34 +62,35 @@ def check(history: History, model: Model) -> None:
         assert brute.linearizable(shorter, model)
 
 
-@pytest.mark.parametrize("operations", [5, pytest.param(6, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("name", MODELS)
 @small.HALF
 @small.ANY_HISTORY
-@given(data=st.data(), statuses=st.sampled_from(["ok ok ok ok info fail", "ok ok info info"]))
+@given(data=st.data(), statuses=st.sampled_from(["ok ok ok ok info fail", "ok ok info info"]), operations=st.integers(5, 6))
 def test_small_histories_are_judged_as_by_brute_force(name, data, statuses, operations):
     model, kinds = MODELS[name]
     check(data.draw(small.histories(kinds, operations=operations, statuses=statuses, processes=operations - 2)), model)
 
 
-@pytest.mark.parametrize("seed", range(2, 4))
+@pytest.mark.campaign(size=2)
 @pytest.mark.parametrize("keys", [1, 10])
-def test_long_histories_of_a_right_map_pass(keys, seed):
-    found = linearizable(of_map(200, keys, seed=seed, unknown=0.03 * seed, failing=0.02), models.key_value())
-    assert found.valid
-    for order in found.orders.values():
-        assert brute.in_real_time(order)
-        assert brute.explains(order, models.key_value())
+def test_long_histories_of_a_right_map_pass(keys, seeds):
+    for seed in seeds:
+        found = linearizable(of_map(200, keys, seed=seed, unknown=0.06 + 0.03 * (seed % 2), failing=0.02), models.key_value())
+        assert found.valid
+        for order in found.orders.values():
+            assert brute.in_real_time(order)
+            assert brute.explains(order, models.key_value())
 
 
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.campaign(size=2)
 @pytest.mark.parametrize("keys", [1, 5])
-def test_long_histories_with_one_stale_read_fail_there(keys, seed):
-    history, read = stale(of_map(200, keys, seed=seed, unknown=0.05 * (seed % 2)), 120)
-    found = linearizable(history, models.key_value())
-    assert found.valid is False
-    assert found.operation == read
-    assert found.prefix.operations[-1].invoked < read.completed
+def test_long_histories_with_one_stale_read_fail_there(keys, seeds):
+    for seed in seeds:
+        history, read = stale(of_map(200, keys, seed=seed, unknown=0.05 * (seed % 2)), 120)
+        found = linearizable(history, models.key_value())
+        assert found.valid is False
+        assert found.operation == read
+        assert found.prefix.operations[-1].invoked < read.completed
 
 
 def test_many_unknown_writes_do_not_explode():

@@ -56,9 +56,10 @@ def holds(value: Any, kind: type) -> bool:
     return isinstance(value, kind) or isinstance(value, tuple) and any(holds(each, kind) for each in value)
 
 
-def test_what_is_written_is_read_again():
-    random = Random(14)
-    for _ in range(1_000):
+@pytest.mark.campaign(size=1_000)
+def test_what_is_written_is_read_again(seeds):
+    for seed in seeds:
+        random = Random(seed)
         value, error = random_value(random), "".join(random.choices(TEXTS, k=random.randint(0, 3)))
         process, function = random.choice([*TEXTS, 3, -3]), random.choice(TEXTS)
         events = [Event("invoke", process, function, value, 0.5), Event("fail", process, function, None, 1.5, error)]

@@ -23,11 +23,10 @@ def check(history, model):
         assert not linearizable(history, model)
 
 
-@pytest.mark.parametrize("operations", [5, pytest.param(6, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("name", ["register", "cas-register", "key-value", "queue", "lock", "counter"])
 @small.HALF
 @small.ANY_HISTORY
-@given(data=st.data())
+@given(data=st.data(), operations=st.integers(5, 6))
 def test_small_histories_are_judged_as_by_brute_force(name, data, operations):
     model, kinds = MODELS[name]
     check(data.draw(small.histories(kinds, operations=operations, statuses="ok ok ok info fail")), model)

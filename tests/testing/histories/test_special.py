@@ -60,17 +60,18 @@ def draw_of_set(chance, number):
     return ("add", number) if chance.random() < 0.7 else ("read", None)
 
 
-@pytest.mark.parametrize("seed", range(2))
-def test_long_histories_of_sets(seed):
-    history = sample(frozenset(), add_to_set, draw_of_set, operations=300, clients=8, seed=seed, unknown=0.05, failing=0.05)
-    assert check_set(history, linearizable=True)
-    assert check_final_set(history)
-    operations = list(history)
-    last = max(i for i, each in enumerate(operations) if each.function == "read" and each.ok)
-    operations[last] = evolve(operations[last], result=operations[last].result[:-40])
-    wrong = History(operations)
-    assert set(check_set(wrong, linearizable=True).kinds) & {"lost", "stale"}
-    assert check_final_set(wrong).kinds == ("lost",)
+@pytest.mark.campaign(size=2)
+def test_long_histories_of_sets(seeds):
+    for seed in seeds:
+        history = sample(frozenset(), add_to_set, draw_of_set, operations=300, clients=8, seed=seed, unknown=0.05, failing=0.05)
+        assert check_set(history, linearizable=True)
+        assert check_final_set(history)
+        operations = list(history)
+        last = max(i for i, each in enumerate(operations) if each.function == "read" and each.ok)
+        operations[last] = evolve(operations[last], result=operations[last].result[:-40])
+        wrong = History(operations)
+        assert set(check_set(wrong, linearizable=True).kinds) & {"lost", "stale"}
+        assert check_final_set(wrong).kinds == ("lost",)
 
 
 SETS = {
@@ -190,21 +191,22 @@ def test_each_unknown_dequeue_accounts_for_one_copy(elements, unknown):
     assert check_queue(history, fifo=False, drained=True).kinds == (("lost",) if unknown < 3 else ())
 
 
-@pytest.mark.parametrize("seed", range(2))
-def test_long_histories_of_queues(seed):
+@pytest.mark.campaign(size=2)
+def test_long_histories_of_queues(seeds):
     def perform(state, process, function, argument):
         return ((*state, argument), None) if function == "enqueue" else (state[1:], state[0] if state else None)
 
     def draw(chance, number):
         return ("enqueue", number) if chance.random() < 0.5 else ("dequeue", None)
 
-    history = sample((), perform, draw, operations=500, clients=10, seed=seed, unknown=0.04, failing=0.04)
-    assert check_queue(history)
-    operations = list(history)
-    taken = [i for i, each in enumerate(operations) if each.function == "dequeue" and each.ok and each.result is not None]
-    first, last = operations[taken[0]], operations[taken[-1]]
-    operations[taken[0]], operations[taken[-1]] = evolve(first, result=last.result), evolve(last, result=first.result)
-    assert not check_queue(History(operations))
+    for seed in seeds:
+        history = sample((), perform, draw, operations=500, clients=10, seed=seed, unknown=0.04, failing=0.04)
+        assert check_queue(history)
+        operations = list(history)
+        taken = [i for i, each in enumerate(operations) if each.function == "dequeue" and each.ok and each.result is not None]
+        first, last = operations[taken[0]], operations[taken[-1]]
+        operations[taken[0]], operations[taken[-1]] = evolve(first, result=last.result), evolve(last, result=first.result)
+        assert not check_queue(History(operations))
 
 
 # -- identifiers, banks, forks

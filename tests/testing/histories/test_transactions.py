@@ -273,14 +273,15 @@ def test_anomalies_of_registers(kind, level, transactions):
     assert isolated(history("rx ry wx1", "rx ry wy1"), "snapshot isolation", objects="registers").require(allow="no effects")
 
 
-@pytest.mark.parametrize("seed", range(2))
-def test_long_histories_of_a_right_database_pass(seed):
+@pytest.mark.campaign(size=2)
+def test_long_histories_of_a_right_database_pass(seeds):
     def draw(chance, number):
         steps = [("r", chance.randrange(6), None) if chance.random() < 0.5 else ("append", chance.randrange(6), (number, i)) for i in range(3)]
         return "txn", tuple(steps)
 
-    found = sample({}, lambda state, process, function, steps: run(state, steps), draw, operations=300, clients=8, seed=seed, unknown=0.05, failing=0.05)
-    assert isolated(found, "strict serializable")
+    for seed in seeds:
+        found = sample({}, lambda state, process, function, steps: run(state, steps), draw, operations=300, clients=8, seed=seed, unknown=0.05, failing=0.05)
+        assert isolated(found, "strict serializable")
 
 
 def test_what_is_no_transaction_is_refused():
