@@ -12,6 +12,7 @@ import pytest
 
 from bloompy.engine.rows.aggregate_bag import SMALL, AggregateBag, take_out
 from bloompy.values.aggregates import AGGREGATES
+from tests.campaigns.seeds import Seeds
 
 
 @pytest.mark.parametrize(
@@ -40,26 +41,28 @@ def pair(number: int) -> tuple[int, int]:
 NAMES = ["count", "count_distinct", "min", "max", "choose", "collect", "collect_set"]
 
 
+@pytest.mark.campaign(size=1)
 @pytest.mark.parametrize(
     ("kind", "name"), [*product((int, float), ("sum", "avg")), *product((int, float, str), NAMES), *product((pair,), ("argmin", "argmax"))]
 )
-def test_a_bag_aggregates_as_a_list_does(kind: Callable[[int], Any], name: str) -> None:
-    random = Random(f"{name} {kind}")
-    values: list[Any] = [kind(random.randrange(20)) for _ in range(SMALL)]
-    bag = AggregateBag(list(values))
-    for _ in range(200):
-        if values and random.random() < 0.6:
-            value = random.choice(values)
-            bag.remove(value)
-            take_out(values, value)
-        else:
-            value = kind(random.randrange(20))
-            bag.add(value)
-            values.append(value)
-        assert len(bag) == len(values)
-        if values:
-            found, wanted = bag.aggregate(name), AGGREGATES[name](values)
-            assert (type(found), found) == (type(wanted), wanted)
+def test_a_bag_aggregates_as_a_list_does(kind: Callable[[int], Any], name: str, seeds: Seeds) -> None:
+    for seed in seeds:
+        random = Random(f"{name} {kind.__name__} {seed}")
+        values: list[Any] = [kind(random.randrange(20)) for _ in range(SMALL)]
+        bag = AggregateBag(list(values))
+        for _ in range(200):
+            if values and random.random() < 0.6:
+                value = random.choice(values)
+                bag.remove(value)
+                take_out(values, value)
+            else:
+                value = kind(random.randrange(20))
+                bag.add(value)
+                values.append(value)
+            assert len(bag) == len(values)
+            if values:
+                found, wanted = bag.aggregate(name), AGGREGATES[name](values)
+                assert (type(found), found) == (type(wanted), wanted)
 
 
 @pytest.mark.parametrize("values", [[0.0] * SMALL + [-0.0], [(0.0, 1)] * SMALL + [(-0.0, 1)]], ids=repr)

@@ -7,10 +7,11 @@ from random import Random
 
 import pytest
 
-from bloompy import Bloom, agg, bootstrap, channel, exec_source, interface, invariant, param, periodic, rule, scratch, stdio, table
+from bloompy import Bloom, agg, bootstrap, channel, interface, invariant, param, periodic, rule, scratch, stdio, table
 from bloompy.engine.explain.explanation import Explanation
-from bloompy.errors import ReservedName, UsageError
+from bloompy.errors import BloomError, ReservedName, UsageError
 from tests.engine.written import after, written
+from tests.random.compiling import compiled
 from tests.random.programs import random_source, random_views
 
 
@@ -261,10 +262,15 @@ def test_a_param_cannot_have_the_name_of_what_programs_take():
         written("profile = param(1)")
 
 
+@pytest.mark.campaign(size=6)
 @pytest.mark.parametrize("write", [random_source, random_views])
-def test_whatever_is_written_is_explained(write):
-    for seed in range(6):
-        program = exec_source(write(Random(seed)).text)["P"]
+def test_whatever_is_written_is_explained(write, seeds):
+    for seed in seeds:
+        try:
+            program = compiled(write(Random(seed)).text)
+        except BloomError:
+            assert not seeds.are_fixed  # A few random programs are rejected, but none of these.
+            continue
         explained = program(profile=True).explain()
         assert {one.label for one in program.program_ir.rules} <= {one.label for one in explained.rules}
         assert "·" not in str(explained)

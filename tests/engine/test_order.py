@@ -148,17 +148,20 @@ def test_a_tick_that_fails_leaves_the_order_as_it_was():
     assert (program.best.rows(), program.place.rows()) == before
 
 
-def test_a_ranking_that_changes_ranks_as_all_its_values_do():
-    random, ranking, held = Random(1), Ranking(), []
-    for number in range(1_500):
-        out = [held.pop(random.randrange(len(held)))] if held and random.random() < 0.4 else []
-        into = [((number,), random.choice([random.randrange(50), random.randrange(50) / 2]))] if random.random() < 0.9 else []
-        held += into
-        before, listed = ranking, list(ranking)
-        ranking = ranking.moved(out, into)
-        assert list(before) == listed
-        if number % 100 == 99:
-            expected = dict(zip((plain for plain, _ in held), ranks([order for _, order in held]), strict=True))
-            assert dict(ranking.ranked()) == expected
-            assert dict(ranking.ranked(5)) == {plain: rank for plain, rank in expected.items() if rank < 5}
-    assert len(held) > 500
+@pytest.mark.campaign(size=1)
+def test_a_ranking_that_changes_ranks_as_all_its_values_do(seeds):
+    for seed in seeds:
+        random, ranking, held = Random(1 + seed), Ranking(), []
+        for number in range(1_500):
+            out = [held.pop(random.randrange(len(held)))] if held and random.random() < 0.4 else []
+            into = [((number,), random.choice([random.randrange(50), random.randrange(50) / 2]))] if random.random() < 0.9 else []
+            held += into
+            before, listed = ranking, list(ranking)
+            ranking = ranking.moved(out, into)
+            assert list(before) == listed
+            if number % 100 == 99:
+                expected = dict(zip((plain for plain, _ in held), ranks([order for _, order in held]), strict=True))
+                assert dict(ranking.ranked()) == expected
+                assert dict(ranking.ranked(5)) == {plain: rank for plain, rank in expected.items() if rank < 5}
+        if seeds.are_fixed:
+            assert len(held) > 500

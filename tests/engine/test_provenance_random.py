@@ -9,7 +9,7 @@ from itertools import islice
 import pytest
 from attrs import evolve
 
-from bloompy import BloomError, exec_source
+from bloompy import BloomError
 from bloompy.engine.provenance.answers import Derivation, Fact
 from bloompy.engine.provenance.derivation_search import Prover
 from bloompy.engine.provenance.why_graph_builder import prover_of
@@ -17,17 +17,18 @@ from bloompy.engine.provenance.why_not import why_not
 from bloompy.engine.reference.query import NestedLoopQuery
 from tests.random.campaign import case, shown
 from tests.random.compare import _Side
+from tests.random.compiling import compiled
 from tests.random.source import Source
 from tests.random.streams import Input
 
-SEEDS = {"programs": 3, "views": 2, "growing": 4}
-"""Of each family so many programs."""
+SIZES = {"programs": 3, "views": 2, "growing": 4}
+"""How many programs of each family CI tries."""
 
 
 def played(source: Source, stream: tuple[Input, ...]) -> Prover | None:
     """A random program after its input, with its past; None if it is refused."""
     try:
-        program = exec_source(source.text, name="<random program>")["P"]
+        program = compiled(source.text)
     except BloomError:
         return None
     side = _Side(partial(program, provenance=True), "codegen")  # type: ignore[arg-type]  # it only makes instances
@@ -118,10 +119,10 @@ def check_lacking(prover: Prover, counts: Counter[str]) -> None:
             assert str(found)
 
 
-@pytest.mark.parametrize("family", SEEDS)
-def test_every_row_is_founded_in_its_input(family):
+@pytest.mark.parametrize("family", [pytest.param(family, marks=pytest.mark.campaign(size=size)) for family, size in SIZES.items()])
+def test_every_row_is_founded_in_its_input(family, seeds):
     counts: Counter[str] = Counter()
-    for seed in range(SEEDS[family]):
+    for seed in seeds:
         source, stream = case(seed, family)
         prover = played(source, stream[:8])
         if prover is not None:
@@ -130,5 +131,6 @@ def test_every_row_is_founded_in_its_input(family):
                 check_lacking(prover, counts)
             except Exception as error:
                 raise AssertionError(f"seed {seed}\n{shown(source, stream[:8])}") from error
-    assert counts["rule"] > 6
-    assert counts["stayed"] + counts["merged"] > 6
+    if seeds.are_fixed:
+        assert counts["rule"] > 6
+        assert counts["stayed"] + counts["merged"] > 6

@@ -6,24 +6,29 @@ from collections import Counter
 
 import pytest
 
-from bloompy import BloomError, exec_source
+from bloompy import BloomError
 from bloompy.engine import incremental_evaluator
 from bloompy.engine.incremental_evaluator import Codegen
 from bloompy.program import machine_of
+from tests.campaigns.seeds import Seeds
 from tests.engine.written import written
 from tests.random.campaign import case
 from tests.random.compare import _Side
+from tests.random.compiling import compiled
+
+SIZES = {"programs": 6, "views": 2, "growing": 5}
+"""How many programs of each family CI tries."""
 
 
 @pytest.mark.parametrize("warm_up_ticks", [2, incremental_evaluator.WARM])  # with 2, most evaluators are reset from the fast path
-@pytest.mark.parametrize(("family", "programs"), [("programs", 6), ("views", 2), ("growing", 5)])
-def test_a_reset_evaluator_runs_as_a_new_one(family: str, programs: int, warm_up_ticks: int, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("family", [pytest.param(family, marks=pytest.mark.campaign(size=size)) for family, size in SIZES.items()])
+def test_a_reset_evaluator_runs_as_a_new_one(family: str, warm_up_ticks: int, seeds: Seeds, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(incremental_evaluator, "WARM", warm_up_ticks)
     counts: Counter[str] = Counter()
-    for seed in range(programs):
+    for seed in seeds:
         source, stream = case(seed, family)
         try:
-            program = exec_source(source.text, name="<random program>")["P"]
+            program = compiled(source.text)
         except BloomError:
             continue
         used = _Side(program, "codegen")
@@ -39,8 +44,9 @@ def test_a_reset_evaluator_runs_as_a_new_one(family: str, programs: int, warm_up
         for number, given in enumerate(stream):
             assert again.tick(given) == new.tick(given), f"seed {seed}, tick {number}"
             counts["ticks"] += 1
-    assert counts["ticks"] > 30
-    assert counts["not reset"] < counts["ticks"] / 10
+    if seeds.are_fixed:
+        assert counts["ticks"] > 30
+        assert counts["not reset"] < counts["ticks"] / 10
 
 
 def test_reads_made_before_stay_as_they_are_and_what_was_staged_into_a_view_is_made_anew() -> None:

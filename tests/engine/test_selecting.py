@@ -10,6 +10,7 @@ import pytest
 from bloompy import exec_source
 from bloompy.engine import incremental_evaluator
 from bloompy.program import machine_of
+from tests.campaigns.seeds import Seeds
 
 COUNT = 10
 FORMS = ('x.op == "a"', 'x.op == "b"', "x.op == ONE", "x.op in SOME", "x.op in LISTED", 'x.op in ("a", "c")', 'x.op not in ["d"]', "x.n > 1")
@@ -39,23 +40,24 @@ def text(random: Random) -> str:
     return TEXT + "\n".join(lines)
 
 
-@pytest.mark.parametrize("seed", range(6))
-def test_rules_that_select_find_what_the_reference_finds(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.campaign(size=6)
+def test_rules_that_select_find_what_the_reference_finds(seeds: Seeds, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(incremental_evaluator, "WARM", 1)
-    random = Random(seed)
-    names = exec_source(text(random))
-    programs = [names["P"](evaluator=evaluator) for evaluator in ("naive", "codegen")]
-    for number in range(30):
-        if number == 15:
-            names |= {"SOME": {"c"}, "ONE": "a"}
-        if number == 20:
-            names["SOME"].add("b")
-            names["LISTED"].append("d")
-        events = [(i, random.choice(["a", "b", "c", "d", "e", 1, None]), random.randrange(3)) for i in range(random.choice([0, 1, 1, 3]))]
-        found: list[Any] = []
-        for program in programs:
-            program.event.insert(*events)
-            program.tick()
-            found.append([sorted(getattr(program, name), key=repr) for name in ("kept", *(f"s{i}" for i in range(COUNT)))])
-        assert found[0] == found[1], number
-    assert machine_of(programs[1]).evaluator.fallbacks == 0  # type: ignore[attr-defined]
+    for seed in seeds:
+        random = Random(seed)
+        names = exec_source(text(random))
+        programs = [names["P"](evaluator=evaluator) for evaluator in ("naive", "codegen")]
+        for number in range(30):
+            if number == 15:
+                names |= {"SOME": {"c"}, "ONE": "a"}
+            if number == 20:
+                names["SOME"].add("b")
+                names["LISTED"].append("d")
+            events = [(i, random.choice(["a", "b", "c", "d", "e", 1, None]), random.randrange(3)) for i in range(random.choice([0, 1, 1, 3]))]
+            found: list[Any] = []
+            for program in programs:
+                program.event.insert(*events)
+                program.tick()
+                found.append([sorted(getattr(program, name), key=repr) for name in ("kept", *(f"s{i}" for i in range(COUNT)))])
+            assert found[0] == found[1], number
+        assert machine_of(programs[1]).evaluator.fallbacks == 0  # type: ignore[attr-defined]

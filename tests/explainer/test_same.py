@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Iterator
 from pathlib import Path
 from random import Random
 from typing import Any
 
+import attrs
 import pytest
 
 from bloompy.engine.provenance import why_graph_builder, why_not
@@ -15,30 +17,50 @@ from bloompy.engine.provenance.derivation_search import Prover
 from bloompy.errors import BloomError
 from bloompy.explainer import lazy_replay, lazy_views, tick_rows, view_replay
 from bloompy.explainer.provenance import RecordedNodeWorld
-from bloompy.ir.nodes import Exists
-from bloompy.ir.walk import walk
-from bloompy.lang.source_lookup import exec_source
+from bloompy.ir.nodes import Exists, Get, Lookup, Member, Scan
 from bloompy.program import machine_of
 from bloompy.recording import writer
 from bloompy.recording.reader import RecordingReader
 from bloompy.sim import Simulation
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
 from bloompy_paxos.protocol import Service
+from tests.campaigns.seeds import Seeds
 from tests.random.campaign import case
+from tests.random.compiling import compiled
 from tests.recording.recorded import Stepped, simulations_record
 
 
-def gist(prover: Prover, found: tuple[Derivation, ...]) -> set[Any]:
-    """Derivations without what depends on the order of rows: that of premises, and which row an `any(…)` meets first."""
-    choosing = {prover.rule(rule) for rule in prover.program.rules if any(isinstance(one, Exists) for one in walk(rule.query))}
-    return {
-        (one.how, one.rule) if one.rule in choosing or one.how == "merged" else (one.how, one.rule, *map(frozenset, (one.premises, one.absences)))
-        for one in found
-    }
+def read_by_subqueries(part: Any, is_inside: bool = False) -> Iterator[str]:
+    """Yield the collections that the `any(…)` and `all(…)` in a part of a rule read."""
+    if is_inside and isinstance(part, Scan | Member | Lookup | Get):
+        yield part.collection
+    if attrs.has(type(part)):
+        yield from read_by_subqueries(attrs.astuple(part, recurse=False), is_inside or isinstance(part, Exists))
+    elif isinstance(part, tuple):
+        for item in part:
+            yield from read_by_subqueries(item, is_inside)
+
+
+def gist(derivations: tuple[Derivation, ...], chosen_from: dict[Any, set[str]]) -> set[Any]:
+    """Derivations without what depends on the order of rows: that of premises, and which row an `any(…)` meets first.
+
+    `chosen_from` has the collections that the subqueries of each rule read.
+    """
+
+    def essence(derivation: Derivation) -> tuple[Any, ...]:
+        if derivation.how == "merged":
+            return derivation.how, derivation.rule
+        reads = (*derivation.premises, *derivation.absences)
+        return derivation.how, derivation.rule, frozenset(read for read in reads if read.collection not in chosen_from.get(derivation.rule, ()))
+
+    return set(map(essence, derivations))
 
 
 def compare(known: Prover, witness: RecordedNodeWorld, facts: list[Fact]) -> Counter[str]:
     counts = Counter[str]()
+    chosen_from: dict[Any, set[str]] = {}
+    for rule in known.program.rules:
+        chosen_from.setdefault(known.rule(rule), set()).update(read_by_subqueries(rule.query))
     for fact in facts:
         assert witness.only.holds(fact), fact
         expected, found = known.derivations(fact), witness.only.derivations(fact)
@@ -47,7 +69,10 @@ def compare(known: Prover, witness: RecordedNodeWorld, facts: list[Fact]) -> Cou
         if found and found[0].how == "earlier":
             assert fact.tick == witness.replay.first or expected[0].premises[0].tick <= witness.replay.first, fact
         else:
-            assert gist(known, found) == gist(known, expected), fact
+            assert gist(found, chosen_from) == gist(expected, chosen_from), fact
+            # The gist leaves out the row that an `any(…)` has met, but that row must have been there.
+            premises = {premise for derivation in found for premise in derivation.premises if "nan" not in repr(premise.row)}
+            assert all(known.holds(premise) for premise in premises - {premise for one in expected for premise in one.premises}), fact
         counts.update(one.how for one in found)
     assert not witness.replay.views.differences
     return counts
@@ -62,7 +87,7 @@ def facts_of(prover: Prover, first: int, most: int, random: Random) -> list[Fact
 def random_run(seed: int, family: str, directory: Path) -> Counter[str]:
     source, stream = case(seed, family)
     try:
-        cls = exec_source(source.text, name="<random program>")["P"]
+        cls = compiled(source.text)
     except BloomError:
         return Counter()
     node, random = Stepped(cls("n1", seed=1, provenance=True), directory), Random(seed)
@@ -112,17 +137,14 @@ def cramped(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("cramped")
-@pytest.mark.parametrize("seeds", [range(4), pytest.param(range(4, 200), marks=pytest.mark.slow)])
+@pytest.mark.campaign(size=4, regressions=[56])
 @pytest.mark.parametrize("family", ["programs", "views", "growing"])
-def test_random_programs(family: str, seeds: range, tmp_path: Path) -> None:
+def test_random_programs(family: str, seeds: Seeds, tmp_path: Path) -> None:
     counts = Counter[str]()
     for seed in seeds:
-        try:
-            counts += random_run(seed, family, tmp_path / str(seed))
-        except AssertionError as error:
-            error.add_note(f"seed {seed}")
-            raise
-    assert min(counts[one] for one in ("rule", "stayed", "earlier", "inserted", "why not")) > 0, counts
+        counts += random_run(seed, family, tmp_path / str(seed))
+    if seeds.are_fixed:
+        assert min(counts[one] for one in ("rule", "stayed", "earlier", "inserted", "why not")) > 0, counts
 
 
 def test_replicas_under_load(tmp_path: Path) -> None:

@@ -19,6 +19,7 @@ from bloompy.recording.replayable_tick_range import Window
 from bloompy.ui.incident.headline import headline
 from bloompy.ui.incident.leaders_and_gaps import leader_changes_of, recording_gaps_of
 from bloompy.ui.incident.view import IncidentPresenter, IncidentView
+from tests.campaigns.seeds import Seeds
 
 DAY = 1_800_000_000.0
 SHAPES = {"ping": CollectionShape("channel", ("to", "n"), (0, 1), 0), "seen": CollectionShape("table", ("n",), (0,), None)}
@@ -77,22 +78,23 @@ def talk(one: Fake, other: Fake, since: float, until: float) -> None:
         other.send(tenth / 10 + 0.02, one)
 
 
-@pytest.mark.parametrize("seed", range(5))
-def test_clocks_that_differ_and_drift_are_set_within_a_round_trip(seed: int) -> None:
-    random = Random(seed)
-    wrong = [(random.uniform(-500, 500), random.uniform(-1e-3, 1e-3)) for _ in range(3)]
-    clocks = [lambda time, by=by, rate=rate: by + time * (1 + rate) for by, rate in wrong]
-    nodes, true = [Fake("a:1"), *(Fake(f"{name}:1", clock) for name, clock in zip("bcd", clocks, strict=True))], []
-    for time in (0.05 * step for step in range(1, 1200)):  # a chain: d is three links from a
-        link = random.randrange(3)
-        sender, receiver = random.sample(nodes[link : link + 2], 2)
-        sender.send(time, receiver, took_s := 0.0002 + min(0.04, random.expovariate(1000)))
-        true.append(took_s)
-    found = of(*nodes)
-    assert len(found.passages) == len(true)
-    errors = [abs(one.arrived_at - one.sent_at - took_s) for one, took_s in zip(found.passages.values(), true, strict=True)]
-    assert max(errors) < 0.002, "without the drift it would be up to 60 ms"
-    assert not any(one.about or one.fate != "arrived" for one in found.passages.values())
+@pytest.mark.campaign(size=5)
+def test_clocks_that_differ_and_drift_are_set_within_a_round_trip(seeds: Seeds) -> None:
+    for seed in seeds:
+        random = Random(seed)
+        wrong = [(random.uniform(-500, 500), random.uniform(-1e-3, 1e-3)) for _ in range(3)]
+        clocks = [lambda time, by=by, rate=rate: by + time * (1 + rate) for by, rate in wrong]
+        nodes, true = [Fake("a:1"), *(Fake(f"{name}:1", clock) for name, clock in zip("bcd", clocks, strict=True))], []
+        for time in (0.05 * step for step in range(1, 1200)):  # a chain: d is three links from a
+            link = random.randrange(3)
+            sender, receiver = random.sample(nodes[link : link + 2], 2)
+            sender.send(time, receiver, took_s := 0.0002 + min(0.04, random.expovariate(1000)))
+            true.append(took_s)
+        found = of(*nodes)
+        assert len(found.passages) == len(true)
+        errors = [abs(one.arrived_at - one.sent_at - took_s) for one, took_s in zip(found.passages.values(), true, strict=True)]
+        assert max(errors) < 0.002, "without the drift it would be up to 60 ms"
+        assert not any(one.about or one.fate != "arrived" for one in found.passages.values())
 
 
 def test_no_frame_arrives_before_it_was_sent_even_if_a_clock_jumps() -> None:

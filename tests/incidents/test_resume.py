@@ -1,7 +1,4 @@
-"""A resumed simulation goes on exactly as the recorded nodes did, and all of the simulator works on it.
-
-`python -m pytest -m slow tests/incidents/test_resume.py` tries many more moments, and real replicas and NameNodes.
-"""
+"""A resumed simulation goes on exactly as the recorded nodes did, and all of the simulator works on it."""
 
 from __future__ import annotations
 

@@ -19,11 +19,13 @@ from bloompy import Bloom, Node, agg, channel, interface, invariant, param, rule
 from bloompy.errors import InvariantViolation
 from bloompy.runtime import Limits
 from bloompy.sim import Faults, Simulation
+from bloompy.sim.search.campaign import campaign
 from bloompy.testing import random_faults, replayed
 from bloompy.testing.failure_report import REPORT
 from bloompy.tools.incident_command import incident
 from bloompy.tools.server_launchers import free_addresses, wait_for
 from bloompy.ui import save
+from tests.campaigns.seeds import Seeds
 
 # --- the protocol -----------------------------------------------------------------------------------------------
 
@@ -170,6 +172,12 @@ def test_one_lost_message_is_enough(two_leaders: Path) -> None:
     assert "127.0.0.1" not in report.diagram + "".join(report.why)  # it has the names of the nodes
 
 
-@random_faults(runs=50, faults=Faults(drop=0.2, crashes=1))
-def test_the_fix_holds(sim: Simulation, two_leaders: Path) -> None:
-    elections(sim, two_leaders, Fixed)
+@pytest.mark.campaign(size=50)
+def test_the_fix_holds(two_leaders: Path, seeds: Seeds) -> None:
+    def test(sim: Simulation) -> None:
+        elections(sim, two_leaders, Fixed)
+
+    result = campaign(test, first_seed=seeds.first, runs=seeds.size, faults=Faults(drop=0.2, crashes=1))
+    # `check` also demands that each kind of fault happened, and that some run had three terms. With fresh seeds, that is luck.
+    if seeds.are_fixed or result.failure is not None or result.interrupted:
+        result.check()

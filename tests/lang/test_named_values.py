@@ -228,9 +228,10 @@ def test_some_values_in_some_places(python_names):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("value", VALUES)
-def test_every_value_in_every_place(value, python_names):
-    assert sum(check(value, query, python_names, "codegen") for query in QUERIES) > 5
+@pytest.mark.campaign(size=8)
+def test_every_value_in_every_place(python_names, seeds):
+    for value in seeds.cases(list(VALUES)):
+        assert sum(check(value, query, python_names, "codegen") for query in QUERIES) > 5, value
 
 
 SAME = [

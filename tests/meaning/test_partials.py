@@ -18,6 +18,7 @@ from bloompy.errors import UsageError
 from bloompy.values.aggregates import AGGREGATES
 from bloompy.values.partial_aggregates import MergeableAggregate, partial_of
 from bloompy_mr.data.serialization import encoded, pack, unpack
+from tests.campaigns.seeds import Seeds
 
 
 def _floats(random: Random) -> float:
@@ -93,14 +94,16 @@ def in_pieces(partial: MergeableAggregate, values: list[Any], random: Random) ->
     return partial.finish(partial.merge(states))
 
 
+@pytest.mark.campaign(size=1)
 @pytest.mark.parametrize("kind", VALUES)
-def test_pieces_give_the_value_of_the_whole(kind: str) -> None:
-    random = Random(kind)
-    for name in 8 * list(AGGREGATES):
-        values = [arguments(name, random, VALUES[kind]) for _ in range(random.choice([1, 2, 3, 8, 20]))]
-        whole = outcome(AGGREGATES[name], list(values))
-        assert outcome(AGGREGATES[name], random.sample(values, len(values))) == whole, (name, values)
-        assert outcome(in_pieces, partial_of(name), values, random) == whole, (name, values)
+def test_pieces_give_the_value_of_the_whole(kind: str, seeds: Seeds) -> None:
+    for seed in seeds:
+        random = Random(f"{kind} {seed}")
+        for name in 8 * list(AGGREGATES):
+            values = [arguments(name, random, VALUES[kind]) for _ in range(random.choice([1, 2, 3, 8, 20]))]
+            whole = outcome(AGGREGATES[name], list(values))
+            assert outcome(AGGREGATES[name], random.sample(values, len(values))) == whole, (name, values)
+            assert outcome(in_pieces, partial_of(name), values, random) == whole, (name, values)
 
 
 @pytest.mark.parametrize("name", ["approx_distinct", "approx_percentile"])

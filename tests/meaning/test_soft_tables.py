@@ -12,6 +12,7 @@ from bloompy import Bloom, expired, interface, rule, scratch, table
 from bloompy.errors import ParameterError, UsageError
 from bloompy.program import machine_of
 from bloompy.sim import Simulation
+from tests.campaigns.seeds import Seeds
 from tests.meaning.telling import program, told
 
 EVALUATORS = ("codegen", "naive")
@@ -44,22 +45,23 @@ class Oracle:
         return expired
 
 
+@pytest.mark.campaign(size=8)
 @pytest.mark.parametrize("evaluator", EVALUATORS)
-@pytest.mark.parametrize("seed", range(8))
-def test_random_streams_have_the_meaning(evaluator: str, seed: int) -> None:
-    random, oracle, now = Random(seed), Oracle(), 0.0
-    p = Neighbours(evaluator=evaluator)
-    for _ in range(60):
-        now += random.choice([1, 1, 3, 4, 9, 10, 25])
-        heard = {node: random.randrange(2) for node in "abc" if random.random() < 0.3}
-        staged = {node: random.randrange(2) for node in "abc" if random.random() < 0.1 and node not in oracle.pending}
-        left = {node for node in "abc" if random.random() < 0.1}
-        p.heard.insert(*heard.items())
-        p.near.upsert(*staged.items())
-        p.left.insert(*left)
-        p.tick(now=now)
-        gone = oracle.tick(now, heard, staged, left)
-        assert (set(p.near), set(p.gone)) == ({(node, load) for node, (load, _) in oracle.rows.items()}, gone)
+def test_random_streams_have_the_meaning(evaluator: str, seeds: Seeds) -> None:
+    for seed in seeds:
+        random, oracle, now = Random(seed), Oracle(), 0.0
+        p = Neighbours(evaluator=evaluator)
+        for _ in range(60):
+            now += random.choice([1, 1, 3, 4, 9, 10, 25])
+            heard = {node: random.randrange(2) for node in "abc" if random.random() < 0.3}
+            staged = {node: random.randrange(2) for node in "abc" if random.random() < 0.1 and node not in oracle.pending}
+            left = {node for node in "abc" if random.random() < 0.1}
+            p.heard.insert(*heard.items())
+            p.near.upsert(*staged.items())
+            p.left.insert(*left)
+            p.tick(now=now)
+            gone = oracle.tick(now, heard, staged, left)
+            assert (set(p.near), set(p.gone)) == ({(node, load) for node, (load, _) in oracle.rows.items()}, gone)
 
 
 def test_a_row_that_cannot_go_is_set_aside_once_in_a_lifetime_and_nobody_is_told() -> None:

@@ -13,15 +13,17 @@ from typing import Any
 import pytest
 from click.testing import CliRunner, Result
 
-from bloompy import Bloom, Node, agg, bootstrap, channel, exec_source, invariant, module, rule, scratch, table
+from bloompy import Bloom, Node, agg, bootstrap, channel, invariant, module, rule, scratch, table
 from bloompy.errors import BloomError, InvariantViolation, UsageError
 from bloompy.monitoring import Monitor, counts
 from bloompy.program import machine_of
 from bloompy.tools.commands import main
 from bloompy_fs.cluster import LocalCluster
+from tests.campaigns.seeds import Seeds
 from tests.monitoring.test_monitor import asked, numbers
 from tests.random.campaign import case
 from tests.random.compare import _Side, lowered
+from tests.random.compiling import compiled
 
 WAYS = {"reference": ("naive", ()), "general": ("codegen", ()), "whole": ("codegen", ("whole ticks",)),
         "followed": ("codegen", ("whole ticks", "changes followed"))}  # fmt: skip
@@ -146,13 +148,13 @@ def test_silent_rules_and_modules_are_named() -> None:
         counts(Two)  # type: ignore[arg-type]
 
 
-@pytest.mark.parametrize("seeds", [range(5), pytest.param(range(5, 400), marks=pytest.mark.slow)], ids=["few", "many"])
-def test_random_programs_mean_the_same_with_counts(seeds: range) -> None:
+@pytest.mark.campaign(size=5)
+def test_random_programs_mean_the_same_with_counts(seeds: Seeds) -> None:
     counted = 0
     for seed in seeds:
         source, stream = case(seed, "all")
         try:
-            program: type[Bloom] = exec_source(source.text, name="<random program>")["P"]
+            program: type[Bloom] = compiled(source.text)
         except BloomError:
             continue
         with lowered(*(["whole ticks"] if seed % 4 else [])):
@@ -163,7 +165,8 @@ def test_random_programs_mean_the_same_with_counts(seeds: range) -> None:
                 assert seen == plain.tick(given), f"seed {seed}\n{source.text}"
                 if before is not None and not given.restart:
                     counted += _check_counts(counting, before, seen, f"seed {seed}, tick {number}\n{source.text}")
-    assert counted > 2 * len(seeds)
+    if seeds.are_fixed:
+        assert counted > 2 * seeds.size
 
 
 def _check_counts(side: _Side, before: list[int], seen: dict[str, Any], case: str) -> bool:

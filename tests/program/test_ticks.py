@@ -8,6 +8,7 @@ import pytest
 
 from bloompy import Bloom, agg, interface, rule, scratch, table
 from bloompy.program import machine_of
+from tests.campaigns.seeds import Seeds
 
 
 class Kinds(Bloom):
@@ -27,28 +28,30 @@ class Kinds(Bloom):
         self.total <= (agg.count() for s in self.stock)
 
 
+@pytest.mark.campaign(size=1)
 @pytest.mark.parametrize("evaluator", ["codegen", "naive"])
-def test_ticks_say_later_what_they_said_at_once(evaluator: str) -> None:
-    asked_at_once, asked_late = (Kinds(evaluator=evaluator) for _ in range(2))
-    drawn = random.Random(1)
-    ticks, said = [], []
-    for step in range(60):
-        for _ in range(drawn.randrange(3)):
-            kind, key, value = drawn.randrange(3), drawn.randrange(3), drawn.randrange(4)
-            for program in (asked_at_once, asked_late):
-                if kind == 0:
-                    program.asked.insert((key,))
-                elif kind == 1:
-                    program.stock.upsert((key, value))
-                else:
-                    program.stock.delete(key)
-        if step == 30:  # from here on, rows come into a scratch that rules fill: the program is lowered anew
-            for program in (asked_at_once, asked_late):
-                program.view.insert((9, 9))
-        tick = asked_at_once.tick(now=0.0)
-        said.append((dict(tick.inserted), dict(tick.deleted)))
-        ticks.append(asked_late.tick(now=0.0))
-    assert [(dict(tick.inserted), dict(tick.deleted)) for tick in ticks] == said
+def test_ticks_say_later_what_they_said_at_once(evaluator: str, seeds: Seeds) -> None:
+    for seed in seeds:
+        asked_at_once, asked_late = (Kinds(evaluator=evaluator) for _ in range(2))
+        drawn = random.Random(1 + seed)
+        ticks, said = [], []
+        for step in range(60):
+            for _ in range(drawn.randrange(3)):
+                kind, key, value = drawn.randrange(3), drawn.randrange(3), drawn.randrange(4)
+                for program in (asked_at_once, asked_late):
+                    if kind == 0:
+                        program.asked.insert((key,))
+                    elif kind == 1:
+                        program.stock.upsert((key, value))
+                    else:
+                        program.stock.delete(key)
+            if step == 30:  # from here on, rows come into a scratch that rules fill: the program is lowered anew
+                for program in (asked_at_once, asked_late):
+                    program.view.insert((9, 9))
+            tick = asked_at_once.tick(now=0.0)
+            said.append((dict(tick.inserted), dict(tick.deleted)))
+            ticks.append(asked_late.tick(now=0.0))
+        assert [(dict(tick.inserted), dict(tick.deleted)) for tick in ticks] == said
 
 
 @pytest.mark.parametrize("method", ["_resolve_pending", "_forget"])

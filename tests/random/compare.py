@@ -10,11 +10,12 @@ from unittest.mock import patch
 
 from attrs import define, field
 
-from bloompy import Bloom, BloomError, exec_source
+from bloompy import Bloom, BloomError
 from bloompy.engine.machine import Machine
 from bloompy.engine.tick_types import DurableChanges, Tick
 from bloompy.program import machine_of
 from tests.random.changing import change
+from tests.random.compiling import compiled
 from tests.random.streams import Input
 
 ANY_OF_SEVERAL = {"ZeroDivisionError", "UnorderableValues", "RowError"}
@@ -60,7 +61,7 @@ def compare(
 
 def _class_or_error(text: str) -> Any:
     try:
-        return exec_source(text, name="<random program>")["P"]
+        return compiled(text)
     except BloomError as error:
         return error
 

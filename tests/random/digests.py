@@ -7,9 +7,10 @@ import re
 import sys
 from collections.abc import Iterator
 
-from bloompy import BloomError, exec_source
+from bloompy import BloomError
 from bloompy.program import machine_of
 from tests.random.campaign import case
+from tests.random.compiling import compiled
 
 
 def digests(first: int, count: int, family: str) -> Iterator[str]:
@@ -17,7 +18,7 @@ def digests(first: int, count: int, family: str) -> Iterator[str]:
     for seed in range(first, first + count):
         source, stream = case(seed, family)
         try:
-            machine = machine_of(exec_source(source.text)["P"]("n1", seed=1))
+            machine = machine_of(compiled(source.text)("n1", seed=1))
         except BloomError:
             continue
         digest = hashlib.blake2b(digest_size=8)

@@ -13,7 +13,7 @@ from tests.random.source import Declared, Source, Statement
 
 SIGNS = "<>><SSBGP"
 GROWN: dict[str, list[str]] = {
-    "<": ["V", "V + 1", "V + x.b", "min(V, x.b)", "max(V - 1, 0)", "V * 2", "max(V, V)"],
+    "<": ["V", "V + 1", "V + x.b", "min(V, x.b)", "max(V - 1, 0)", "max(V, 0) * 2", "max(V, V)"],
     ">": ["V", "min(V + 1, 6)", "min(V + x.b, 7)", "max(V, x.b)", "V - 1", "V // 2"],
     "S": ["V", "V | frozenset([x.b])", "V & frozenset([0, 1, 2, 3])", "V - frozenset([2])", "plus_one(V)"],
     "B": ["V", "V and x.b > 1", "V or x.b > 3"],
@@ -155,7 +155,10 @@ class _Writer:
         grown = self.random.choice(GROWN[sign]).replace("V", value)
         row = self._columns(head, self.random.choice(["x.a", "x.b"]), [grown, *self._firsts(head)[1:]])
         guard = f" if {self.random.choice(TRUTH[sign]).replace('V', value)}" if self.random.random() < 0.3 else ""
-        self._add(head, f"({row} for x in self.{self._source(head.level).name}{clause}{guard})")
+        source = self._source(head.level)
+        if sign == "<" and source not in self.plain_sources:
+            row = row.replace(f"{value} + x.b", f"{value} + abs(x.b)")  # A derived row may be negative, and the value would fall for ever.
+        self._add(head, f"({row} for x in self.{source.name}{clause}{guard})")
         return None
 
     def copy(self) -> None:

@@ -1,4 +1,4 @@
-"""Random programs with the stage `asked` are rejected, or they mean the same. More seeds: `pytest -m slow tests/random/test_asked.py`."""
+"""Random programs with the stage `asked` are rejected, or they mean the same."""
 
 from __future__ import annotations
 
@@ -7,12 +7,12 @@ from random import Random
 
 import pytest
 
-from bloompy import exec_source
 from bloompy.analysis.on_demand_views import questions
 from bloompy.errors import BloomError, StageError
 from bloompy.program import machine_of
 from bloompy.stages import asked, staged
 from tests.random.campaign import case
+from tests.random.compiling import compiled
 
 
 def with_questions(program, random):
@@ -47,7 +47,7 @@ def random_questions(full, lazy, random):
 def check(seed, counts):
     random, (source, stream) = Random(seed), case(seed, ["programs", "views", "growing", "shapes"][seed % 4])
     try:
-        program = exec_source(source.text, name="<random program>")["P"]
+        program = compiled(source.text)
     except BloomError:
         return
     asking = with_questions(program, random)
@@ -69,10 +69,11 @@ def check(seed, counts):
                 assert set(lazy.rows(one.name)) == set(full.rows(one.name)), (seed, one.name, source.text)
 
 
-@pytest.mark.filterwarnings("ignore::SyntaxWarning")
-@pytest.mark.parametrize("seeds", [(0, 1, 2, 3, 4, 5, 108), *(pytest.param(range(n, n + 100), marks=pytest.mark.slow) for n in (100, 200, 300))], ids=lambda seeds: f"from {seeds[0]}")
+@pytest.mark.filterwarnings("ignore::SyntaxWarning")  # A stage checks the doubtful rules of a random program again.
+@pytest.mark.campaign(size=6, regressions=[108])
 def test_random_programs_give_the_answers_of_their_full_views(seeds):
     counts = Counter()
     for seed in seeds:
         check(seed, counts)
-    assert counts["answers"]
+    if seeds.are_fixed:
+        assert counts["answers"]

@@ -9,10 +9,11 @@ from typing import Any
 import pytest
 from attrs import evolve
 
-from bloompy import Bloom, BloomError, exec_source
+from bloompy import Bloom, BloomError
 from bloompy.analysis.checking import check
 from bloompy.testing.confluence import check_confluence, runs_of
 from tests.random.campaign import case
+from tests.random.compiling import compiled
 from tests.random.source import Source
 from tests.random.streams import Writer
 
@@ -45,7 +46,7 @@ def tried(seed: int, family: str) -> str:
     """What the analysis says of a program, once that was tried."""
     source, random = calm(case(seed, family)[0]), Random(seed)
     try:
-        program: type[Bloom] = exec_source(source.text, name="<calm>")["P"]
+        program: type[Bloom] = compiled(source.text)
     except BloomError:
         return "rejected"
     report = check(program)
@@ -65,8 +66,15 @@ def tried(seed: int, family: str) -> str:
     return "some tables"
 
 
-@pytest.mark.parametrize("block", [0, *(pytest.param(number, marks=pytest.mark.slow) for number in range(1, 40))])
-@pytest.mark.parametrize(("family", "programs", "confluent"), [("growing", 7, 2), ("views", 8, 2), ("programs", 12, 1)])
-def test_claims_hold(family, programs, confluent, block):
-    counts = Counter(tried(seed, family) for seed in range(block * programs, (block + 1) * programs))
-    assert counts["confluent"] >= confluent, counts
+@pytest.mark.parametrize(
+    ("family", "least_confluent"),
+    [
+        pytest.param("growing", 2, marks=pytest.mark.campaign(size=7)),
+        pytest.param("views", 2, marks=pytest.mark.campaign(size=8)),
+        pytest.param("programs", 1, marks=pytest.mark.campaign(size=12)),
+    ],
+)
+def test_claims_hold(family, least_confluent, seeds):
+    counts = Counter(tried(seed, family) for seed in seeds)
+    if seeds.are_fixed:
+        assert counts["confluent"] >= least_confluent, counts

@@ -1,4 +1,4 @@
-"""Nodes hold in the end what random rules over all their rows give in one place (many more: `-m slow`)."""
+"""Nodes hold in the end what random rules over all their rows give in one place."""
 
 from __future__ import annotations
 
@@ -6,19 +6,21 @@ from collections import Counter
 
 import pytest
 
+from tests.campaigns.seeds import Seeds
 from tests.random.nodes import HEADER, Change, wrong
 from tests.random.places import case, failure
 
 
-@pytest.mark.parametrize("block", [0, *(pytest.param(number, marks=pytest.mark.slow) for number in range(1, 50))])
-def test_nodes_end_as_in_one_place(block: int) -> None:
+@pytest.mark.campaign(size=4)
+def test_nodes_end_as_in_one_place(seeds: Seeds) -> None:
     counts: Counter[str] = Counter()
-    for seed in range(4 * block, 4 * block + 4):
+    for seed in seeds:
         one = case(seed)
         found = failure(one)
         assert not found or found.startswith("refused"), f"seed {seed}\n{one}\n{found}"
         counts[found] += 1
-    assert counts[""] >= 1
+    if seeds.are_fixed:
+        assert counts[""] >= 1
 
 
 def test_a_difference_is_told() -> None:

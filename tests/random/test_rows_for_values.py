@@ -49,10 +49,10 @@ def put(parent: ast.AST, name: str, i: int, node: ast.expr) -> None:
         setattr(parent, name, node)
 
 
-@pytest.mark.parametrize("first", [0, *(pytest.param(first, marks=pytest.mark.slow) for first in range(20, 300, 20))])
-def test_a_row_is_never_taken_for_its_value_in_silence(first):
+@pytest.mark.campaign(size=20)
+def test_a_row_is_never_taken_for_its_value_in_silence(seeds):
     counts: Counter[str] = Counter()
-    for seed in range(first, first + 20):
+    for seed in seeds:
         source, stream = case(seed)
         for text, place in islice(confused(source), 6):
             with warnings.catch_warnings(record=True) as caught:
@@ -66,5 +66,6 @@ def test_a_row_is_never_taken_for_its_value_in_silence(first):
             if not caught:
                 outcome = compare(source.text, stream[:4], ("codegen", "codegen"), second=text)
                 assert outcome.difference is None, f"seed {seed}: {place}\n{text}\n{outcome.difference}"
-    assert counts["RowForValue"] > 5
-    assert counts["warning"] > 5
+    if seeds.are_fixed:
+        assert counts["RowForValue"] > 5
+        assert counts["warning"] > 5

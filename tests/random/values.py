@@ -1,8 +1,7 @@
-"""Random values of queries, within each other, with names, slices, and variables that hide others, against Python: `python -m tests.random.values 0 10000`."""
+"""Random values of queries, within each other, with names, slices, and variables that hide others, against Python."""
 
 from __future__ import annotations
 
-import sys
 from random import Random
 from types import SimpleNamespace
 from typing import Any
@@ -93,11 +92,3 @@ def check(seed: int) -> None:
         for program in programs:
             assert {*map(tuple, program.out)} == {*eval(query, known)}, f"seed {seed}\n{text}"
             assert {*map(tuple, program.sums)} == {*eval(sums, known)}, f"seed {seed}\n{text}"
-
-
-if __name__ == "__main__":
-    first, end = map(int, sys.argv[1:])
-    for number in range(first, end):
-        check(number)
-        if (number + 1) % 100 == 0:
-            print(f"{number + 1 - first} programs without a difference", flush=True)

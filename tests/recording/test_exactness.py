@@ -13,7 +13,6 @@ from attrs import evolve
 from bloompy import Bloom, bootstrap, channel, expired, interface, rule, scratch, table
 from bloompy.engine.provenance import why_graph_builder
 from bloompy.errors import BloomError
-from bloompy.lang.source_lookup import exec_source
 from bloompy.recording.reader import RecordingReader
 from bloompy.recording.replay import instance_of, replay_of
 from bloompy.recording.replayable_tick_range import Window
@@ -22,11 +21,10 @@ from bloompy.sim import Simulation
 from bloompy.stages import traced
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
 from bloompy_paxos.protocol import Service
+from tests.campaigns.seeds import Seeds
 from tests.random.campaign import case
+from tests.random.compiling import compiled
 from tests.recording.recorded import Stepped, check_replays, first_difference, simulations_record
-
-ENDLESS = {("growing", 223)}
-"""Its second tick doubles a negative `lmin` for ever, under every evaluator."""
 
 
 def one_nan(value: Any) -> Any:
@@ -39,7 +37,7 @@ def one_nan(value: Any) -> Any:
 def random_run(seed: int, family: str, directory: Path, evaluator: str) -> Counter[str]:
     source, stream = case(seed, family)
     try:
-        cls = exec_source(source.text, name="<random program>")["P"]
+        cls = compiled(source.text)
     except BloomError:
         return Counter()
     node, held = Stepped(cls("n1", seed=1, evaluator=evaluator), directory), {}
@@ -65,13 +63,14 @@ def random_run(seed: int, family: str, directory: Path, evaluator: str) -> Count
     return counts
 
 
-@pytest.mark.parametrize("seeds", [range(10), pytest.param(range(10, 600), marks=pytest.mark.slow)])
+@pytest.mark.campaign(size=10, regressions=[223])
 @pytest.mark.parametrize("family", ["programs", "views", "growing"])
-def test_random_programs_go_on_from_any_tick(family: str, seeds: range, tmp_path: Path) -> None:
+def test_random_programs_go_on_from_any_tick(family: str, seeds: Seeds, tmp_path: Path) -> None:
     counts = Counter[str]()
-    for seed in (one for one in seeds if (family, one) not in ENDLESS):
+    for seed in seeds:
         counts += random_run(seed, family, tmp_path / str(seed), "naive" if seed % 5 == 4 else "codegen")
-    assert counts["ticks"] > 100
+    if seeds.are_fixed:
+        assert counts["ticks"] > 100
 
 
 def test_replicas_that_crash(tmp_path: Path) -> None:

@@ -17,6 +17,7 @@ from bloompy.errors import UsageError
 from bloompy.runtime.mailbox import Mailbox
 from bloompy.sim import Simulation
 from bloompy.transports import MemoryNetwork
+from tests.campaigns.seeds import Seeds
 from tests.runtime.waiting import until
 
 SENT = [5, 3, 9, 1]
@@ -95,11 +96,13 @@ def test_a_wrong_value_is_an_error_that_names_the_right_ones(wrong: Any) -> None
     assert not sim.nodes
 
 
-def test_the_mailbox_keeps_the_order_however_many_rows_ticks_take() -> None:
-    random, mailbox, waiting = Random(1), Mailbox(), list[tuple[int]]()
-    for number in range(300):
-        rows = [(number * 100 + i,) for i in range(random.choice([1, 1, 2, 12]))]
-        mailbox.put("note", list(rows))
-        limit = random.randint(1, 7)
-        taken, waiting = (waiting + rows)[:limit], (waiting + rows)[limit:]
-        assert (mailbox.take(limit), mailbox.size) == ({"note": taken}, len(waiting))
+@pytest.mark.campaign(size=1)
+def test_the_mailbox_keeps_the_order_however_many_rows_ticks_take(seeds: Seeds) -> None:
+    for seed in seeds:
+        random, mailbox, waiting = Random(seed), Mailbox(), list[tuple[int]]()
+        for number in range(300):
+            rows = [(number * 100 + i,) for i in range(random.choice([1, 1, 2, 12]))]
+            mailbox.put("note", list(rows))
+            limit = random.randint(1, 7)
+            taken, waiting = (waiting + rows)[:limit], (waiting + rows)[limit:]
+            assert (mailbox.take(limit), mailbox.size) == ({"note": taken}, len(waiting))

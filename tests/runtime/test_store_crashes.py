@@ -15,6 +15,7 @@ from bloompy.errors import StoreError
 from bloompy.stores import embedded
 from bloompy.stores import write_ahead_log as logs
 from bloompy.stores.embedded import EmbeddedStore
+from tests.campaigns.seeds import Seeds
 from tests.runtime.files import DATA, ENDS, commit, opened
 
 TABLES = dict.fromkeys(("data", "copy"), DATA["data"])
@@ -87,18 +88,20 @@ def life(tmp_path_factory: pytest.TempPathFactory) -> list[Copy]:
     return found
 
 
-def test_a_power_failure_leaves_the_synchronisations_before(life: list[Copy], tmp_path: Path) -> None:
+@pytest.mark.campaign(size=1)
+def test_a_power_failure_leaves_the_synchronisations_before(life: list[Copy], tmp_path: Path, seeds: Seeds) -> None:
     """Half of the next record is in the log, and perhaps half of what is being put in its place in that of sqlite3."""
-    draws = random.Random(5)
-    for before, after in list(zip(life, life[1:], strict=False))[::6]:
-        assert before.opened(tmp_path) == before.rows
-        new, old = after.files["-log"], before.files["-log"]
-        at = next(at for at, byte in enumerate(new) if old[at : at + 1] != bytes([byte])) + draws.randrange(100)
-        assert before.opened(tmp_path, {**before.files, "-log": new[:at] + old[at:]}) in (before.rows, after.rows)
-        if before.files[""] == after.files[""]:  # else sqlite3 has begun its log anew
-            wal = after.files["-wal"]
-            at = draws.randrange(len(wal) + 1)
-            assert before.opened(tmp_path, {"": before.files[""], "-log": new, "-wal": wal[:at] + before.files["-wal"][at:]}) == after.rows
+    for seed in seeds:
+        draws = random.Random(5 + seed)
+        for before, after in list(zip(life, life[1:], strict=False))[seed % 6 :: 6]:
+            assert before.opened(tmp_path) == before.rows
+            new, old = after.files["-log"], before.files["-log"]
+            at = next(at for at, byte in enumerate(new) if old[at : at + 1] != bytes([byte])) + draws.randrange(100)
+            assert before.opened(tmp_path, {**before.files, "-log": new[:at] + old[at:]}) in (before.rows, after.rows)
+            if before.files[""] == after.files[""]:  # else sqlite3 has begun its log anew
+                wal = after.files["-wal"]
+                at = draws.randrange(len(wal) + 1)
+                assert before.opened(tmp_path, {"": before.files[""], "-log": new, "-wal": wal[:at] + before.files["-wal"][at:]}) == after.rows
 
 
 def test_a_power_failure_while_rows_are_put_in_their_places(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -148,17 +151,20 @@ def with_pages_in_a_wrong_place(life: list[Copy], number: int, draws: random.Ran
     return {**life[number].files, end: bytes(changed)}, range(max(0, number - 1), number + 1)
 
 
+@pytest.mark.campaign(size=1)
 @pytest.mark.parametrize("fault", [of_different_moments, with_pages_in_a_wrong_place])
-def test_files_that_do_not_fit_are_right_or_refused(life: list[Copy], fault: Callable[..., tuple[Files, range]], tmp_path: Path) -> None:
-    draws, refused = random.Random(3), 0
-    for _ in range(60):
-        number = draws.randrange(len(life) - 1)
-        files, moments = fault(life, number, draws)
-        try:
-            assert life[number].opened(tmp_path, files) in [life[moment].rows for moment in moments]
-        except StoreError:
-            refused += 1
-    assert 5 < refused < 55
+def test_files_that_do_not_fit_are_right_or_refused(life: list[Copy], fault: Callable[..., tuple[Files, range]], tmp_path: Path, seeds: Seeds) -> None:
+    for seed in seeds:
+        draws, refused = random.Random(3 + seed), 0
+        for _ in range(60):
+            number = draws.randrange(len(life) - 1)
+            files, moments = fault(life, number, draws)
+            try:
+                assert life[number].opened(tmp_path, files) in [life[moment].rows for moment in moments]
+            except StoreError:
+                refused += 1
+        if seeds.are_fixed:
+            assert 5 < refused < 55
 
 
 def test_a_store_and_its_log_belong_together(life: list[Copy], tmp_path: Path) -> None:

@@ -18,6 +18,7 @@ from bloompy.base.limits import Limits
 from bloompy.engine.tick_types import DurableChanges
 from bloompy.errors import StoreError
 from bloompy.stores import EmbeddedStore, MemoryStore
+from tests.campaigns.seeds import Seeds
 from tests.runtime.files import left
 from tests.runtime.programs import Doomed, KeyValue, Ledger, Stages
 from tests.runtime.rig import Rig
@@ -297,24 +298,25 @@ def test_an_error_of_the_store_ends_the_node(store: Counting, end: Callable[[Rig
     assert store.syncs == 0
 
 
+@pytest.mark.campaign(size=3)
 @pytest.mark.parametrize("kind", [MemoryStore, EmbeddedStore])
-@pytest.mark.parametrize("seed", range(3))
-def test_a_crash_leaves_both_kinds_as_of_the_last_synchronisation(tmp_path: Path, kind: Any, seed: int) -> None:
+def test_a_crash_leaves_both_kinds_as_of_the_last_synchronisation(tmp_path: Path, kind: Any, seeds: Seeds) -> None:
     """Every request notes its number; the tables as they were at each synchronisation are what the store has to hold."""
-    draws, store = random.Random(seed), kind(tmp_path / "state.db") if kind is EmbeddedStore else kind()
-    rig = started(Ledger(), store)
-    held = safe = {"noted": {}, "kept": {}}
-    for value in range(30):
-        key, number = draws.choice(["later", "later", "prompt"]), draws.randrange(10)
-        if draws.random() < 0.2:
-            rig.run(1.5)  # time enough for what was delayed
-            safe = held
-        rig.receive("put", ("me", "c", number, key, value))
-        rig.run()
-        held = {name: {**rows, **({number: value} if name == "noted" or key == "prompt" else {})} for name, rows in held.items()}
-        safe = held if key == "prompt" else safe
-        assert {name: dict(rows) for name, rows in store.load().items()} == safe
-    store.close()
+    for seed in seeds:
+        draws, store = random.Random(seed), kind(tmp_path / f"{seed}.db") if kind is EmbeddedStore else kind()
+        rig = started(Ledger(), store)
+        held = safe = {"noted": {}, "kept": {}}
+        for value in range(30):
+            key, number = draws.choice(["later", "later", "prompt"]), draws.randrange(10)
+            if draws.random() < 0.2:
+                rig.run(1.5)  # time enough for what was delayed
+                safe = held
+            rig.receive("put", ("me", "c", number, key, value))
+            rig.run()
+            held = {name: {**rows, **({number: value} if name == "noted" or key == "prompt" else {})} for name, rows in held.items()}
+            safe = held if key == "prompt" else safe
+            assert {name: dict(rows) for name, rows in store.load().items()} == safe
+        store.close()
 
 
 class Same(Bloom):

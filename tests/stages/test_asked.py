@@ -1,4 +1,4 @@
-"""Views that are derived only for questions give the answers of the full view. More seeds: `pytest -m slow tests/stages/test_asked.py`."""
+"""Views that are derived only for questions give the answers of the full view."""
 # fmt: off
 
 from __future__ import annotations
@@ -95,7 +95,6 @@ COLUMNS = {
 }  # fmt: skip
 WAYS = [(view, *some) for view, names in COLUMNS.items() for n in (1, 2, 3) for some in combinations(names.split(), n)]
 EVALUATORS = ["codegen", "naive"]
-slow = pytest.mark.slow
 
 
 @cache
@@ -139,26 +138,33 @@ def test_so_do_negation_aggregates_lattices_and_computed_columns(evaluator):
     assert compare([one for one in WAYS if len(one) == 2 and one[0] not in ("may", "odd")] + [("odd", "a", "b")], evaluator, 2, 4, 12)
 
 
-@slow
-@pytest.mark.parametrize("evaluator", EVALUATORS)
-@pytest.mark.parametrize("way", WAYS, ids="-".join)
-def test_each_way_alone_with_more_seeds(way, evaluator):
-    ways = [way, ("size", "who")] if way[0] == "allowed" else [way]  # size reads all of allowed, unless it is asked too
-    assert sum(compare(ways, evaluator, seed, 6, 16) for seed in range(2))
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "evaluator", [pytest.param("codegen", marks=pytest.mark.campaign(size=len(WAYS))), pytest.param("naive", marks=pytest.mark.campaign(size=6))]
+)
+def test_each_way_alone(evaluator, seeds):
+    for seed in seeds:
+        way = WAYS[seed % len(WAYS)]
+        ways = [way, ("size", "who")] if way[0] == "allowed" else [way]  # size reads all of allowed, unless it is asked too
+        turn = seed // len(WAYS)
+        answers = compare(ways, evaluator, 2 * turn, 6, 16) + compare(ways, evaluator, 2 * turn + 1, 6, 16)
+        if seeds.are_fixed:
+            assert answers, way
 
 
+@pytest.mark.campaign(size=1)
 @pytest.mark.parametrize("evaluator", EVALUATORS)
-@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=slow) for seed in range(1, 6))])
-def test_rules_ask_by_themselves(evaluator, seed):
-    random, full, lazy = Random(seed), Readers(), asking(Readers, ("may", "who", "thing"))(evaluator=evaluator)
-    for _ in range(40 if seed else 15):
-        change(random, [full, lazy], ["member", "inside", "shared", "watch"])
-        request = random.choice(VALUES), random.choice(VALUES)
-        sent = []
-        for program in (full, lazy):
-            program.request.insert(request)
-            sent.append(sorted(program.tick().sent.get("tell", ())))
-        assert (lazy.out.rows(), sent[1]) == (full.out.rows(), sent[0])
+def test_rules_ask_by_themselves(evaluator, seeds):
+    for seed in seeds:
+        random, full, lazy = Random(seed), Readers(), asking(Readers, ("may", "who", "thing"))(evaluator=evaluator)
+        for _ in range(40 if seed else 15):
+            change(random, [full, lazy], ["member", "inside", "shared", "watch"])
+            request = random.choice(VALUES), random.choice(VALUES)
+            sent = []
+            for program in (full, lazy):
+                program.request.insert(request)
+                sent.append(sorted(program.tick().sent.get("tell", ())))
+            assert (lazy.out.rows(), sent[1]) == (full.out.rows(), sent[0])
 
 
 def filled(program):

@@ -1,4 +1,4 @@
-"""`reclaimed` deletes only rows that no rule can read any more. More random programs: `python -m pytest -m slow tests/stages/test_reclaiming.py`."""
+"""`reclaimed` deletes only rows that no rule can read any more."""
 
 from __future__ import annotations
 
@@ -185,8 +185,9 @@ def compared(seed: int) -> str:
 
 
 @pytest.mark.filterwarnings("ignore::SyntaxWarning")
-@pytest.mark.parametrize("seeds", [range(30), pytest.param(range(30, 500), marks=pytest.mark.slow)])
+@pytest.mark.campaign(size=30)
 def test_random_programs_mean_the_same(seeds):
-    found = Counter(map(compared, seeds))
-    assert found["freed"] > len(seeds) / 3, found
-    assert found["same"] > len(seeds) / 6, found
+    outcomes = Counter(map(compared, seeds))
+    if seeds.are_fixed:
+        assert outcomes["freed"] > seeds.size / 3, outcomes
+        assert outcomes["same"] > seeds.size / 6, outcomes

@@ -18,8 +18,10 @@ from bloompy.ir.nodes import Program
 from bloompy.monitoring import counts
 from bloompy.sim import Simulation
 from bloompy.stages import declared, staged, stated, traced
+from tests.campaigns.seeds import Seeds
 from tests.random.campaign import case
 from tests.random.compare import ANY_OF_SEVERAL, OF_RULES, _Side
+from tests.random.compiling import compiled
 
 EVALUATORS = ["codegen", "naive"]
 
@@ -252,14 +254,14 @@ def _right_sides(program: Program) -> list[tuple[str, int]]:
     return [(one.label, one.statement) for one in program.rules if one.operator in ("<~", "<+", "<+-", "<-") and not one.module]
 
 
-@pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 200), marks=pytest.mark.slow)], ids=["few", "many"])
+@pytest.mark.campaign(size=2)
 @pytest.mark.parametrize("read_by_rules", [False, True], ids=["read by Python", "read by rules"])
-def test_random_programs_do_the_same_with_it(seeds: range, read_by_rules: bool) -> None:
+def test_random_programs_do_the_same_with_it(seeds: Seeds, read_by_rules: bool) -> None:
     tried = counted = 0
     for seed in seeds:
         source, stream = case(seed, "all")
         try:
-            plain: type[Bloom] = exec_source(source.text, name="<random program>")["P"]
+            plain: type[Bloom] = compiled(source.text)
         except BloomError:
             continue
         counting = staged(plain, reading_counts, traced) if read_by_rules else staged(plain, traced)
@@ -278,5 +280,6 @@ def test_random_programs_do_the_same_with_it(seeds: range, read_by_rules: bool) 
                     assert fired[0].get(key, 0) <= fired[1].get(key, 0), f"seed {seed}, {key}\n{source.text}"
             counted += bool(fired[0]) and bool(fired[1])
         tried += 1
-    assert tried > len(seeds) // 2
-    assert counted > 2 * tried
+    if seeds.are_fixed:
+        assert tried > seeds.size // 2
+        assert counted > 2 * tried

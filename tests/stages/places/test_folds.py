@@ -9,6 +9,7 @@ from bloompy.sim import Faults, Simulation
 from bloompy.stages import staged, traced
 from bloompy.testing import check_global
 from bloompy.testing.networks import links
+from tests.stages.places.seeded import check_four_nodes
 
 HEADER = """
 from bloompy import *
@@ -84,9 +85,10 @@ def test_all_values_end_as_in_one_place():
 
 
 @pytest.mark.slow
+@pytest.mark.campaign(size=5)
 @pytest.mark.parametrize("title", RULES)
-def test_a_value_ends_as_in_one_place_under_faults(title):
-    check_global(program(RULES[title]), links("link", costs=(0, 3)), nodes="abcd", runs=15)
+def test_a_value_ends_as_in_one_place_under_faults(title, seeds):
+    check_four_nodes(program(RULES[title]), links("link", costs=(0, 3)), seeds)
 
 
 def test_a_value_in_an_own_rule_counts_the_rows_of_its_node():

@@ -6,6 +6,7 @@ from random import Random
 
 import pytest
 
+from tests.campaigns.seeds import Seeds
 from tests.random.nodes import HEADER, Change, wrong
 
 PAUSES = (0.0, 0.0005, 0.002, 0.03)
@@ -24,20 +25,21 @@ def program(cost: str) -> str:
     """
 
 
-@pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 40))])
-def test_nodes_end_as_in_one_place(seed: int) -> None:
+@pytest.mark.campaign(size=2)
+def test_nodes_end_as_in_one_place(seeds: Seeds) -> None:
     """What a link climbs it costs more, and what it descends less: in a circle only what is added counts."""
-    random = Random(f"negative {seed}")
-    there: dict[tuple[str, str], int] = {}
-    changes = []
-    for number in range(14):
-        one, other = random.sample("abcd", 2)
-        gone = (one, other) in there and random.random() < 0.5
-        cost = there.pop((one, other)) if gone else HEIGHTS[other] - HEIGHTS[one] + random.randrange(4)
-        if not gone:
-            there[one, other] = cost
-        changes.append(Change(one, "link", (one, other, cost), gone, random.choice(PAUSES) if number > 5 else 0.0))
-    assert not wrong(program("l.cost + d.cost"), changes, "abcd")
+    for seed in seeds:
+        random = Random(f"negative {seed}")
+        there: dict[tuple[str, str], int] = {}
+        changes = []
+        for number in range(14):
+            one, other = random.sample("abcd", 2)
+            gone = (one, other) in there and random.random() < 0.5
+            cost = there.pop((one, other)) if gone else HEIGHTS[other] - HEIGHTS[one] + random.randrange(4)
+            if not gone:
+                there[one, other] = cost
+            changes.append(Change(one, "link", (one, other, cost), gone, random.choice(PAUSES) if number > 5 else 0.0))
+        assert not wrong(program("l.cost + d.cost"), changes, "abcd")
 
 
 def test_a_cost_may_better_itself_by_what_a_neighbour_does_not_know_yet() -> None:

@@ -14,14 +14,16 @@ from bloompy.sim import Faults, Simulation
 from bloompy.std import Mirror
 from bloompy.testing import check_global
 from bloompy.testing.networks import Network
+from tests.campaigns.seeds import Seeds
+from tests.stages.places.seeded import check_four_nodes
 from tests.stages.places.views import Views, changes
 
 ROOT = Path(__file__).parents[3]
 
 
-@pytest.mark.parametrize("runs", [3, pytest.param(100, marks=pytest.mark.slow)])
-def test_nodes_end_as_in_one_place(runs: int) -> None:
-    check_global(Views, changes, nodes="abcd", runs=runs, faults=Faults(drop=0.2, duplicate=0.1, delay=0.2))
+@pytest.mark.campaign(size=3)
+def test_nodes_end_as_in_one_place(seeds: Seeds) -> None:
+    check_four_nodes(Views, changes, seeds, Faults(drop=0.2, duplicate=0.1, delay=0.2))
 
 
 @pytest.mark.slow
