@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import os
 import random
+import shutil
 import struct
 from pathlib import Path
 from zlib import crc32
@@ -16,6 +17,7 @@ from bloompy_fs.chunks.disk_file_writer import ChunkTaken, ChunkWriter
 from bloompy_fs.chunks.file_format import data_offset
 from bloompy_fs.chunks.legacy_format import LegacyChunkReader
 from bloompy_fs.chunks.store import BLOCK_BYTES, ChunkDamaged, ChunkStore
+from tests.campaigns.seeds import Seeds
 
 
 @pytest.fixture
@@ -126,10 +128,18 @@ def test_a_chunk_that_cannot_go_on_leaves_nothing_behind(store: ChunkStore, monk
     assert (os.listdir(store.directory), store.writing) == (["1"], set())
 
 
-@pytest.mark.parametrize("seed", range(4))
-def test_whatever_is_written_continued_and_cut_off_by_crashes_what_was_flushed_is_there(tmp_path: Path, seed: int) -> None:
-    draw, number = random.Random(seed), 0
-    store, safe = ChunkStore(tmp_path), dict[int, bytes]()
+@pytest.mark.campaign(size=4)
+def test_whatever_is_written_continued_and_cut_off_by_crashes_what_was_flushed_is_there(tmp_path: Path, seeds: Seeds) -> None:
+    for seed in seeds:
+        directory = tmp_path / str(seed)
+        take_random_steps(directory, random.Random(seed))
+        shutil.rmtree(directory)
+
+
+def take_random_steps(directory: Path, draw: random.Random) -> None:
+    """Write, continue, delete and crash at random. After each step, the store must have exactly what was flushed."""
+    number = 0
+    store, safe = ChunkStore(directory), dict[int, bytes]()
     writer: ChunkWriter | None = None
     data = b""
     for _ in range(60):
@@ -154,8 +164,9 @@ def test_whatever_is_written_continued_and_cut_off_by_crashes_what_was_flushed_i
             case "flush" if writer and data:
                 writer.flush()
                 safe[writer.chunk] = data
-            case "crash":  # nothing is closed
-                store, writer = ChunkStore(tmp_path), None
+            case "crash":
+                end_process(store, writer)
+                store, writer = ChunkStore(directory), None
                 store.clean()
             case "close" if writer:
                 writer.__exit__()
@@ -167,6 +178,14 @@ def test_whatever_is_written_continued_and_cut_off_by_crashes_what_was_flushed_i
                     del safe[gone]
         assert store.chunks() == {chunk: len(there) for chunk, there in safe.items()}
         assert {chunk: read(store, chunk) for chunk in safe} == safe
+    end_process(store, writer)
+
+
+def end_process(store: ChunkStore, writer: ChunkWriter | None) -> None:
+    """Do what the system does for a process that crashes: close its file descriptors, and nothing else."""
+    store.close()
+    if writer is not None:
+        os.close(writer.file)
 
 
 # --- chunks of earlier versions ----------------------------------------------------------------------------------

@@ -135,6 +135,7 @@ def test_health_names_the_files_that_are_lost_or_short(
     assert [(file.path, file.short, file.lost) for file in fs.short_files(lost=True)] == [("/z\x1b[31m", 1, 1)]
 
 
+@pytest.mark.slow
 def test_a_chunk_that_nobody_has_is_an_error_that_says_so(cluster: LocalCluster, fs: Client) -> None:
     fs.put(DATA, "/file")
     cluster.kill_datanode("datanode0")

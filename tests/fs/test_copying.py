@@ -32,6 +32,7 @@ def copying(cluster: LocalCluster, *arguments: str) -> subprocess.Popen[bytes]:
     return subprocess.Popen([sys.executable, "-m", "bloompy_fs", *arguments], env=environment, stdin=subprocess.PIPE)
 
 
+@pytest.mark.slow
 def test_a_put_by_a_process_that_is_killed_leaves_nothing(cluster: LocalCluster, fs: Client) -> None:
     with copying(cluster, "put", "--replication", "1", "--chunk-size", "100000", "-", "/x") as put:
         assert put.stdin is not None
@@ -44,6 +45,7 @@ def test_a_put_by_a_process_that_is_killed_leaves_nothing(cluster: LocalCluster,
     cluster.wait_for(lambda: not list(cluster.directory.glob("datanode0/[0-9]*")), "the chunks to be deleted")
 
 
+@pytest.mark.slow
 def test_a_put_whose_source_is_slow_is_not_given_up(fs: Client) -> None:
     class Slow:
         left = [b"words"]
@@ -74,8 +76,10 @@ def test_a_put_that_was_given_up_says_so(cluster: LocalCluster, fs: Client, monk
 def test_a_get_by_a_process_that_is_killed_leaves_no_half_file(cluster: LocalCluster, fs: Client, tmp_path: Path) -> None:
     fs.put(b"x" * 50_000_000, "/large")
     with copying(cluster, "get", "/large", str(tmp_path / "large")) as get:
-        time.sleep(1.0)  # wherever it is by then
+        while get.poll() is None and not any(tmp_path.iterdir()):  # until the copy has begun
+            time.sleep(0.005)
         get.kill()
+    assert any(tmp_path.iterdir()), "the command has failed before it began to copy"
     assert not (tmp_path / "large").exists() or (tmp_path / "large").stat().st_size == 50_000_000
 
 

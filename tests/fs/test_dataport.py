@@ -31,6 +31,7 @@ from bloompy_fs.dataport.connection import WireFault, listening
 from bloompy_fs.dataport.server import DataPortEvents, DataPortServer
 from bloompy_fs.files import Chunk, Holder
 from bloompy_fs.hdfs.packets import DATA_LIMIT_BYTES, VERSION, packet_head
+from tests.campaigns.seeds import Seeds
 from tests.fs.hdfsclient import written
 
 pytestmark = pytest.mark.anyio
@@ -236,9 +237,10 @@ async def test_what_is_not_sealed_or_no_operation_ends_its_connection_only(port:
         await until(lambda: ("stored", 7, 4) in port.told)
 
 
+@pytest.mark.campaign(size=100)
 @pytest.mark.parametrize("secret", [None, SECRET])
 async def test_random_damage_after_the_greeting_is_never_a_fault_of_the_datanode(
-    tmp_path: Path, secret: bytes | None, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+    tmp_path: Path, secret: bytes | None, seeds: Seeds, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     def say(stream: AuthenticatedStream, data: bytes) -> None:
         with suppress(OSError):
@@ -247,9 +249,9 @@ async def test_random_damage_after_the_greeting_is_never_a_fault_of_the_datanode
             hear_all(stream)
 
     monkeypatch.setattr(ChainSender, "begin", lambda *arguments: pytest.fail("damage made a chain"))
-    draw = random.Random(34)
     async with serving(tmp_path, secret=secret) as port:
-        for _ in range(100):
+        for seed in seeds:
+            draw = random.Random(seed)
             data = bytearray(BLOCK)
             for _ in range(draw.randrange(1, 4)):
                 place = draw.randrange(len(data))

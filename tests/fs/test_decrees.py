@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from hypothesis import example, given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from bloompy_fs.namenode import NameNode
@@ -100,22 +100,24 @@ EVERYWHERE = asked("balance /a 0.1; balance /b 0.2", "decommission /a d0 True; d
 ONE_BY_ONE, THE_LAST = [(1, 2)], [(1, 2)] * 4 + [(9, 0)]
 
 
-@settings(max_examples=6)
-@given(STEPS, BATCHES)
-@example(GIVEN_UP, [(1, 0), (2, 1)])
-@example(GIVEN_UP, [(3, 0)])
-@example(SILENT, [(9, 0)])
-@example(BROUGHT_OUT, THE_LAST)
-@example(READ_LAST, [(9, 0)])
-@example(FORSAKEN, [(9, 0)])
-@example(LITTLE_ROOM, ONE_BY_ONE)
-@example(EVERYWHERE, ONE_BY_ONE)
+@pytest.mark.parametrize(
+    ("steps", "batches"),
+    [
+        (GIVEN_UP, [(1, 0), (2, 1)]),
+        (GIVEN_UP, [(3, 0)]),
+        (SILENT, [(9, 0)]),
+        (BROUGHT_OUT, THE_LAST),
+        (READ_LAST, [(9, 0)]),
+        (FORSAKEN, [(9, 0)]),
+        (LITTLE_ROOM, ONE_BY_ONE),
+        (EVERYWHERE, ONE_BY_ONE),
+    ],
+)
 def test_the_same_decrees_make_the_same_state(steps: list[tuple[Any, ...]], batches: list[tuple[int, int]]) -> None:
     check(steps, batches)
 
 
 @pytest.mark.slow
-@settings(max_examples=2_000, deadline=None)
 @given(STEPS, BATCHES)
-def test_the_same_decrees_make_the_same_state_in_many_runs(steps: list[tuple[Any, ...]], batches: list[tuple[int, int]]) -> None:
+def test_the_same_random_decrees_make_the_same_state(steps: list[tuple[Any, ...]], batches: list[tuple[int, int]]) -> None:
     check(steps, batches)

@@ -79,6 +79,7 @@ def test_webhdfs_of_a_local_cluster_asks_for_the_secret_unless_hdfs_is_open_to_a
         assert InsecureClient(cluster.urls[1]).list("/") == []
 
 
+@pytest.mark.slow
 def test_namenodes_keep_their_ports_while_others_come_and_go() -> None:
     with LocalCluster(1, namenodes=3, hdfs=True, web=True) as cluster:
         first, *_ = cluster.namenode.split(",")
@@ -139,6 +140,7 @@ def test_three_clients_need_no_settings_and_keep_working_after_restarts(native: 
     assert not cluster.directory.exists()
 
 
+@pytest.mark.slow
 def test_a_restart_returns_when_the_namenode_knows_all_chunks(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("bloompy_fs.servers.datanode.DataNode", lambda **given: DataNode(**given, report_rows=1))  # reports take many ticks
     with HdfsCluster(1) as cluster, cluster.client(chunk_size=2**16) as fs:
@@ -301,6 +303,7 @@ def test_a_marker_without_names(hdfs_cluster):
 """
 
 
+@pytest.mark.slow
 def test_the_fixture_is_new_for_each_test_and_takes_options(tmp_path: Path) -> None:
     (tmp_path / "test_user.py").write_text(TESTS_OF_A_USER, encoding="utf-8")
     environment = os.environ | {"PYTHONPATH": str(ROOT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}

@@ -25,6 +25,7 @@ MIB = 2**20
 RESERVE_BYTES = 4 * MIB
 
 
+@pytest.mark.slow
 def test_on_a_disk_that_really_fills_up(tmp_path: Path) -> None:
     """In a process that sees a small one at a directory."""
     mounted = ["sh", "-c", 'mount -t tmpfs -o size=24m none "$0" && exec "$@"', str(tmp_path)]

@@ -23,6 +23,7 @@ from bloompy_fs.hdfs.rpc_handler_runner import ANSWERS_S, RpcClientState
 from bloompy_fs.hdfs.rpc_port_settings import HdfsSettings
 from bloompy_fs.hdfs.rpc_server import FRAME_LIMIT_BYTES
 from bloompy_fs.servers import NameNodeServer
+from tests.campaigns.seeds import Seeds
 from tests.fs.hdfsclient import APPEND, STREAMING_RECOVERY
 from tests.fs.hdfsclient import Client as Transfer
 from tests.fs.http import HERE, served
@@ -362,9 +363,10 @@ def odd(message: ProtobufCodec, draw: random.Random, known: list[int]) -> dict[s
     return {name: [value(read) for _ in range(draw.randrange(3))] if is_many else value(read) for name, read, is_many in message._readers.values()}
 
 
-@pytest.mark.parametrize("rounds", [4, pytest.param(200, marks=pytest.mark.slow)])
-def test_random_calls_are_answered_and_harm_nothing(namenode: Any, fs: Client, caplog: pytest.LogCaptureFixture, rounds: int) -> None:
-    draw, hand = random.Random(rounds), ByHand(namenode.hdfs, "ann")
+@pytest.mark.campaign(size=4)
+def test_random_calls_are_answered_and_harm_nothing(namenode: Any, fs: Client, caplog: pytest.LogCaptureFixture, seeds: Seeds) -> None:
+    """Each seed calls every method once. A call may meet what the calls of earlier seeds have made."""
+    hand = ByHand(namenode.hdfs, "ann")
     fs.put(b"not hers", "/kept")
     fs.chmod("/", 0o1777)
     made(hand, 1, "/d")
@@ -373,8 +375,10 @@ def test_random_calls_are_answered_and_harm_nothing(namenode: Any, fs: Client, c
     known = [block["stamp"], fs.stat("/open").fid, fs.stat("/kept").fid]
     with pytest.MonkeyPatch.context() as patch, hand.socket:
         patch.setattr("bloompy_fs.hdfs.block_write_rpc_methods._REPORT_S", 0.0)
-        for method in [*ASKED] * rounds:
-            hand.call(next(CALLS), method, **odd(ASKED[method], draw, known))
+        for seed in seeds:
+            draw = random.Random(seed)
+            for method, request in ASKED.items():
+                hand.call(next(CALLS), method, **odd(request, draw, known))
     fs.chmod("/", 0o755)
     assert [one.getMessage() for one in caplog.records if one.levelno >= logging.ERROR] == []
     assert (fs.read("/kept"), len(namenode.node.program.dead_letter)) == (b"not hers", 0)

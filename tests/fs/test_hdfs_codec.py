@@ -10,6 +10,7 @@ import pytest
 
 from bloompy_fs.hdfs.messages import ANSWERED, ASKED, MESSAGES
 from bloompy_fs.hdfs.protobuf import DEPTH_LIMIT, LIST_LIMIT, ProtobufCodec, delimited, messages, part_at, varint, varint_at
+from tests.campaigns.seeds import Seeds
 
 ALL = [*MESSAGES.items(), *((f"{name} asked", one) for name, one in ASKED.items()), *((f"{name} answered", one) for name, one in ANSWERED.items())]
 
@@ -44,10 +45,13 @@ def test_a_call_that_is_a_ping() -> None:
     assert MESSAGES["Call"].encode(kind=2, op=0, number=-4, client=b"").hex() == "0802100018072200"
 
 
-@pytest.mark.parametrize(("name", "message"), ALL, ids=[name for name, _ in ALL])
-def test_what_is_encoded_is_decoded_again(name: str, message: ProtobufCodec) -> None:
-    said = filled(message, random.Random(name))
-    assert message.decode(message.encode(**said)) == said
+@pytest.mark.campaign(size=1)
+def test_what_is_encoded_is_decoded_again(seeds: Seeds) -> None:
+    for seed in seeds:
+        draw = random.Random(seed)
+        for name, message in ALL:
+            fields = filled(message, draw)
+            assert message.decode(message.encode(**fields)) == fields, name
 
 
 def test_fields_that_nobody_knows_are_passed_over() -> None:
@@ -90,12 +94,13 @@ def test_a_frame_of_the_shortest_messages_costs_little_memory() -> None:
     assert peak < LIST_LIMIT * 400
 
 
-def test_random_damage_is_a_value_error_or_another_message() -> None:
-    draw = random.Random(34)
-    for name, message in ALL:
-        whole = message.encode(**filled(message, draw))
-        for _ in range(30):
-            data = bytearray(whole)
+@pytest.mark.campaign(size=30)
+def test_random_damage_is_a_value_error_or_another_message(seeds: Seeds) -> None:
+    encoded = {name: message.encode(**filled(message, random.Random(name))) for name, message in ALL}
+    for seed in seeds:
+        draw = random.Random(seed)
+        for name, message in ALL:
+            data = bytearray(encoded[name])
             for _ in range(draw.randrange(1, 4)):
                 place = draw.randrange(len(data) + 1)
                 data[place : place + draw.randrange(3)] = draw.randbytes(draw.randrange(3))

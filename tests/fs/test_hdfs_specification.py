@@ -122,6 +122,7 @@ def test_a_file_that_is_being_written_cannot_be_created_again(hand: ByHand) -> N
     assert call(hand, "create", "/lock", client="another") == "AlreadyBeingCreatedException"
 
 
+@pytest.mark.slow
 def test_a_writer_beyond_the_soft_limit_does_not_count(tmp_path: Path) -> None:
     """Else a client would wait for it until the hard limit."""
     with served(tmp_path, hdfs=HdfsSettings(HERE), soft_limit_s=0.1) as other:

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import random
+import shutil
 import socket
 import tracemalloc
 from collections.abc import AsyncIterator, Callable
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, asynccontextmanager
 from hashlib import md5
 from pathlib import Path
 from typing import Any
@@ -24,17 +25,25 @@ from bloompy_fs.hdfs.block_tokens import BlockTickets
 from bloompy_fs.hdfs.data_transfer import DataTransferHandler
 from bloompy_fs.hdfs.datanode_context import DataNodeContext
 from bloompy_fs.hdfs.packets import VERSION, PacketStream, packet_head
+from tests.campaigns.seeds import Seeds
 from tests.fs.hdfsclient import APPEND, CLOSE_RECOVERY, CREATE, STREAMING_RECOVERY, Client, block, written
 from tests.fs.test_dataport import DATA, SECRET, Port, serving
 
 pytestmark = pytest.mark.anyio
 
 
+@asynccontextmanager
+async def three_datanodes(directory: Path) -> AsyncIterator[list[Port]]:
+    """Serve the data ports of three DataNodes without a secret."""
+    async with AsyncExitStack() as stack:
+        yield [await stack.enter_async_context(serving(directory / f"d{i}", f"d{i}", secret=None, timeout_s=60.0)) for i in range(3)]
+
+
 @pytest.fixture
 async def ports(tmp_path: Path) -> AsyncIterator[list[Port]]:
     """Three DataNodes without a secret."""
-    async with AsyncExitStack() as stack:
-        yield [await stack.enter_async_context(serving(tmp_path / f"d{i}", f"d{i}", secret=None, timeout_s=60.0)) for i in range(3)]
+    async with three_datanodes(tmp_path) as ports:
+        yield ports
 
 
 def addresses(ports: list[Port]) -> list[str]:
@@ -280,17 +289,18 @@ def served(directory: Path, sent: bytes) -> tuple[int, type[Exception]]:
             tracemalloc.stop()
 
 
-def test_random_damage_ends_a_connection_and_costs_little(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.campaign(size=200)
+def test_random_damage_ends_a_connection_and_costs_little(tmp_path: Path, seeds: Seeds, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(PacketStream, "open", lambda stream, address: pytest.fail(f"a connection to {address}"))
     whole = written(7, DATA[:3_000]) + written(8, b"")
     assert served(tmp_path, whole)[1] is ConnectionResetError
-    draw = random.Random(34)
-    for seed in range(200):
+    for seed in seeds:
+        draw = random.Random(seed)
         data = bytearray(whole)
         for _ in range(draw.randrange(1, 4)):
             place = draw.randrange(min(len(data), 250))
             data[place : place + draw.randrange(3)] = draw.choice([draw.randbytes(draw.randrange(4)), b"\xff" * 4, bytes(4)])
-        assert served(tmp_path, bytes(data))[0] < 8_000_000, seed
+        assert served(tmp_path, bytes(data))[0] < 8_000_000
 
 
 @pytest.mark.parametrize("sent", [
@@ -393,20 +403,20 @@ class Writer:
             assert client.read(block(self.stamp), 0, self.acked) == data[: self.acked]
 
 
-@pytest.mark.parametrize("seed", range(5))
-async def test_whatever_breaks_what_was_acknowledged_is_there(seed: int, ports: list[Port]) -> None:
-    draw = random.Random(seed)
+def cut_connections(port: Port) -> None:
+    """End all connections of a DataNode."""
+    from_thread.run_sync(lambda: [guest.send_away() for guest in [*port.plane._admission._slots]])
 
-    def cut(port: Port) -> None:
-        """End all connections of a DataNode."""
-        from_thread.run_sync(lambda: [guest.send_away() for guest in [*port.plane._admission._slots]])
 
-    def write() -> Writer:
-        writer = Writer(ports, draw, cut)
-        writer.write(DATA)
-        return writer
-
-    writer = await to_thread.run_sync(write)
-    assert writer.mended
-    for port in writer.chain:
-        assert await port.read(writer.stamp) == DATA
+@pytest.mark.campaign(size=5)
+async def test_whatever_breaks_what_was_acknowledged_is_there(tmp_path: Path, seeds: Seeds) -> None:
+    for seed in seeds:
+        directory = tmp_path / str(seed)
+        async with three_datanodes(directory) as ports:
+            writer = await to_thread.run_sync(Writer, ports, random.Random(seed), cut_connections)
+            await to_thread.run_sync(writer.write, DATA)
+            if seeds.are_fixed:
+                assert writer.mended
+            for port in writer.chain:
+                assert await port.read(writer.stamp) == DATA
+        shutil.rmtree(directory)

@@ -11,6 +11,7 @@ import pytest
 
 from bloompy_fs import Client
 from bloompy_fs.cluster import LocalCluster
+from tests.campaigns.seeds import Seeds
 
 PAUSE_S = 60.0
 """So long a client waits at most, which is far more than it takes: machines are busy."""
@@ -45,20 +46,33 @@ class Work(Thread):
         return {f"/d{self.done % 4}/f": b"moved"} | {f"/d{number % 4}/{number}": b"%d" % number for number in range(self.done)}
 
 
-@pytest.mark.parametrize(
-    ("shape", "processes", "kills"),
-    [
-        pytest.param(ALONE, False, 1, id="one"),
-        pytest.param(PARTITIONS, False, 1, id="one of two partitions", marks=pytest.mark.slow),
-        pytest.param(ALONE, True, 1, id="one as a process", marks=pytest.mark.slow),
-        pytest.param(REPLICAS, True, 6, id="leaders as processes", marks=pytest.mark.slow),
-        pytest.param(PARTITIONS, True, 4, id="partitions as processes", marks=pytest.mark.slow),
-        pytest.param({**PARTITIONS, "namenodes": 3}, True, 4, id="leaders of partitions", marks=pytest.mark.slow),
-    ],
-)
-def test_a_client_goes_on_over_kills_of_namenodes(tmp_path: Path, shape: dict[str, Any], processes: bool, kills: int) -> None:
+def test_a_client_goes_on_over_a_kill_of_the_namenode(tmp_path: Path) -> None:
+    work_through_kills(tmp_path, ALONE, processes=False, kills=1)
+
+
+KILLS = [
+    # the shape of the cluster, whether its servers are processes, and how many NameNodes are killed
+    (PARTITIONS, False, 1),
+    (ALONE, True, 1),
+    (REPLICAS, True, 2),
+    (PARTITIONS, True, 4),
+    (REPLICAS, True, 6),
+    ({**PARTITIONS, "namenodes": 3}, True, 4),
+]
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=3)
+def test_a_client_goes_on_over_kills_of_namenodes(tmp_path: Path, seeds: Seeds) -> None:
+    for shape, processes, kills in seeds.cases(KILLS):
+        print(f"{shape}, {processes=}, {kills=}")
+        work_through_kills(tmp_path / str(seeds.current), shape, processes, kills)
+
+
+def work_through_kills(directory: Path, shape: dict[str, Any], processes: bool, kills: int) -> None:
+    """Kill leaders and one DataNode while a client works, and check its files and their chunks."""
     replication = min(2, shape["datanodes"])
-    cluster = LocalCluster(directory=tmp_path, processes=processes, **shape)
+    cluster = LocalCluster(directory=directory, processes=processes, **shape)
     with cluster, cluster.client(replication=replication, timeout_s=PAUSE_S) as fs:
         work = Work(fs)
         work.start()
@@ -82,7 +96,7 @@ def test_a_client_goes_on_over_kills_of_namenodes(tmp_path: Path, shape: dict[st
         kept = {str(chunk.number) for one in fs.walk("/") if not one.is_dir for chunk in fs.chunks(one.path)}
 
         def is_in_order() -> bool:
-            live = [tmp_path / name for name in cluster.datanodes]
+            live = [directory / name for name in cluster.datanodes]
             return fs.health().short == 0 and {path.name for name in live for path in name.glob("[0-9]*")} == kept
 
         cluster.wait_for(is_in_order, "two replicas of each chunk of a file, and none of others", PAUSE_S)

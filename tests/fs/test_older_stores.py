@@ -18,7 +18,6 @@ import pytest
 
 from bloompy.sim import Faults, SimNode, Simulation
 from bloompy.sim.cluster_invariants import Watchdog
-from bloompy.sim.search.campaign import campaign
 from bloompy_fs import Client as RealClient
 from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.namenode import NameNode
@@ -26,8 +25,10 @@ from bloompy_fs.partitioned import PartitionedNameNode
 from bloompy_fs.placement import is_given, partition_of
 from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_paxos.status import Status
+from tests.campaigns.seeds import Seeds
 
 from .disks import Disks
+from .searching import check_under_faults
 from .world import Client, Replica, addresses
 
 DATANODES = ("d0", "d1", "d2")
@@ -189,9 +190,10 @@ def test_an_older_store_costs_nothing_that_was_not_given_up(sim: Simulation) -> 
 
 
 @pytest.mark.slow
+@pytest.mark.campaign(size=2)
 @pytest.mark.parametrize(("partitions", "members"), [(1, 1), (1, 3), (2, 1)])
-def test_older_stores_cost_nothing_in_many_runs(partitions: int, members: int) -> None:
-    campaign(partial(put_back, partitions, members), runs=200, faults=FAULTS, first_seed=200).check(every_kind=False)
+def test_older_stores_cost_nothing_under_random_faults(partitions: int, members: int, seeds: Seeds) -> None:
+    check_under_faults(partial(put_back, partitions, members), FAULTS, seeds)
 
 
 def test_what_is_decided_together_with_a_leap_has_no_number_of_another_history() -> None:
@@ -208,6 +210,7 @@ def test_what_is_decided_together_with_a_leap_has_no_number_of_another_history()
     assert [is_given(file.fid, gaps, node.reached[()].index) for file in node.inode] == [True] * 3
 
 
+@pytest.mark.slow
 def test_a_partition_put_back_alone_deletes_nothing_that_another_one_has(monkeypatch: pytest.MonkeyPatch) -> None:
     """A file goes to another partition; the store of its home, put back alone, has it still, and somebody removes it there."""
     monkeypatch.setattr(Watchdog, "applies", lambda program: False)  # that a file is in one place does not hold then
@@ -236,6 +239,7 @@ def test_a_partition_put_back_alone_deletes_nothing_that_another_one_has(monkeyp
     sim.must(lambda: not world.holders(lent.result()), within_s=30)
 
 
+@pytest.mark.slow
 def test_an_administrator_is_told_and_decides(cluster: LocalCluster, fs: RealClient, run: Callable[..., Any], tmp_path: Path) -> None:
     def copied(source: Path, target: Path) -> None:
         """The store, without the NameNode."""

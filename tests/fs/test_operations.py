@@ -9,9 +9,22 @@ import pytest
 
 from bloompy import scratch
 from bloompy.errors import DeclarationError
+from bloompy_fs.common import permissions
 from bloompy_fs.common.argument_checks import WrongArgument, user_of
 from bloompy_fs.common.operation_dispatch import Operations
-from bloompy_fs.common.operations import ANYWHERE, ARGUMENTS, DIRECTORY, EVERYWHERE, MAKING, NOTHING, OPERATIONS, READS, UNDER_LEASE, WRITES
+from bloompy_fs.common.operations import (
+    ANYWHERE,
+    ARGUMENTS,
+    DIRECTORY,
+    EVERYWHERE,
+    FILE,
+    MAKING,
+    NOTHING,
+    OPERATIONS,
+    READS,
+    UNDER_LEASE,
+    WRITES,
+)
 from bloompy_fs.common.session_names import groups_of, is_bound, session_name
 from bloompy_fs.common.session_names import user_of as user_in
 from bloompy_fs.files import Status
@@ -120,6 +133,52 @@ def test_every_operation_is_answered() -> None:
         code, result = stepped.outcome(op, path, *asked_of(op, **own))
         assert code == ("ENOTSUP" if op == "members" else ""), op
         assert operation.tells or result == (), op
+
+
+OPEN_TO_ALL = {
+    "stat": "as in POSIX, reaching a path is enough",
+    "exists": "as in POSIX, reaching a path is enough",
+    "renew": "it only prolongs leases",
+    "datanodes": "it concerns no file",
+    "balancer": "it concerns no file",
+    "health": "it only counts",
+    "short": "it leaves out the paths that the user may not list",
+    "fsck": "it leaves out the paths that the user may not list",
+}
+"""The operations that need no permission at their path, each with the reason."""
+OTHER_DENIALS = {"reserve": "EBADF", "renumber": "EBADF", "members": "ENOTSUP"}
+"""Operations that a stranger is denied with another code: the lease is not his, or a single NameNode has no members."""
+
+
+def operations_that_a_stranger_may_use() -> set[str]:
+    """Return the operations that ben may use on a file or directory that he can reach, but for which he has no permission at all."""
+    stepped = Stepped(datanodes=3)
+    stepped.ask("mkdir", "/private", 0o700)
+    stepped.ask("create", "/private/entry", 1)  # an empty directory has nothing to hide from `summary`
+    (lease,) = stepped.ask("create", "/secret", 1, 0o600, 0, True)
+    chunk, _ = stepped.ask("addchunk", "/secret", "h", (), lease)
+    successor, _ = stepped.ask("reserve", "/", chunk, lease)
+    paths = {NOTHING: "/made", FILE: "/secret", EVERYWHERE: "/"}
+    permitted = set()
+    for op, operation in OPERATIONS.items():
+        path = paths.get(operation.at, "/private")
+        # He knows the numbers of the writer. For a new file, `lease` is not a number.
+        numbers = {} if op in MAKING else {"chunk": chunk, "lease": lease, "successor": successor}
+        code, _ = stepped.outcome(op, path, *asked_of(op, **numbers), session=USERS["ben"])
+        if code not in ("EACCES", "EPERM", OTHER_DENIALS.get(op)):
+            permitted.add(op)
+    return permitted
+
+
+def test_every_operation_needs_a_permission_unless_it_is_meant_for_all() -> None:
+    hint = "give a new operation an entry in bloompy_fs/common/permissions.py, or say in OPEN_TO_ALL why it needs none"
+    assert operations_that_a_stranger_may_use() == set(OPEN_TO_ALL), hint
+
+
+@pytest.mark.parametrize("op", ["ls", "locations"])
+def test_a_read_without_a_permission_entry_is_noticed(op: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delitem(permissions._ON_PATH, op)
+    assert operations_that_a_stranger_may_use() - set(OPEN_TO_ALL) == {op}
 
 
 @pytest.mark.parametrize("permission", [0o700, 0o711])

@@ -6,7 +6,7 @@ Every tick, synchronisation and frame of a run without faults is taken in turn a
 from __future__ import annotations
 
 from collections import Counter
-from itertools import combinations
+from itertools import combinations, product
 from typing import Any, TypeAlias
 
 import pytest
@@ -14,6 +14,7 @@ import pytest
 from bloompy.sim import Decision, Schedule, SimNode, Simulation
 from bloompy_fs.common.two_phase_messages import UNREACHED
 from bloompy_fs.placement import partition_of
+from tests.campaigns.seeds import Seeds
 
 from .ticks import POOL
 from .told import parse
@@ -54,6 +55,9 @@ CASES = [(partitions, "" if code == "done" else code, tuple(request)) for partit
     3 done rename /c/f /a/d True False; 3 ENOENT rename /c/h /a/f True False
 """)]
 """How many partitions there are, how a request ends, and the request."""
+MAKE_A_DIRECTORY = CASES[0]
+MOVE_A_FILE = CASES[8]
+REPLACE_A_FILE = CASES[12]
 Case: TypeAlias = tuple[int, str, tuple[Any, ...]]
 
 
@@ -106,7 +110,7 @@ def harm(case: Case, decisions: tuple[Decision, ...], before: Any, after: Any, *
 
 
 def test_one_crash_or_lost_message_at_some_places() -> None:
-    case = CASES[8]
+    case = MOVE_A_FILE
     before, after, decisions = calm(case)
     counts: Counter[str] = Counter()
     for decision in decisions[::10]:
@@ -114,30 +118,43 @@ def test_one_crash_or_lost_message_at_some_places() -> None:
     assert min(counts["crash"], counts["drop"]) >= 1
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("case", CASES, ids=str)
-def test_one_crash_of_any_kind_or_length_at_any_place(case: Case) -> None:
+def crash_in_every_way(case: Case) -> None:
+    """Run a request with one crash of each kind and length at each place, and with the loss of each message."""
     before, after, decisions = calm(case)
-    crashes = [one.at for one in decisions if one.kind == "crash"]
+    crashes = [decision.at for decision in decisions if decision.kind == "crash"]
     for point in [*crashes, *((node, "in_sync", n) for node, kind, n in crashes if kind == "before_sync")]:
         for down_s, how in ((0.0, "crash"), (0.15, "power"), (3.0, "power")):
             harm(case, (Decision("crash", point, [down_s, how]),), before, after)
         harm(case, (Decision("crash", point, [3.0, "power"]),), before, after, transaction_timeout_s=1.0)
-    for one in decisions:
-        if one.kind == "drop":
-            harm(case, (one,), before, after)
+    for decision in decisions:
+        if decision.kind == "drop":
+            harm(case, (decision,), before, after)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("case", [CASES[0], CASES[8], CASES[12]], ids=str)
-def test_two_faults_at_any_two_places(case: Case) -> None:
-    before, after, decisions = calm(case)
-    for one, other in combinations(decisions, 2):
-        harm(case, (one, other), before, after)
+@pytest.mark.campaign(size=1)
+def test_one_crash_of_any_kind_or_length_at_any_place(seeds: Seeds) -> None:
+    for case in seeds.cases([MOVE_A_FILE, *(case for case in CASES if case != MOVE_A_FILE)]):
+        print(case)
+        crash_in_every_way(case)
+
+
+SHARES = 100
+"""One case of the campaign with two faults tries one of so many shares of all pairs of places."""
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=3)
+def test_two_faults_at_any_two_places(seeds: Seeds) -> None:
+    for share, case in seeds.cases(list(product(range(SHARES), [MAKE_A_DIRECTORY, MOVE_A_FILE, REPLACE_A_FILE]))):
+        print(f"share {share} of {case}")
+        before, after, decisions = calm(case)
+        for pair in list(combinations(decisions, 2))[share::SHARES]:
+            harm(case, pair, before, after)
 
 
 def test_what_needs_a_partition_that_is_down_is_given_up() -> None:
-    sim, task = begin(CASES[0], Schedule(), transaction_timeout_s=1.0)
+    sim, task = begin(MAKE_A_DIRECTORY, Schedule(), transaction_timeout_s=1.0)
     sim.at(0.0005, sim["p1"].crash)
     sim.run_until(task.done, limit_s=60)
     assert (task.result(), sim.now > 1.0) == ((UNREACHED, ()), True)

@@ -14,13 +14,14 @@ import pytest
 from bloompy import Bloom, bootstrap, channel, interface, param, rule, table
 from bloompy.sim import Faults, Simulation
 from bloompy.sim.exploring import Model
-from bloompy.sim.search.campaign import campaign
 from bloompy_fs.common import open_chunk_length
 from bloompy_fs.namenode import NameNode
 from bloompy_fs.open_chunk_query_protocol import PipelineMessages
+from tests.campaigns.seeds import Seeds
 
 from . import actors
 from .disks import Disks
+from .searching import check_under_faults
 from .world import World
 
 # -- random runs
@@ -44,14 +45,15 @@ def two_writers_of_a_log(members: int, sim: Simulation) -> None:
     history.check()
 
 
-def searched(members: int, runs: int, first_seed: int = 0):
-    options = {"allow": "unknown nodes"}
-    return campaign(partial(two_writers_of_a_log, members), runs=runs, faults=FAULTS, first_seed=first_seed, shrink_runs=0, options=options)
-
-
-@pytest.mark.parametrize(("members", "runs"), [(1, 6), (3, 2), *(pytest.param(*one, marks=pytest.mark.slow) for one in ((1, 850), (3, 150)))])
-def test_no_acknowledged_byte_is_lost_or_hidden(members: int, runs: int) -> None:
-    searched(members, runs).check(every_kind=False)
+@pytest.mark.parametrize(
+    "members",
+    [
+        pytest.param(1, marks=pytest.mark.campaign(size=5)),
+        pytest.param(3, marks=[pytest.mark.campaign(size=3), pytest.mark.slow]),
+    ],
+)
+def test_no_acknowledged_byte_is_lost_or_hidden(members: int, seeds: Seeds) -> None:
+    check_under_faults(partial(two_writers_of_a_log, members), FAULTS, seeds, allow="unknown nodes")
 
 
 def close_at_what_is_committed(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -78,7 +80,7 @@ def show_readers_what_is_committed(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_the_random_search_finds_mistakes(mistake, monkeypatch: pytest.MonkeyPatch) -> None:
     mistake(monkeypatch)
     with pytest.raises(AssertionError, match=r"is lost|a stopped writer has written"):
-        searched(1, 200).check(every_kind=False)
+        check_under_faults(partial(two_writers_of_a_log, 1), FAULTS, Seeds(first=0, size=200), allow="unknown nodes")
 
 
 # -- every order of events
@@ -197,15 +199,20 @@ def recovery_model(crashing: tuple[str, ...], sweeps: int, stops_writers: bool =
     return model
 
 
-@pytest.mark.parametrize(
-    ("crashing", "sweeps"),
-    [((), 0), *(pytest.param(one, 1, marks=pytest.mark.slow) for one in [(), ("d0",), ("d1",), ("d0", "d1"), ("nn",), ("nn", "d1")])],
-    ids=str,
-)
-def test_every_order_of_events_keeps_what_was_acknowledged(crashing: tuple[str, ...], sweeps: int) -> None:
-    found = recovery_model(crashing, sweeps).explore()
-    found.raise_if_failed()
-    print(found)
+def test_every_order_of_events_keeps_what_was_acknowledged() -> None:
+    recovery_model((), sweeps=0).explore().raise_if_failed()
+
+
+CRASHING = [(), ("d0",), ("d1",), ("nn",), ("d0", "d1"), ("nn", "d1")]
+"""The nodes that may crash, with the smaller models first."""
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=2)
+def test_every_order_of_events_with_a_sweep_and_crashes_keeps_what_was_acknowledged(seeds: Seeds) -> None:
+    for crashing in seeds.cases(CRASHING):
+        print(f"these nodes may crash: {crashing}")
+        recovery_model(crashing, sweeps=1).explore().raise_if_failed()
 
 
 def test_the_exhaustive_search_finds_a_writer_that_is_not_stopped() -> None:

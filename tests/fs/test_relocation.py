@@ -40,6 +40,7 @@ def copy(stopped: Path, tmp_path: Path) -> Path:
     return Path(shutil.copytree(stopped, tmp_path / "copy"))
 
 
+@pytest.mark.slow
 def test_a_copy_runs_beside_the_original(stopped: Path, copy: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with LocalCluster(1, stopped, **SEVERAL) as original, original.client(replication=1) as ours:
         assert ours.read("/f") == b"before"
@@ -58,6 +59,7 @@ def test_a_copy_runs_beside_the_original(stopped: Path, copy: Path, monkeypatch:
             assert (ours.read("/g"), theirs.read("/g"), ours.read("/f")) == (b"ours", b"theirs", b"before")
 
 
+@pytest.mark.slow
 def test_partitions_start_again_elsewhere_where_their_ports_are_taken(tmp_path: Path) -> None:
     with LocalCluster(1, tmp_path, partitions=2) as cluster, cluster.client(replication=1) as client:
         client.mkdir("/d")
@@ -68,6 +70,7 @@ def test_partitions_start_again_elsewhere_where_their_ports_are_taken(tmp_path: 
         assert client.read("/d/f") == b"before"
 
 
+@pytest.mark.slow
 def test_it_starts_again_with_the_namenodes_that_it_had_by_then(copy: Path) -> None:
     with LocalCluster(1, copy, **SEVERAL) as cluster:
         removed = cluster.leader()

@@ -44,6 +44,7 @@ def refusal(*arguments: str) -> str:
     return said.stderr
 
 
+@pytest.mark.slow
 def test_it_goes_on_with_all_files_at_the_same_ports_however_it_ended(tmp_path: Path) -> None:
     with served(tmp_path / "files", "--datanodes", "1") as (serving, urls):
         ours, web, hdfs = urls

@@ -108,6 +108,7 @@ def test_a_user_writes_appends_and_reads(secured: Secured) -> None:
     assert [one.role for [one] in ann.namenodes()] == ["alone"]
 
 
+@pytest.mark.slow
 def test_a_user_reads_on_in_a_file_that_was_replaced(secured: Secured) -> None:
     secured.ann.put(DATA, "/ann/replaced")
     with secured.ben.open("/ann/replaced") as file:
@@ -121,7 +122,8 @@ def test_the_places_of_a_single_chunk_have_tickets_too(secured: Secured) -> None
     assert read(holder, chunk.number, len(PRIVATE), secured.credentials("ann")) == PRIVATE
 
 
-@pytest.mark.parametrize(("namenodes", "partitions"), [(3, 1), pytest.param(1, 2, marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize(("namenodes", "partitions"), [(3, 1), (1, 2)])
 def test_several_namenodes_serve_users_and_datanodes_copy(certificates: Certificates, namenodes: int, partitions: int) -> None:
     with (
         LocalCluster(2, tls=certificates.server(), namenodes=namenodes, partitions=partitions) as cluster,
@@ -144,6 +146,7 @@ def test_several_namenodes_serve_users_and_datanodes_copy(certificates: Certific
             ben.rm("/ann/2", recursive=True)
 
 
+@pytest.mark.slow
 def test_users_go_on_when_a_datanode_or_the_namenode_has_restarted(certificates: Certificates) -> None:
     with LocalCluster(1, tls=certificates.server()) as cluster, cluster.client(tls=certificates.user("ann", "staff")) as ann:
         with cluster.client() as server:

@@ -183,6 +183,7 @@ def found(client: Client, path: str) -> dict[str, bytes]:
     return {one.path.removeprefix(path): client.read(one.path) for one in client.walk(path) if not one.is_dir}
 
 
+@pytest.mark.slow
 def test_what_is_copied_is_the_same_and_goes_on_where_it_ended(there: Client, fs: Client, distcp: Callable[..., Result]) -> None:
     there.chown("/books/a.txt", "ann", "staff")
     assert distcp("-p", "1:/books", "2:/copy").output == "3 files copied\n"

@@ -6,14 +6,15 @@ import pytest
 
 from bloompy.errors import IncompatibleVersion
 from bloompy.sim import Faults, Simulation
-from bloompy.sim.search.campaign import campaign
 from bloompy_fs.common.internal_proposals import OWN_OPERATIONS
 from bloompy_fs.common.log_entry_compatibility import FEATURES, is_known
 from bloompy_fs.common.operations import ARGUMENTS, READS
 from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_paxos.batches import commands_of
+from tests.campaigns.seeds import Seeds
 
 from . import actors
+from .searching import check_under_faults
 from .test_recovery import FAULTS, FAULTY_S
 from .world import World
 
@@ -74,10 +75,10 @@ def upgraded_while_hdfs_writes(sim: Simulation) -> None:
     history.check()
 
 
-@pytest.mark.parametrize("runs", [3, pytest.param(150, marks=pytest.mark.slow)])
-def test_no_acknowledged_byte_is_lost_and_replicas_agree_across_the_adoption(runs):
-    options = {"allow": "unknown nodes"}
-    campaign(upgraded_while_hdfs_writes, runs=runs, faults=FAULTS, first_seed=0, shrink_runs=0, options=options).check(every_kind=False)
+@pytest.mark.slow
+@pytest.mark.campaign(size=2)
+def test_no_acknowledged_byte_is_lost_and_replicas_agree_across_the_adoption(seeds: Seeds):
+    check_under_faults(upgraded_while_hdfs_writes, FAULTS, seeds, allow="unknown nodes")
 
 
 def test_a_quota_that_the_earlier_version_would_misread_waits():

@@ -332,6 +332,7 @@ def test_fsspec_and_pandas(fs: Served) -> None:
 # --- several NameNodes: replicas, of which clients find the one that leads, and partitions ------------------------
 
 
+@pytest.mark.slow
 def test_clients_find_whoever_leads(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(leader_check, "ELECTION_S", 60.0)
     with served(tmp_path, namenodes=3, election_s=2.0, pulse_s=0.2, hdfs=HdfsSettings(HERE)) as fs:  # on a busy machine another one would lead now and then
@@ -394,6 +395,7 @@ def test_whose_messages_are_signs_of_a_leader(
     assert json.loads(answer.body)["RemoteException"]["exception"] == exception
 
 
+@pytest.mark.slow
 def test_partitions_are_one_to_clients(tmp_path: Path) -> None:
     with served(tmp_path, namenodes=2, datanodes=2, apart=True) as fs:
         for number, web in enumerate(fs.namenodes):

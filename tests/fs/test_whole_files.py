@@ -22,6 +22,7 @@ from bloompy_fs.client import file_writer, namenode_session, namespace, reads
 from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.errors import ChunkLost
 from bloompy_fs.webhdfs.namenode_operations import listing
+from tests.campaigns.seeds import Seeds
 
 CHUNK_BYTES = 10
 CLUSTER = {"reading_s": 0.5}
@@ -173,9 +174,16 @@ def test_a_large_directory_is_listed_as_one(fs: Client, other: Client, monkeypat
     assert [one.name for one in fs.ls("/one")] == [f"two{name}" for name in "abcde"]
 
 
-def test_late_answers_and_silent_datanodes_cost_no_byte(cluster: LocalCluster, fs: Client, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.campaign(size=1)
+def test_late_answers_and_silent_datanodes_cost_no_byte(cluster: LocalCluster, fs: Client, seeds: Seeds) -> None:
+    for seed in seeds:
+        with pytest.MonkeyPatch.context() as monkeypatch:
+            write_with_late_answers(cluster, fs, random.Random(seed), monkeypatch)
+        fs.rm("/file")
+
+
+def write_with_late_answers(cluster: LocalCluster, fs: Client, chance: random.Random, monkeypatch: pytest.MonkeyPatch) -> None:
     """A file is the one before or the new one, whole, whatever was repeated, given up or came too late."""
-    chance = random.Random(5)
     flush, answered = ChunkWriter.flush, ClientSession._answered
     patience_s = 0.05
 
@@ -196,8 +204,12 @@ def test_late_answers_and_silent_datanodes_cost_no_byte(cluster: LocalCluster, f
     there, written = b"", 0
     with cluster.client(replication=1, chunk_size=10_000) as hasty:
         hasty.put(b"", "/file")
-        hasty._client._timeout_s = patience_s  # of DataNodes alone
-        for number in range(12):
+        for number in range(20):
+            if number >= 12:
+                if written:
+                    break
+                patience_s *= 2  # the machine is so busy that every write took too long
+            hasty._client._timeout_s = patience_s  # of DataNodes alone
             data = chance.randbytes(chance.choice([1, 10_000, 25_000, 40_000]))
             try:
                 if number % 4:
@@ -212,7 +224,7 @@ def test_late_answers_and_silent_datanodes_cost_no_byte(cluster: LocalCluster, f
                 written += 1
                 assert fs.read("/file") == data
             there = data
-    assert written  # most, where the machine is not busy
+    assert written
 
 
 @pytest.mark.parametrize("write", [at_once, piece_by_piece])

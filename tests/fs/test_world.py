@@ -8,11 +8,12 @@ from typing import Any
 import pytest
 
 from bloompy.sim import Faults, Simulation
-from bloompy.sim.search.campaign import campaign
 from bloompy.testing.histories import Recorder
 from bloompy_fs.rules import pieces
+from tests.campaigns.seeds import Seeds
 
 from . import actors
+from .searching import check_under_faults
 from .world import World
 
 CLIENTS = frozenset({"s", "c1", "a1", "x", "y", "w0", "w1", "r", "o", "m"})
@@ -67,14 +68,23 @@ SHAPES = [(1, 1), (2, 1), (3, 1), (1, 3), (2, 3)]
 
 
 @pytest.mark.bloompy(faults=FAULTS, trace=False, allow="unknown nodes")  # a run has only some of the clients
-@pytest.mark.parametrize(("partitions", "members", "sim"), [(1, 1, {"seed": 4}), (2, 1, {"seed": 3}), (1, 3, {"seed": 5})], indirect=["sim"])
+@pytest.mark.parametrize(
+    ("partitions", "members", "sim"),
+    [
+        (1, 1, {"seed": 4}),
+        pytest.param(2, 1, {"seed": 3}, marks=pytest.mark.slow),
+        pytest.param(1, 3, {"seed": 5}, marks=pytest.mark.slow),
+    ],
+    indirect=["sim"],
+)
 def test_all_at_once(partitions: int, members: int, sim: Simulation) -> None:
     """Together these runs have every actor."""
     all_at_once(partitions, members, sim)
 
 
 @pytest.mark.slow
+@pytest.mark.campaign(size=1)
 @pytest.mark.parametrize(("partitions", "members"), SHAPES)
-def test_all_at_once_in_many_runs(partitions: int, members: int) -> None:
-    options = {"allow": "unknown nodes"}  # only some shapes have the client that replaces a member
-    campaign(partial(all_at_once, partitions, members), runs=200, faults=FAULTS, first_seed=1_000, options=options).check(every_kind=False)
+def test_all_at_once_under_random_faults(partitions: int, members: int, seeds: Seeds) -> None:
+    # Only some shapes have the client that replaces a member.
+    check_under_faults(partial(all_at_once, partitions, members), FAULTS, seeds, allow="unknown nodes")
