@@ -332,13 +332,56 @@ def test_the_tour_begins_with_a_map_on_which_links_are_cut_and_mended(page: Page
         page.get_by_role("button", name="Node c").click()
         page.locator("tr[data-key='row:route:b']").click()
         expect(below).to_contain_text("c reaches b via d and a at cost 7.")
-        # The explanation comes later, and replaces the button. A click at that moment would be lost.
         expect(page.locator("ul.why .fact").first).to_have_text("route(c, b, d, 7)")
         page.get_by_role("button", name="See its messages").click()
         expect(page.locator("nav a[aria-current]")).to_have_text("Run")
         expect(page.locator("tr[aria-selected=true]")).to_have_attribute("title", "c, b, d, 7")
         expect(page.locator(".msg.asked").first).to_be_attached()
         page.goto("about:blank")
+
+
+def test_an_answer_that_arrives_during_a_click_does_not_swallow_it(page: Page) -> None:
+    held: list[Any] = []
+    page.route("**/map/why?*", lambda route: held.append(route), times=1)
+    with show(wired()) as shown:
+        page.goto(shown.url)
+        expect(page.locator("h1")).to_have_text("5 nodes know 20 routes")
+        while not held:
+            page.wait_for_timeout(20)
+        page.get_by_role("button", name="Node c").hover()
+        page.mouse.down()
+        held[0].continue_()
+        # Only the explanation fills this part of the panel. Wait until the page has it, whether or not it has drawn it.
+        page.wait_for_function("() => VIEWS.map.panel().some((part) => part?.querySelector('ul.why'))")
+        page.mouse.up()
+        expect(page.get_by_role("button", name="Node c")).to_have_attribute("aria-pressed", "true")
+        expect(page.locator("ul.why .fact").first).to_contain_text("route(c, ")
+        page.goto("about:blank")
+
+
+@pytest.mark.parametrize("hindrance", ["a press", "selected text"])
+def test_news_that_had_to_wait_for_the_user_is_drawn_afterwards(page: Page, hindrance: str) -> None:
+    sim = wired()
+    with show(sim) as shown:
+        page.goto(shown.url)
+        expect(page.locator("ul.why .fact").first).to_be_visible()
+        # The explanation of the new route would cause a redraw of its own, so it never arrives.
+        page.route("**/map/why?*", lambda route: None)
+        if hindrance == "a press":
+            page.locator("h1").hover()
+            page.mouse.down()
+        else:
+            page.locator("h1").select_text()
+        page.evaluate("() => ask('map/cut', {}, { order: { node: 'b', peer: 'c' } })")
+        page.wait_for_function("() => isRedrawPending")
+        expect(page.locator("h1")).to_have_text("5 nodes know 20 routes")
+        if hindrance == "a press":
+            page.mouse.up()
+        else:
+            page.evaluate("() => getSelection().removeAllRanges()")
+        expect(page.locator("h1")).to_have_text("b–c is cut: 12 routes changed")
+        page.goto("about:blank")
+        page.unroute_all(behavior="ignoreErrors")
 
 
 def test_any_simulation_that_sends_messages_has_a_map(page: Page) -> None:

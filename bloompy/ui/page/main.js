@@ -32,18 +32,39 @@ let viewName = "";
 /** Whether the server refused the last load, so that a placeholder shows the refusal. */
 let hasLoadFailed = false;
 
-let isPointerDown = false;
+/** The element on which the user is holding the pointer down, or null. */
+let pressedElement = null;
+
+/** Whether the view has changed, but was not drawn because the user was clicking or had selected text. */
+let isRedrawPending = false;
 
 /* Drawing */
 
 /** Draw the view again. Keep the focus, the scroll positions, and what is unfolded. */
 function redraw() {
+  // A browser drops a click if its element is replaced between the press and the release. An answer can arrive at just that moment.
+  // The slider and the scroll bars are not replaced, so the view follows them while the user drags.
+  isRedrawPending = Boolean(pressedElement?.matches("#said *, #panel *, #stage *"));
+  if (isRedrawPending) return;
   const restore = rememberUiState();
   setChildren($("said"), view.headline());
   setChildren($("panel"), view.panel());
   setChildren($("stage"), view.picture());
   restore();
   drawTimeline();
+}
+
+/** Draw what had to wait for the user, unless the user is still clicking or has selected text. */
+function redrawIfPending() {
+  // A redraw would cancel the click, or drop the selection.
+  if (isRedrawPending && !pressedElement && getSelection().isCollapsed) redraw();
+}
+
+/** Note that a press has ended, and draw what had to wait for it. */
+function endPress() {
+  pressedElement = null;
+  // The timeout lets the click event come first.
+  setTimeout(redrawIfPending);
 }
 
 /** Note the focus, the scroll positions, and what is unfolded. Return a function that applies them to the new elements. */
@@ -160,6 +181,8 @@ function wantedViewName() {
 /** Switch to the view that the URL names, and load it. */
 async function enterView() {
   viewName = wantedViewName();
+  // The new view cannot be drawn before it has loaded.
+  isRedrawPending = false;
   drawTabs();
   setChildren($("which"));
   const availability = about.views[viewName];
@@ -170,16 +193,17 @@ async function enterView() {
   await loadView(true);
 }
 
-/** Return whether the user is pressing a button or has selected text. A redraw would cancel the click, or drop the selection. */
-const isUserInteracting = () => isPointerDown || !getSelection().isCollapsed;
-
 /** Let the view load its data, and draw it if there is news. If the server refuses, show the refusal in place of the view. */
 async function loadView(isFirst) {
   // The user may switch to another view while this one waits for the server.
   const loadingView = view;
   try {
     const hasNews = (await loadingView.load(isFirst)) !== false;
-    if (loadingView === view && hasNews && (isFirst || !isUserInteracting())) redraw();
+    if (loadingView !== view || !hasNews) return;
+    // The server reports each piece of news only once, so a redraw that has to wait must not be forgotten.
+    isRedrawPending = true;
+    if (isFirst) redraw();
+    else redrawIfPending();
   } catch (error) {
     // `showConnectionState` reports a server that cannot be reached.
     if (error === null) return;
@@ -284,9 +308,11 @@ function addListeners() {
   $("on").onclick = () => handleKey("ArrowDown");
   $("slider").oninput = (event) => view.goToMoment(+event.target.value);
   document.addEventListener("keydown", onKeyDown);
-  addEventListener("pointerdown", () => (isPointerDown = true));
-  // The timeout lets the click event come first.
-  for (const type of ["pointerup", "pointercancel"]) addEventListener(type, () => setTimeout(() => (isPointerDown = false)));
+  addEventListener("pointerdown", (event) => (pressedElement = event.button === 0 ? event.target : null));
+  for (const type of ["pointerup", "pointercancel"]) addEventListener(type, endPress);
+  // A menu that the press has opened keeps the release from the page. The next move of the pointer shows that no button is down.
+  addEventListener("pointermove", (event) => pressedElement && !event.buttons && endPress());
+  document.addEventListener("selectionchange", redrawIfPending);
   addEventListener("hashchange", enterView);
   addEventListener("resize", () => view && redraw());
 }
