@@ -1,10 +1,11 @@
 """The samples in the README and docs of earlier releases still work. The pages come from git, and run against today's code.
 
-    python -m pytest -m slow tests/compat/test_earlier_docs.py                             all pages, in about 15 minutes
-    python -m pytest -m slow tests/compat/test_earlier_docs.py -k "2ff4188 and testing"    by release and page
-    python -m pytest -m slow tests/compat/test_earlier_docs.py -k 681e0285 -rP             with all differences, also those of wording
+    python -m pytest -m slow tests/compat/test_earlier_docs.py                       the pages of `FIRST_PAGES`, as in CI
+    python -m pytest -m slow tests/compat/test_earlier_docs.py --seeds 0:1000        all pages, in about 15 minutes
+    python -m pytest -m slow tests/compat/test_earlier_docs.py --seeds 17 -rP        one page, with all differences, also those of wording
+    python -m tests.compat.test_earlier_docs                                         lists the pages, each with its seed
 
-`outcomes.py` says what must be the same. If the results of a sample with random faults differ, the test only warns: read the warning.
+`outcomes.py` says what must be the same. If the results of a sample with random faults differ, the test only prints that.
 A sample is named by its release, its page, and the line of the "```" that begins it: `git show RELEASE:PAGE`.
 """
 
@@ -13,19 +14,35 @@ from __future__ import annotations
 import difflib
 import re
 import subprocess
-import warnings
-from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from bloompy.tools.server_launchers import free_addresses
+from tests.campaigns.seeds import Seeds
 from tests.compat.outcomes import changed_outcomes, missing_results
 from tests.docs.pages import ROOT, Block, Ran, blocks, matches, run_blocks
 
-RELEASES = ["3c82df5", "2ff4188", "681e0285"]
+RELEASES = ["3c82df5", "2ff4188", "681e0285", "b20e3aaa"]
+
+FIRST_PAGES = [
+    ("3c82df5", "docs/lattices.md"),
+    ("3c82df5", "docs/simulation.md"),
+    ("3c82df5", "docs/std/kvs.md"),
+    ("2ff4188", "docs/language.md"),
+    ("2ff4188", "docs/settings.md"),
+    ("2ff4188", "docs/stages.md"),
+    ("2ff4188", "docs/flows.md"),
+    ("681e0285", "docs/histories.md"),
+    ("681e0285", "docs/nodes.md"),
+    ("681e0285", "docs/paxos.md"),
+    ("681e0285", "docs/start/files.md"),
+    ("b20e3aaa", "README.md"),
+    ("b20e3aaa", "docs/cheat-sheet.md"),
+    ("b20e3aaa", "docs/counterexamples.md"),
+]
+"""CI runs these pages. They are cheap, and cover all releases and all four packages."""
 
 LEFT_OUT = {
     ("3c82df5", "README.md", 6): "It installs packages from the internet, and runs all tests.",
@@ -69,17 +86,15 @@ def git(*arguments: str) -> str | None:
         return None
 
 
-def pages_with_samples() -> Iterator[Any]:
-    """Yield the parameters of the test: each release with each of its pages that has something to run."""
+def pages_with_samples() -> list[tuple[str, str]]:
+    """Return each release with each of its pages that has something to run, beginning with `FIRST_PAGES`."""
+    pages = []
     for release in RELEASES:
-        found = git("grep", "--files-with-matches", "-E", "^```(python|sh)$", release, "--", "README.md", "docs/*.md")
-        if found is None:
-            reason = f"git does not have the commit {release} here: run this test in a clone with the whole history"
-            yield pytest.param(release, "", id=release, marks=pytest.mark.skip(reason=reason))
-            continue
-        for line in found.splitlines():
-            name = line.removeprefix(f"{release}:")
-            yield pytest.param(release, name, id=f"{release}-{name}")
+        listing = git("grep", "--files-with-matches", "-E", "^```(python|sh)$", release, "--", "README.md", "docs/*.md")
+        if listing is None:
+            pytest.skip(f"git does not have the commit {release} here: run this test in a clone with the whole history")
+        pages += [(release, line.removeprefix(f"{release}:")) for line in listing.splitlines()]
+    return [*FIRST_PAGES, *(page for page in pages if page not in FIRST_PAGES)]
 
 
 def page_to_run(release: str, name: str) -> str:
@@ -112,19 +127,26 @@ def print_differences(ran: Ran, place: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.filterwarnings("default::bloompy.errors.DoubtfulTest")  # as for users: only our own tests make it an error
-@pytest.mark.parametrize(("release", "name"), list(pages_with_samples()))
-def test_page(release: str, name: str, tmp_path: Path) -> None:
+@pytest.mark.campaign(size=len(FIRST_PAGES))
+def test_the_samples_of_earlier_pages_work(seeds: Seeds, tmp_path_factory: pytest.TempPathFactory) -> None:
+    for release, name in seeds.cases(pages_with_samples()):
+        print(f"== {release}:{name}")
+        check_page(release, name, tmp_path_factory.mktemp("page"))
+
+
+def check_page(release: str, name: str, folder: Path) -> None:
+    """Run the samples of a page in an empty folder, and fail with all that no longer work."""
     page = page_to_run(release, name)
     kept = [block for block in blocks(page) if (release, name, line_of(block, page)) not in LEFT_OUT]
     samples = [block for block in kept if block.language != "text"]
     if not samples:
-        pytest.skip(" ".join(reason for sample, reason in LEFT_OUT.items() if sample[:2] == (release, name)))
+        return  # `LEFT_OUT` has the reasons.
     if name == "docs/explain.md":  # its commands expect the first program under this name
-        (tmp_path / "routes.py").write_text(samples[0].text, encoding="utf-8")
+        (folder / "routes.py").write_text(samples[0].text, encoding="utf-8")
     code = "".join(block.text for block in samples)
 
     broken: list[str] = []
-    with closing(run_blocks(kept, tmp_path)) as runs:
+    with closing(run_blocks(kept, folder)) as runs:
         for ran in runs:
             line = line_of(ran.block, page)
             place = f"{release}:{name}:{line}"
@@ -134,7 +156,7 @@ def test_page(release: str, name: str, tmp_path: Path) -> None:
                 skip_if_a_client_is_missing(ran)
             if missing and (release, name, line) not in CHANGED_RESULTS:
                 if has_random_faults(ran.block, samples):
-                    warnings.warn(f"{place}: with today's random faults, the sample does not print {missing}", stacklevel=1)
+                    print(f"{place}: with today's random faults, the sample does not print {missing}")
                 else:
                     changes.append(f"The sample does not print {missing}.")
             broken += [f"{place}: {change}" for change in changes]
@@ -147,3 +169,8 @@ def has_random_faults(sample: Block, samples: list[Block]) -> bool:
     files = {named[1]: block.text for block in samples if (named := re.match(r"# (\w+)\.py\n", block.text))}
     texts = [sample.text, *(text for module, text in files.items() if module in sample.text)]
     return any(_RANDOM_FAULTS.search(text) for text in texts)
+
+
+if __name__ == "__main__":
+    for seed, release_and_page in enumerate(pages_with_samples()):
+        print(seed, *release_and_page)
