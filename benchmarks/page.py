@@ -154,7 +154,8 @@ def figures(small: bool = False) -> list[Figure]:
         start, before = time.monotonic(), shown.cpu_s()
         for _ in range(times):
             page.evaluate(_ANEW)
-        anew = (shown.cpu_s() - before - meanwhile * (time.monotonic() - start)) / times
+        # The cost of the idle page is an estimate. On a busy machine, it can exceed all that was measured.
+        anew = max(0.0, shown.cpu_s() - before - meanwhile * (time.monotonic() - start)) / times
         if page.locator(".river").count() < 2 or page.locator(".aside b").first.text_content() != str(nodes):
             raise WrongResult(f"the page does not show {nodes} servers that are up")
         page.goto("about:blank")

@@ -16,6 +16,7 @@ from benchmarks.bulk import in_children
 from benchmarks.campaign_speed import has_earlier_commit
 from benchmarks.measure import Figure, WrongResult, compare, finished
 from docs.playground.toolchain import has_node
+from tests.campaigns.seeds import Seeds
 
 QUICK = {"apsp", "chain", "exploration", "fqpath", "incremental", "lineage", "schedules", "sg", "tick_cost", "triangles"}
 """These benchmarks take less than a second. The others are marked as slow."""
@@ -35,27 +36,71 @@ FOREIGN_PEERS = {
 """The benchmarks that compare with a large foreign program. `test_model_checkers.py` has the comparisons with Spin and TLC."""
 NOTHING_WITHOUT_PEER = {"files", "hanging_task", "hdfs_file", "hdfs_names"}
 """These benchmarks measure nothing if their foreign program is missing. The others then measure bloompy alone."""
-SELF_CONTAINED = [name for name in NAMES if name not in NOTHING_WITHOUT_PEER]
+
+DEAR = [
+    "inference",
+    "large_cluster",
+    "policies",
+    "large_values",
+    "least_log",
+    "empty_tasks",
+    "hdfs_fixture",
+    "formats",
+    "replicated_log",
+    "groups",
+    "tls",
+    "explaining",
+    "replicated_namenode",
+    "local_jobs",
+    "campaign_speed",
+    "model_checkers",
+    "playground",
+    "flows",
+    "joins",
+]
+"""Even on small inputs, these benchmarks start many processes or simulate for long. The cheapest come first."""
+CHEAP = [name for name in NAMES if name not in DEAR and name not in NOTHING_WITHOUT_PEER]
 
 
 def check_benchmark(name: str, capfd: pytest.CaptureFixture[str]) -> list[Figure]:
     """Run a benchmark on small inputs, check that all its parts finish, and return its figures."""
     figures: list[Figure] = importlib.import_module(f"benchmarks.{name}").figures(True)
-    assert any(figure.goal is not None for figure in figures)
-    assert all(math.isfinite(figure.value) and figure.value >= 0 for figure in figures)
-    assert "not measured" not in capfd.readouterr().err
+    assert any(figure.goal is not None for figure in figures), name
+    assert [figure for figure in figures if not math.isfinite(figure.value) or figure.value < 0] == [], name
+    assert "not measured" not in capfd.readouterr().err, name
     return figures
 
 
-@pytest.mark.parametrize("name", [name if name in QUICK else pytest.param(name, marks=pytest.mark.slow) for name in SELF_CONTAINED])
-def test_benchmark_runs(name: str, capfd: pytest.CaptureFixture[str]) -> None:
+def skip_if_something_is_missing(name: str) -> None:
+    """Skip the test if this machine lacks what a benchmark needs."""
     for package in PEERS.get(name, []):
         pytest.importorskip(package)
     if name == "campaign_speed" and not has_earlier_commit():
         pytest.skip("it takes the history of the project")
     if name == "playground" and not has_node():
         pytest.skip("it takes Node.js")
+
+
+@pytest.mark.parametrize("name", [name if name in QUICK else pytest.param(name, marks=pytest.mark.slow) for name in CHEAP])
+def test_benchmark_runs(name: str, capfd: pytest.CaptureFixture[str]) -> None:
+    skip_if_something_is_missing(name)
     check_benchmark(name, capfd)
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=3)
+def test_dear_benchmarks_run(seeds: Seeds, capfd: pytest.CaptureFixture[str]) -> None:
+    for name in seeds.cases(DEAR):
+        skip_if_something_is_missing(name)
+        check_benchmark(name, capfd)
+
+
+@pytest.mark.slow
+def test_dear_benchmarks_can_be_imported() -> None:
+    """CI runs only the first of them, but a renamed function must not break the others unnoticed."""
+    for name in DEAR:
+        skip_if_something_is_missing(name)
+        assert callable(importlib.import_module(f"benchmarks.{name}").figures)
 
 
 @pytest.mark.foreign

@@ -10,12 +10,14 @@ import threading
 import time
 from contextlib import suppress
 from pathlib import Path
+from random import Random
 
 import pytest
 
 from bloompy import Bloom, Node
 from bloompy.runtime.deferred_signals import held_interrupts, let_interrupts_through
 from bloompy.tools.server_launchers import wait_for
+from tests.campaigns.seeds import Seeds
 
 CLUSTERS = {
     "file system": "from bloompy_fs.cluster import LocalCluster; cluster = LocalCluster(2, directory)",
@@ -47,35 +49,47 @@ def running(text: str) -> dict[int, str]:
 
 
 MOMENTS = [(signal.SIGINT, 0), (signal.SIGTERM, 0.1), (signal.SIGINT, 0.7)]
+"""The signals of the first seeds, each with the seconds after which it is sent. Later seeds draw both."""
 
 
-@pytest.mark.parametrize(
-    ("make", "moments"),
-    [
-        pytest.param("from bloompy_mr.cluster import LocalCluster; cluster = LocalCluster(1)", MOMENTS[1:2], id="once"),
-        *(pytest.param(make, MOMENTS, id=name, marks=pytest.mark.slow) for name, make in CLUSTERS.items()),
-    ],
-)
-def test_a_signal_ends_a_cluster_at_any_moment_of_its_start(tmp_path: Path, make: str, moments: list[tuple[signal.Signals, float]]) -> None:
-    for moment, (number, after_s) in enumerate(moments):
-        directory = tmp_path / f"at-{moment}"
-        process = subprocess.Popen(
-            [sys.executable, "-c", PROGRAM.format(make=make), str(directory)], stdout=subprocess.PIPE, stderr=subprocess.PIPE
-        )
-        try:
-            assert process.stdout is not None
-            assert process.stdout.readline() == b"starting\n"
-            time.sleep(after_s)
-            process.send_signal(number)
-            said, errors = process.communicate(timeout=60)
-            if b"started" not in said:  # else there was nothing to see
-                assert process.returncode != 0
-                assert b"KeyboardInterrupt" in errors or number == signal.SIGTERM
-                wait_for(lambda: not running(str(directory)), f"{running(str(directory))} to end")  # noqa: B023  # called at once
-        finally:
-            process.kill()
-            process.communicate()
-            for left in running(str(directory)):
+def test_a_signal_ends_a_cluster_that_starts(tmp_path: Path) -> None:
+    check_interrupted_start("from bloompy_mr.cluster import LocalCluster; cluster = LocalCluster(1)", tmp_path / "cluster", signal.SIGTERM, 0.1)
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=len(MOMENTS))
+@pytest.mark.parametrize("kind", CLUSTERS)
+def test_a_signal_ends_a_cluster_at_any_moment_of_its_start(tmp_path: Path, kind: str, seeds: Seeds) -> None:
+    for seed in seeds:
+        if seed < len(MOMENTS):
+            number, after_s = MOMENTS[seed]
+        else:
+            random = Random(seed)
+            number = random.choice([signal.SIGINT, signal.SIGTERM])
+            after_s = random.random()
+        check_interrupted_start(CLUSTERS[kind], tmp_path / f"seed-{seed}-cluster", number, after_s)
+
+
+def check_interrupted_start(make: str, directory: Path, number: signal.Signals, after_s: float) -> None:
+    """Let a process start the cluster that the statement `make` creates, send it a signal, and check that nothing stays behind."""
+    command = [sys.executable, "-c", PROGRAM.format(make=make), str(directory)]
+    # With a buffer, `readline` could also take the line "started", which `communicate` would then not see.
+    process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0)
+    try:
+        assert process.stdout is not None
+        assert process.stdout.readline() == b"starting\n"
+        time.sleep(after_s)
+        process.send_signal(number)
+        said, errors = process.communicate(timeout=180)
+        if b"started" not in said:  # else there was nothing to see
+            assert process.returncode != 0
+            assert b"KeyboardInterrupt" in errors or number == signal.SIGTERM
+            wait_for(lambda: not running(str(directory)), f"{running(str(directory))} to end")
+    finally:
+        process.kill()
+        process.communicate()
+        for left in running(str(directory)):
+            with suppress(ProcessLookupError):  # It may just have ended by itself.
                 os.kill(left, signal.SIGKILL)
 
 

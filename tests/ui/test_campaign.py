@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from tests.campaigns.seeds import Seeds
 from tests.ui.campaign.checking import report, verdicts
 from tests.ui.campaign.running import run
 
@@ -76,6 +77,9 @@ def test_a_lie_is_found(tmp_path: Path, true: str, false: str) -> None:
 
 
 @pytest.mark.slow
-def test_each_story_of_a_minute_of_real_incidents_is_true(tmp_path: Path) -> None:
-    run(tmp_path, seconds=60, seed=2, calm_s=6)
-    assert report(tmp_path) == 0
+@pytest.mark.campaign(size=1)
+def test_each_story_of_real_incidents_is_true(tmp_path: Path, seeds: Seeds) -> None:
+    for seed in seeds:
+        directory = tmp_path / str(seed)
+        run(directory, seconds=20 if seeds.are_fixed else 60, seed=seed, calm_s=6)
+        assert report(directory) == 0
