@@ -12,8 +12,11 @@ PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 RUN = [page for page in PAGES if page.name != "explain.md" and {"python", "sh"} & {block.language for block in blocks(page.read_text("utf-8"))}]
 """But for the page whose output is times; test_docs.py has it."""
 
-SLOW = {"backups", "file-servers", "groups", "incidents", "mapreduce", "namenodes", "recipes", "replicated", "scheduling"}
-"""These pages start many processes, or simulate for long. Other pages show the same systems in the README's command."""
+SLOW = {
+    "asyncio", "backups", "file-servers", "groups", "incidents", "mapreduce", "namenodes", "networks", "pytest", "recipes", "replicated",
+    "scheduling", "testing", "tour",
+}
+"""These pages start many processes, or simulate for long, so the README's command leaves them out."""
 
 
 def parameter_of(page: Path) -> object:
