@@ -23,7 +23,7 @@ public class Flushing {
                 out.writeInt(i);
                 out.hflush();
                 System.out.println(i);
-                Thread.sleep(50);
+                if (i == 5) System.in.read(); // the test kills a DataNode, and then closes our input
             }
         }
         try (FSDataInputStream in = files.open(path)) {

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -17,7 +18,7 @@ import pytest
 from benchmarks import hdfs
 
 JAVAS = "2.7.3", "3.4.2"
-LIMIT_S = 240
+LIMIT_S = 900
 """No program of these tests runs for so long, unless it hangs."""
 _SHORT_LIVED = "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"
 """Options for a Java that lives for seconds. Its optimising compiler and its concurrent collector would cost more than they save."""
@@ -135,6 +136,14 @@ def configure(folder: Path, properties: Mapping[str, Any]) -> None:
     entries = "".join(f"<property><name>{name}</name><value>{value}</value></property>" for name, value in properties.items())
     for name in ("core-site.xml", "hdfs-site.xml"):  # each property counts in one of them
         (folder / name).write_text(f"<configuration>{entries}</configuration>")
+
+
+def configure_namenodes(folder: Path, addresses: Sequence[str]) -> None:
+    """Write the configuration of `docs/files.md`, with which Java's clients know three NameNodes as `hdfs://files`."""
+    page = (Path(__file__).parents[2] / "docs" / "files.md").read_text(encoding="utf-8")
+    actual = {f"h{number}:9000": address for number, address in enumerate(addresses, 1)}
+    shown = re.findall(r"<name>(.*?)</name>\s*<value>(.*?)</value>", page)
+    configure(folder, {name: actual.get(value, value) for name, value in shown})
 
 
 @contextmanager

@@ -1,4 +1,4 @@
-"""Hadoop's own client in Java while DataNodes fail. HDFS_JARS names its jars (`benchmarks/hdfs.py`); then
+"""Hadoop's own client in Java while DataNodes fail.
 
     .ci/foreign tests/fs/test_hdfs_java.py
 """
@@ -21,9 +21,11 @@ def test_a_writer_goes_on_when_a_datanode_is_killed(tmp_path: Path, policy: str)
     """Java continues the block with the DataNodes that are left, or also with another one that gets a copy."""
     with ServedDirectory(tmp_path / "fs", datanodes=4, hdfs=LOOPBACK) as served:
         command = hdfs.program(tmp_path, Path(__file__).with_name("Flushing.java"), served.urls[-1], policy)
-        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as writer:
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as writer:
+            assert writer.stdin is not None
             assert writer.stdout is not None
             for line in writer.stdout:
                 if line == "5\n":
                     served.datanodes[next((tmp_path / "fs").glob("datanode*/*.part")).parent.name].kill()
+                    writer.stdin.close()  # The writer has waited for this.
             assert line == "all there\n"

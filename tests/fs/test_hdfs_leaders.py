@@ -1,7 +1,5 @@
 """Java's shell and Spark while the leading NameNode is killed. The job and the configuration are those of `docs/files.md`.
 
-`test_hdfs_clients.py` says how to get the clients; then
-
     .ci/foreign tests/fs/test_hdfs_leaders.py
 """
 
@@ -9,8 +7,9 @@ from __future__ import annotations
 
 import io
 import random
-import re
+import signal
 import subprocess
+import time
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -33,9 +32,7 @@ PAGE = (ROOT / "docs" / "files.md").read_text(encoding="utf-8")
 def three_namenodes(folder: Path) -> Iterator[tuple[ServedDirectory, Client]]:
     """They are `hdfs://files` for Java's clients that have the configuration in this folder."""
     with ServedDirectory(folder / "fs", namenodes=3, hdfs=LOOPBACK) as served, served.client() as fs:
-        addresses = {f"h{number}:9000": address for number, address in enumerate(served.hdfs, 1)}
-        shown = re.findall(r"<name>(.*?)</name>\s*<value>(.*?)</value>", PAGE)
-        hadoop.configure(folder, {name: addresses.get(value, value) for name, value in shown})
+        hadoop.configure_namenodes(folder, served.hdfs)
         yield served, fs
 
 
@@ -44,10 +41,16 @@ def kill_leader(served: ServedDirectory, client: subprocess.Popen[str], when: Ca
     leader = served.leader()
     while not when():
         assert client.poll() is None, "the client has ended too early"
+        time.sleep(0.05)  # Without a pause, this loop and the leader would take as much CPU as the client.
     served.kill_namenode(leader)
     assert client.poll() is None, "the client has ended before the leader"
     served.leader()
-    served.start_namenode(leader)
+    # The client waits while the NameNode starts. It could otherwise pass the moment at which the test wants to kill the next leader.
+    client.send_signal(signal.SIGSTOP)
+    try:
+        served.start_namenode(leader)
+    finally:
+        client.send_signal(signal.SIGCONT)
 
 
 @pytest.mark.parametrize("version", hadoop.JAVAS)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import subprocess
+import time
 import urllib.request
 from collections.abc import Iterator
 from itertools import count
@@ -190,28 +191,53 @@ public class Writer {
 """
 
 
+@pytest.fixture(scope="module")
+def shared_replicas(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ServedDirectory]:
+    with ServedDirectory(tmp_path_factory.mktemp("replicated") / "files", datanodes=4, namenodes=3, hdfs=LOOPBACK) as served:
+        yield served
+
+
+@pytest.fixture
+def replicated(shared_replicas: ServedDirectory) -> ServedDirectory:
+    """Three NameNodes and four DataNodes without files. Those that an earlier test has killed run again."""
+    served = shared_replicas
+    for address in set(served.namenode.split(",")) - served.namenodes.keys():
+        served.start_namenode(address)
+    for name in {folder.name for folder in served.directory.glob("datanode*/")} - served.datanodes.keys():
+        served.start_datanode(name)
+    started = time.time()
+    with served.client() as fs:
+        # A DataNode that was killed still counts as live for a while, but it sends no further heartbeat.
+        wait_for(lambda: sum(member.seen > started for member in fs.datanodes()) == 4, "a heartbeat of each DataNode", hadoop.LIMIT_S)
+        if fs.exists("/log"):
+            fs.rm("/log")
+    return served
+
+
 @pytest.mark.foreign
 @pytest.mark.parametrize("killed", ["nobody", "the writer", "one DataNode", "all DataNodes", "the leader"])
 @pytest.mark.parametrize("version", hadoop.JAVAS)
-def test_java_is_recovered_while_it_writes(version: str, killed: str, tmp_path: Path) -> None:
-    command = hadoop.java(version, tmp_path)
+def test_java_is_recovered_while_it_writes(version: str, killed: str, replicated: ServedDirectory, tmp_path: Path) -> None:
+    command = [*hadoop.java(version, tmp_path), str(tmp_path / "Writer.java"), "hdfs://files"]
     (tmp_path / "Writer.java").write_text(WRITER)
-    with ServedDirectory(tmp_path / "files", datanodes=4, namenodes=3, hdfs=LOOPBACK) as served, served.client() as fs:
-        url = f"hdfs://{dict(zip(served.namenode.split(','), served.hdfs, strict=True))[served.leader()]}"
-        with hadoop.ended(subprocess.Popen([*command, str(tmp_path / "Writer.java"), url], stdout=subprocess.PIPE, text=True)) as writer:
+    hadoop.configure_namenodes(tmp_path, replicated.hdfs)  # On a busy machine, the leader may also change by itself.
+    with replicated.client() as fs:
+        with hadoop.ended(subprocess.Popen(command, stdout=subprocess.PIPE, text=True)) as writer:
             records = map(int, filter(lambda line: line.strip().isdigit(), writer.stdout))
             acknowledged = next(record for record in records if record == 200)
             if killed == "the writer":
                 writer.kill()
             elif killed == "one DataNode":
-                served.kill_datanode(next(served.directory.glob("datanode*/pipelines/*.open")).parent.parent.name)
+                # Chunk numbers grow, so the highest is that of this writer.
+                marker = max(replicated.directory.glob("datanode*/pipelines/*.open"), key=lambda path: int(path.name.partition(".")[0]))
+                replicated.kill_datanode(marker.parent.parent.name)
                 acknowledged = next(record for record in records if record == 1_000)  # it goes on with another pipeline
             elif killed == "all DataNodes":
-                restart_datanodes(served)
+                restart_datanodes(replicated)
             elif killed == "the leader":
-                served.kill_namenode(served.leader())
+                replicated.kill_namenode(replicated.leader())
             fs.recover("/log")
             acknowledged = max(records, default=acknowledged)  # it ends with an exception
         log = fs.read("/log")
-        assert log == b"".join(record.to_bytes(8, "big") for record in range(len(log) // 8))
-        assert len(log) // 8 > acknowledged
+    assert log == b"".join(record.to_bytes(8, "big") for record in range(len(log) // 8))
+    assert len(log) // 8 > acknowledged

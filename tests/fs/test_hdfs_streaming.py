@@ -1,6 +1,6 @@
 """Spark Structured Streaming with its source, its sink and its checkpoints at `hdfs://`, while Spark and the leading NameNode are killed.
 
-The query has Spark's default settings for checkpoints. `test_hdfs_clients.py` says how to get Spark; then
+The query has Spark's default settings for checkpoints.
 
     .ci/foreign tests/fs/test_hdfs_streaming.py
 """
