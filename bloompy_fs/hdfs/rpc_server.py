@@ -15,6 +15,7 @@ from typing import Any, Self
 
 from bloompy.base.limits import Limits
 from bloompy.base.throttled_failure_log import ThrottledFailureLog
+from bloompy.base.traceback_logger import traceback_logger
 from bloompy.runtime.node import Node
 from bloompy.transports.addresses import cannot_listen, is_loopback, join_address, split_address
 from bloompy.transports.connection_admission import AdmissionControl
@@ -33,7 +34,7 @@ from bloompy_fs.webhdfs.java_exceptions import RemoteException, as_remote_except
 from bloompy_fs.webhdfs.leader_check import until_leading
 from bloompy_fs.webhdfs.user_authentication import NOBODY, UserGroupCache
 
-log = logging.getLogger("bloompy.server")
+log = traceback_logger("bloompy.server")
 
 FRAME_LIMIT_BYTES = 4 * 1024 * 1024
 _GREETING = b"hrpc\x09\x00\x00"
