@@ -105,7 +105,8 @@ def test_the_programs_of_the_project_have_no_recursion_without_a_bound():
                 importlib.import_module(one.name)
     programs = [Bloom]
     for program in programs:
-        programs += program.__subclasses__()
+        # A class with several bases is a subclass of each of them, but is checked once.
+        programs += [subclass for subclass in program.__subclasses__() if subclass not in programs]
     ours = [one for one in programs if one.__module__.startswith("bloompy") and one.program_ir.rules]
     assert len(ours) > 50
     assert [one.__qualname__ for one in ours if any(unbounded_recursion.endless(one.program_ir))] == []

@@ -51,6 +51,7 @@ def test_columns_give_the_same(name):
     assert is_on_columns(filled(name, tables(name, range(8), 6 if name == "points to" else 14)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", NODES)
 def test_joins_and_conditions_over_values_of_any_type(kind):
     assert is_on_columns(filled("closure with itself", tables("closure with itself", NODES[kind](9), 14)))
@@ -63,6 +64,7 @@ def test_the_truth_of_values(values):
     assert is_on_columns(filled("truth", {"a": [*rows, (None, None)]}))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("limits", [{"join_pipeline_interpreter.CHUNK": 1}, {"distinct.MAP_LIMIT": 0, "distinct._SORTED": 0}])
 def test_how_much_is_done_at_once_changes_nothing(limits, monkeypatch):
     for name, limit in limits.items():

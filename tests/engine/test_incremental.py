@@ -177,6 +177,7 @@ def check(name: str, seed: int, least: int, most: int) -> None:
     assert outcome.difference is None, f"seed {seed}, {outcome.difference}"
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=3)
 @pytest.mark.parametrize("name", PROGRAMS)
 def test_views_under_random_edits_are_as_computed_anew(name, seeds):

@@ -76,6 +76,7 @@ def start(tmp_path: Path) -> Callable[[], subprocess.Popen[str]]:
     return lambda: subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
 
+@pytest.mark.slow
 def test_the_next_process_makes_nothing_and_shows_errors_at_the_users_lines(start: Callable[[], subprocess.Popen[str]]) -> None:
     told, made = start().communicate()[0].split("made")
     assert made.split() == ["compile_method", "_prepare", "template"]

@@ -58,6 +58,7 @@ def test_a_row_of_a_table_with_one_index(per_place: int, expected: float) -> Non
     assert ROW_BYTES < allocated(lambda: after(fill(), "asked.insert(0)", "")) < 1.5 * expected
 
 
+@pytest.mark.slow
 def test_a_row_with_the_row_of_a_view_of_it_and_what_is_left_when_rows_go() -> None:
     fill = filled(VIEWED, 10)
     assert allocated(fill) < 1.5 * 234

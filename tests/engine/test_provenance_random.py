@@ -119,6 +119,7 @@ def check_lacking(prover: Prover, counts: Counter[str]) -> None:
             assert str(found)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("family", [pytest.param(family, marks=pytest.mark.campaign(size=size)) for family, size in SIZES.items()])
 def test_every_row_is_founded_in_its_input(family, seeds):
     counts: Counter[str] = Counter()

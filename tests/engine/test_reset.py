@@ -20,6 +20,7 @@ SIZES = {"programs": 6, "views": 2, "growing": 5}
 """How many programs of each family CI tries."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("warm_up_ticks", [2, incremental_evaluator.WARM])  # with 2, most evaluators are reset from the fast path
 @pytest.mark.parametrize("family", [pytest.param(family, marks=pytest.mark.campaign(size=size)) for family, size in SIZES.items()])
 def test_a_reset_evaluator_runs_as_a_new_one(family: str, warm_up_ticks: int, seeds: Seeds, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+import pytest
+
 from bloompy.engine.rule_codegen.statement_guards import GuardedStatement, arranged
 
 
@@ -21,6 +23,7 @@ def test_conditions_may_follow_from_more_others_than_python_indents() -> None:
     assert sorted(ran(statements, names)) == sorted([*names, *names])
 
 
+@pytest.mark.slow
 def test_there_may_be_more_conditions_than_python_nests_calls() -> None:
     statements = [GuardedStatement((f"note('c{i}')",), (f"c{i}",), causes=i % 2 << i) for i in range(1_100) for _ in range(2)]
     assert sorted(ran(statements, ("c7", "c8"), 1 << 7)) == ["c7", "c7", "c8", "c8"]

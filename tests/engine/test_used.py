@@ -7,6 +7,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from types import CodeType
 
+import pytest
+
 from bloompy.engine.names.references import named_by_code
 
 CORPUS = sorted((Path(__file__).parents[2] / "bloompy_fs" / "client").rglob("*.py"))
@@ -92,6 +94,7 @@ def used(node: ast.AST, known: frozenset[str], first: str | None) -> Iterator[tu
         yield below.id, *attributes
 
 
+@pytest.mark.slow
 def test_the_names_that_are_read_from_bytecode_are_those_of_the_source() -> None:
     count = 0
     for path in CORPUS:

@@ -44,6 +44,7 @@ def test_a_program_without_rules_ticks_as_long_as_others() -> None:
     assert program.t[1].v == incremental_evaluator.WARM + 2
 
 
+@pytest.mark.slow
 def test_the_ticks_of_a_replicated_log_are_whole(at_once: None) -> None:
     group = SimulatedGroup(sim=Simulation(3, trace=False))
     for number in range(40):

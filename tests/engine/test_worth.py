@@ -28,6 +28,7 @@ def test_an_optimiser_changes_a_program_that_somebody_needs(optimiser):
     assert optimiser(lowered, machine.environment.parameters) != lowered
 
 
+@pytest.mark.slow
 def test_ticks_take_no_more_instructions_than_before() -> None:
     leader, batches, _ = recorded(1, 50)
     counts = {"commit": counted(leader, batches), **Files(50).counts()}

@@ -18,6 +18,7 @@ FILES = [path for package in PACKAGES for path in sorted((ROOT / package).rglob(
 MODULES = [".".join(path.relative_to(ROOT).with_suffix("").parts).removesuffix(".__init__") for path in FILES]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", MODULES)
 def test_a_module_with_rules_gives_no_warning(name: str) -> None:
     """Read anew: the class has its rules from the last time."""

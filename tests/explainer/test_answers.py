@@ -80,6 +80,7 @@ def for_ever_when_asked(number: int) -> int:
     return number
 
 
+@pytest.mark.slow
 async def test_the_explainer_gives_up_by_itself_and_answers_the_next_question(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(globals(), "ASKED", [False])
     program = Slow()

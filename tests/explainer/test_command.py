@@ -82,6 +82,7 @@ def test_mistakes_are_named(store: Path, tmp_path: Path) -> None:
     assert "recordings of 2 nodes" in explain(tmp_path, status=1)
 
 
+@pytest.mark.slow
 def test_a_class_that_a_function_joined_is_found_again(tmp_path: Path) -> None:
     node = Stepped(make_jobtracker("fair", locality_wait_s=3), tmp_path)
     node.program.tick()

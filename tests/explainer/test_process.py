@@ -56,6 +56,7 @@ async def test_the_first_question_starts_it_and_the_end_of_the_node_ends_it(capl
     assert not exists(process.pid)
 
 
+@pytest.mark.slow
 async def test_one_that_dies_hangs_or_rests_is_replaced(monkeypatch: pytest.MonkeyPatch) -> None:
     async with Node(Shop(), "127.0.0.1:0") as node, asking(node.address) as ask:
 
@@ -148,6 +149,7 @@ def runs(pid: int) -> bool:
     return subprocess.run(["ps", "-o", "stat=", "-p", str(pid)], capture_output=True, text=True, check=False).stdout[:1] not in ("", "Z")
 
 
+@pytest.mark.slow
 async def test_the_copy_of_a_script_holds_nothing_of_its_node_and_ends_with_it(script: subprocess.Popen[str]) -> None:
     assert script.stdout is not None
     address, keeper = script.stdout.readline().split()

@@ -136,6 +136,7 @@ def cramped(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(view_replay, "_ROWS_PER_NOTE", 1)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("cramped")
 @pytest.mark.campaign(size=4, regressions=[56])
 @pytest.mark.parametrize("family", ["programs", "views", "growing"])

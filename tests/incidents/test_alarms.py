@@ -32,6 +32,7 @@ def poison(node: Node, times: int) -> None:
         wait_for(lambda pieces=pieces: (f"after {pieces}",) in node.program.got, "the next order")
 
 
+@pytest.mark.slow
 def test_another_process_saves_once_for_many_violations(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture) -> None:
     monkeypatch.setattr(incident_triggers, "AFTER_S", 0.0)
     monkeypatch.setattr(incident_triggers, "save_incident", lambda *arguments: pytest.fail("the node itself wrote the file"))
@@ -43,6 +44,7 @@ def test_another_process_saves_once_for_many_violations(tmp_path: Path, monkeypa
     assert Incident.read(path).windows[0].failures
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("trouble", ["no process", "killed", "no processor time"])
 def test_a_starved_machine_only_delays_the_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, trouble: str) -> None:
     start, savers = incident_triggers.start_interpreter, []

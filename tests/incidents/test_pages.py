@@ -200,6 +200,7 @@ def test_the_directory_of_a_local_cluster_stands_for_all_its_servers(tmp_path: P
     assert "of depot, shop" in run(tmp_path, tmp_path / "a.run").output
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("size", "why"), [(0, "it is switched off"), (10**6, "it could not write: FileExistsError")])
 def test_the_command_names_a_server_that_does_not_record(tmp_path: Path, size: int, why: str) -> None:
     (tmp_path / "shop-db.recording").touch()

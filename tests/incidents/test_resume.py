@@ -95,16 +95,16 @@ def whole(tmp_path_factory: pytest.TempPathFactory) -> tuple[Simulation, Inciden
     return recorded(tmp_path_factory.mktemp("ring"), ring)
 
 
-@pytest.mark.parametrize("every", [9, pytest.param(1, marks=pytest.mark.slow)])
+@pytest.mark.slow
 @pytest.mark.parametrize("since", [-1.0, 0.6, 1.7])
-def test_from_any_moment_it_ends_as_the_recorded_run_did(since: float, every: int, tmp_path: Path) -> None:
+def test_from_any_moment_it_ends_as_the_recorded_run_did(since: float, tmp_path: Path) -> None:
     """Also right after each frame has left, and where the last refresh of a soft row is older than the incident."""
     real, incident = recorded(tmp_path, ring, since)
     zero = merge_windows(incident).began - EPOCH
     moments = {one.time + 1e-5 for one in real.trace if one.kind in ("send", "start")} | {0.25 * n for n in range(12)}
     tried = [moment for moment in sorted(moments) if max(zero, 0.1) <= moment < zero + merge_windows(incident).end_s]
     assert len(tried) >= 5
-    for moment in tried[::every]:
+    for moment in tried:
         sim = Simulation.resume(incident, at=moment - zero)
         assert sim["a"].own_clock.now() == pytest.approx(moment, abs=1e-5)
         sim.run(until=3 - moment)
@@ -253,6 +253,7 @@ def test_faults_forks_and_the_page(whole: tuple[Simulation, Incident], tmp_path:
     assert "losses" in (tmp_path / "run.html").read_text()
 
 
+@pytest.mark.slow
 def test_the_search_by_lineage(whole: tuple[Simulation, Incident]) -> None:
     @lineage_driven(end_of_faults_s=0.5)
     def test(sim: Simulation) -> None:

@@ -172,6 +172,7 @@ def test_one_lost_message_is_enough(two_leaders: Path) -> None:
     assert "127.0.0.1" not in report.diagram + "".join(report.why)  # it has the names of the nodes
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=50)
 def test_the_fix_holds(two_leaders: Path, seeds: Seeds) -> None:
     def test(sim: Simulation) -> None:

@@ -43,6 +43,7 @@ def ticks(program: Any) -> list[Any]:
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("rule", RULES + MORE)
 def test_both_evaluators_agree_on_a_form(rule: str, capsys: pytest.CaptureFixture[str]) -> None:
     made = exec_source(program_of([rule]).replace(METHODS, ""), {"__name__": "forms"})["P"]

@@ -222,6 +222,7 @@ def check(value, query, names, evaluator):
     return True
 
 
+@pytest.mark.slow
 def test_some_values_in_some_places(python_names):
     pairs = Random(0).sample(list(itertools.product(VALUES, QUERIES)), 120)
     assert sum(check(value, query, python_names, "naive") for value, query in pairs) > 50

@@ -17,7 +17,8 @@ from tests.lang.printing import check_printed, written
 
 
 def test_every_form_printed_and_read_again_is_the_same() -> None:
-    check_printed(program_of(RULES))
+    with pytest.warns(SyntaxWarning, match="y is a row of one"):  # One form stores a whole row in a column.
+        check_printed(program_of(RULES))
 
 
 def test_a_rule_is_printed_in_the_words_of_its_class() -> None:

@@ -70,6 +70,7 @@ def complaints(source: str, explains_collections: bool = True) -> Iterator[tuple
                     yield declaration.lineno, "say in a comment what a row of this collection means"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("package", PACKAGES)
 def test_the_source_keeps_the_rules(package: str) -> None:
     problems = [

@@ -285,6 +285,7 @@ for evaluator in ("naive", "codegen"):
 """
 
 
+@pytest.mark.slow
 def test_the_order_of_rows_does_not_depend_on_hash_seeds(capsys):
     exec(SCRIPT, {})  # with the seed of this process
     environment = {**os.environ, "PYTHONHASHSEED": "1", "PYTHONPATH": os.pathsep.join(sys.path)}

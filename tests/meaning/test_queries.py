@@ -117,6 +117,7 @@ class P(Bloom):
 '''
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["row", "_row", "_rows", "_new", "_key", "_find", "_group", "_lists", "_ordered", "_context", "_Missing", "_0"])
 def test_no_name_of_the_user_meets_one_of_the_evaluator(evaluator, name):
     p = exec_source(SHADOWS.replace("NAME", name))["P"](evaluator=evaluator)

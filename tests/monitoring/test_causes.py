@@ -154,6 +154,7 @@ def test_a_replica_with_another_window_says_so(replicas: Replicas) -> None:
     assert "window=8; all need the same" in says(urls[2], "no leader: it has window=4, but ")
 
 
+@pytest.mark.slow
 def test_a_replica_of_another_group_says_so(replicas: Replicas, tmp_path: Path) -> None:
     """Two groups have had the same addresses, one after the other. Then a directory of the first is started beside the second."""
     for group in ("first", "second"):
@@ -182,6 +183,7 @@ def test_a_replica_says_that_it_is_not_a_member_yet_and_later_that_it_was_remove
     says(urls[0], f"it was removed from its group, whose members were {later} then")
 
 
+@pytest.mark.slow
 def test_a_server_at_its_limit_of_open_files_says_so(tmp_path: Path) -> None:
     address, web = free_addresses(2)
     words = ["-m", "bloompy_paxos", "serve", str(tmp_path), "--listen", address, "--members", address, "--web", web]

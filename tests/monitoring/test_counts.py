@@ -215,6 +215,7 @@ def test_top_says_that_a_node_does_not_answer() -> None:
     assert "does not answer" in found.stderr
 
 
+@pytest.mark.slow
 def test_top_finds_the_rule_that_a_client_keeps_busy() -> None:
     with LocalCluster(datanodes=0) as cluster, cluster.client() as fs:
         for i in range(100):

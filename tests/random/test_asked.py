@@ -69,6 +69,7 @@ def check(seed, counts):
                 assert set(lazy.rows(one.name)) == set(full.rows(one.name)), (seed, one.name, source.text)
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::SyntaxWarning")  # A stage checks the doubtful rules of a random program again.
 @pytest.mark.campaign(size=6, regressions=[108])
 def test_random_programs_give_the_answers_of_their_full_views(seeds):

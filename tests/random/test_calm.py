@@ -66,6 +66,7 @@ def tried(seed: int, family: str) -> str:
     return "some tables"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("family", "least_confluent"),
     [

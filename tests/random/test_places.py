@@ -11,6 +11,7 @@ from tests.random.nodes import HEADER, Change, wrong
 from tests.random.places import case, failure
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=4)
 def test_nodes_end_as_in_one_place(seeds: Seeds) -> None:
     counts: Counter[str] = Counter()

@@ -49,6 +49,7 @@ def put(parent: ast.AST, name: str, i: int, node: ast.expr) -> None:
         setattr(parent, name, node)
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=20)
 def test_a_row_is_never_taken_for_its_value_in_silence(seeds):
     counts: Counter[str] = Counter()

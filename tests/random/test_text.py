@@ -9,6 +9,7 @@ from tests.lang.printing import check_printed
 from tests.random.campaign import case
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::SyntaxWarning")  # A random program has rules that a person would hardly mean.
 @pytest.mark.campaign(size=15)
 def test_random_programs_printed_and_read_again_are_the_same(seeds):

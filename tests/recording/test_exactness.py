@@ -63,6 +63,7 @@ def random_run(seed: int, family: str, directory: Path, evaluator: str) -> Count
     return counts
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=10, regressions=[223])
 @pytest.mark.parametrize("family", ["programs", "views", "growing"])
 def test_random_programs_go_on_from_any_tick(family: str, seeds: Seeds, tmp_path: Path) -> None:
@@ -73,6 +74,7 @@ def test_random_programs_go_on_from_any_tick(family: str, seeds: Seeds, tmp_path
         assert counts["ticks"] > 100
 
 
+@pytest.mark.slow
 def test_replicas_that_crash(tmp_path: Path) -> None:
     lives: list[Any] = []
     with simulations_record(tmp_path, lambda node, recorder: lives.append((type(node.program), recorder))):

@@ -106,6 +106,7 @@ def test_the_recording_can_be_switched_off(tmp_path: Path) -> None:
     assert "at least 100000" in CliRunner().invoke(serve, ["--set", "recorded_bytes=64MB"]).output
 
 
+@pytest.mark.slow
 def test_servers_that_a_command_starts_do_not_record_either(tmp_path: Path) -> None:
     @click.command()
     @settings_option("")
@@ -140,6 +141,7 @@ def test_a_command_sets_the_share_of_its_nodes() -> None:
         assert "at most 1" in CliRunner().invoke(serve, ["--set", f"recorded_share={wrong}"]).output
 
 
+@pytest.mark.slow
 def test_a_leader_that_is_killed_while_it_writes(tmp_path: Path) -> None:
     with LocalCluster(1, tmp_path, processes=True) as cluster, cluster.client(timeout_s=2) as client:
 

@@ -160,6 +160,7 @@ def test_a_tick_that_fails_without_input_ends_the_node_and_blames_no_message() -
     assert rig.counters.dead_letters == 0
 
 
+@pytest.mark.slow
 def test_dead_letters_do_not_grow_for_ever() -> None:
     rig = Rig(Inverse())
     for start in range(0, 1_100, 275):

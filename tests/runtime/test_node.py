@@ -337,6 +337,7 @@ async def test_run_says_what_to_do_where_it_cannot_run() -> None:
         await asyncio.to_thread(Node(Protocol()).run)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("form", "number", "said"),
     [

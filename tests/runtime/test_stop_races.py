@@ -221,6 +221,7 @@ def test_ticks_that_the_store_has_missed_prevent_a_restart():
         node.start()
 
 
+@pytest.mark.slow
 def test_a_restart_keeps_a_given_address_and_adds_no_second_check():
     node = Node(Notes(me="127.0.0.1:1"), LOCAL, store=MemoryStore()).start()
     checks = len(node.about.checks)

@@ -142,6 +142,7 @@ def placed(store: EmbeddedStore) -> int:
     return store._main.number("SELECT count(*) FROM rows")
 
 
+@pytest.mark.slow
 def test_rows_are_put_in_their_places_in_time_and_a_few_at_a_time(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(embedded, "_GENERATION_BYTES", 100_000)
     monkeypatch.setattr(embedded, "_BATCH_BYTES", 5_000)

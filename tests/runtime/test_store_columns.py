@@ -228,6 +228,7 @@ def stored(of: Schema, row: tuple[Any, ...]) -> tuple[Any, ...]:
     return tuple(found)
 
 
+@pytest.mark.slow
 @given(TYPES, TYPES, st.booleans(), st.data())
 @settings(suppress_health_check=list(HealthCheck))  # most pairs of types have no value in common
 def test_all_values_of_the_old_type_are_values_of_the_new_one(old: Typed, new: Typed, union: bool, data: st.DataObject) -> None:

@@ -98,6 +98,7 @@ def test_a_crash_at_any_step_of_an_erasure_loses_nothing(tmp_path: Path, monkeyp
     writer.store.close()
 
 
+@pytest.mark.slow
 def test_the_files_shrink_and_sqlite_s_log_stays_small(tmp_path: Path) -> None:
     store = opened(tmp_path / "state.db")
     for key in range(60):

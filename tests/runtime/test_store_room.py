@@ -321,6 +321,7 @@ def starts_with_its_small_files(directory: Path) -> None:
         kept.write(directory / "file", {"members": ("a",)})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("story", [fills_its_own_disk, shares_its_disk_with_a_glutton, starts_with_its_small_files])
 def test_on_a_disk_that_really_fills_up(tmp_path: Path, story: Any) -> None:
     on_small_disk(story, tmp_path, 30)

@@ -175,6 +175,7 @@ def test_readers_wait_until_what_they_read_is_safe(store: Counting) -> None:
         assert found == [1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sync_ticks", [1, 4])
 def test_a_crash_at_any_moment_leaves_the_first_ticks_whole(tmp_path: Path, sync_ticks: int) -> None:
     """The files as they are when a synchronisation begins are what a crash would leave."""

@@ -208,6 +208,7 @@ def test_an_expired_certificate_is_an_error_at_the_start(ours, tmp_path):
         TLS.from_directory(tmp_path / "old")
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("openssl"), reason="needs the openssl command")
 async def test_certificates_of_openssl_work(tmp_path):
     def openssl(words):

@@ -31,6 +31,7 @@ from bloompy.runtime.introspection_rpc import ASK, MESSAGES
 from bloompy.runtime.peer import ProtocolPeer
 from bloompy.tools.server_log_setup import ServerLog
 from bloompy.transports.tcp import TcpTransport
+from tests.campaigns.seeds import Seeds
 from tests.explainer.asked import asking
 
 PACKAGE = Path(bloompy.__file__).parent
@@ -118,19 +119,20 @@ async def sabotaged_life(directory: Path, saboteur: Saboteur) -> None:
         assert node.state == "running"
 
 
-@pytest.mark.parametrize("lives", [1, pytest.param(20, marks=pytest.mark.slow)])
-def test_each_call_of_a_watcher_may_fail(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, lives: int) -> None:
+@pytest.mark.campaign(size=1)
+def test_each_call_of_a_watcher_may_fail(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, seeds: Seeds) -> None:
     caplog.set_level(logging.CRITICAL + 1)
     for module, names in ((recorder, ("FLUSH_S", "TRIM_S", "RETRY_S")), (incident_triggers, ("AFTER_S", "TRIM_S", "RETRY_S")), (self_monitor, ("BEAT_S",))):
         for name in names:
             monkeypatch.setattr(module, name, 0.004)
     monkeypatch.setattr(incident_triggers, "start_interpreter", lambda *arguments, stdout: subprocess.Popen(["true"], stdout=stdout))  # starts sooner
-    saboteur = Saboteur()
-    for life in range(lives):  # a timer that could not be set stays unset, so only a new node gets beyond it
-        (directory := tmp_path / str(life)).mkdir()
-        asyncio.run(sabotaged_life(directory, saboteur))
-    assert {"recorder", "incident_triggers", "self_monitor", "introspection", "tick_rate_history"} <= {Path(file).stem for file, _, _ in saboteur.failed}
-    assert lives == 1 or {"open", "write", "statvfs"} <= {name for _, _, name in saboteur.failed}
+    for lives in seeds.cases([1, 20]):
+        saboteur = Saboteur()
+        for life in range(lives):  # a timer that could not be set stays unset, so only a new node gets beyond it
+            (directory := tmp_path / f"{life} of {lives}").mkdir()
+            asyncio.run(sabotaged_life(directory, saboteur))
+        assert {"recorder", "incident_triggers", "self_monitor", "introspection", "tick_rate_history"} <= {Path(file).stem for file, _, _ in saboteur.failed}
+        assert lives == 1 or {"open", "write", "statvfs"} <= {name for _, _, name in saboteur.failed}
 
 
 @contextmanager
@@ -150,6 +152,7 @@ def without(what: str) -> Iterator[None]:
         yield
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("what", "told"), [("threads", "no thread left"), ("processes", "cannot start its explainer")])
 def test_a_question_gets_the_reason_and_later_an_answer(tmp_path: Path, what: str, told: str) -> None:
     async def story() -> None:

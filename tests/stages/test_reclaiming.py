@@ -184,6 +184,7 @@ def compared(seed: int) -> str:
     return "freed" if len(freed.added) < len(plain.added) else "same"
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::SyntaxWarning")
 @pytest.mark.campaign(size=30)
 def test_random_programs_mean_the_same(seeds):

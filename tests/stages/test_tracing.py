@@ -254,6 +254,7 @@ def _right_sides(program: Program) -> list[tuple[str, int]]:
     return [(one.label, one.statement) for one in program.rules if one.operator in ("<~", "<+", "<+-", "<-") and not one.module]
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=2)
 @pytest.mark.parametrize("read_by_rules", [False, True], ids=["read by Python", "read by rules"])
 def test_random_programs_do_the_same_with_it(seeds: Seeds, read_by_rules: bool) -> None:

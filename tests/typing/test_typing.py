@@ -48,6 +48,7 @@ def marked(sample: str, checker: str) -> set[int]:
     return {number for number, line in enumerate(lines, 1) if f"# error in {checker}:" in line or "# error:" in line}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sample", [path.name for path in sorted(SAMPLES.glob("*.py"))])
 def test_mypy_flags_just_the_marked_lines(sample: str, mypy_lines: dict[str, set[int]]) -> None:
     assert mypy_lines.get(sample, set()) == marked(sample, "mypy")

@@ -80,6 +80,7 @@ def network(cls, **options):
     return sim
 
 
+@pytest.mark.slow
 def test_all_values_end_as_in_one_place():
     check_global(program(*RULES.values()), links("link", costs=(0, 3), changes=3, pause_s=0.1), nodes="abc", runs=1, faults=Faults())
 

@@ -92,6 +92,7 @@ FORMS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", FORMS)
 def test_nodes_end_as_in_one_place(form: str) -> None:
     assert wrong(text(FORMS[form]), LINKS) == ""

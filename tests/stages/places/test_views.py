@@ -21,6 +21,7 @@ from tests.stages.places.views import Views, changes
 ROOT = Path(__file__).parents[3]
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=3)
 def test_nodes_end_as_in_one_place(seeds: Seeds) -> None:
     check_four_nodes(Views, changes, seeds, Faults(drop=0.2, duplicate=0.1, delay=0.2))
@@ -60,6 +61,7 @@ class Stranger(Bloom):
         self.mirror.show <= self.shown
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("row", [("x", "b"), ("x", "b", "dear")])
 def test_rows_that_another_program_shows_are_set_aside(row: tuple[str, ...]) -> None:
     network = Network(Simulation(dead_letters="allow"), Views, "ab")
