@@ -23,6 +23,7 @@ class Declared(NamedTuple):
     keys: int
     home: str  # such as "a" or "p[1]"
     level: int = 0  # A rule with `<=` reads only lower levels.
+    unbounded: str = ""  # The column that holds a rank or a count, if there is one.
 
     @property
     def text(self):
@@ -104,6 +105,9 @@ class Generator:
         else:
             names = {place: f"{name}.{place}" for place in places}
             clause = f"for {name} in self.{declared.name}"
+        if declared.unbounded:
+            # If ranks flowed back into a table as they are, they could multiply its rows in each tick, without end.
+            names[declared.unbounded] = f"({names[declared.unbounded]} % {VALUES})"
         return clause, [names[place] for place in places if place != "n"], names[declared.home]
 
     def body(self, below=99, driver=None):
@@ -161,7 +165,7 @@ class Generator:
                 self.add(head, "<=", self.row(head), body)
         else:
             body = self.body(level)
-            head = Declared(f"view{level}", kind, ("a", "b"), 2, "a", level)
+            head = Declared(f"view{level}", kind, ("a", "b"), 2, "a", level, unbounded="b")
             rank = f"agg.rank({self.value()}, per={self.home_value()})"
             total = random.choice(["agg.count()", f"agg.max({self.value()})", f"agg.sum({self.value()}) % {VALUES}"])
             self.add(head, "<=", [self.home_value(), total if form == "group" else rank], body)

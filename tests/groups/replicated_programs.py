@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from bloompy import Bloom, channel, interface, row, rule, table
 from bloompy.program import machine_of
-from bloompy.sim import Simulation
 from bloompy_paxos import replicated
+from tests.pooled_simulations import simulation
 
 
 class Tally(Bloom):
@@ -44,7 +44,7 @@ Tallies = replicated(Tally)
 
 def started(program, seed=0, setup=None, **options):
     """Return a simulation, and a group at the address "g" that has run its first ticks."""
-    sim = Simulation(seed, **options)
+    sim = simulation(seed, **options)
     group = sim.add(program, "g", setup=setup)
     sim.run(for_s=0.05)
     return sim, group

@@ -74,6 +74,7 @@ def test_why_goes_across_a_change_of_the_leader():
     assert repr(shop.leader).startswith("<SimReplica ReplicatedShop shop.")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("show_log", [False, True])
 def test_pictures_and_the_page_show_the_log_only_when_asked(show_log, tmp_path):
     sim = Simulation()

@@ -154,6 +154,7 @@ def test_seal_names_a_member_that_is_down(replicas: Group) -> None:
     replicas.wait_until_copied()
 
 
+@pytest.mark.slow
 def test_adopt_continues_a_log_with_other_rules(replicas: Group) -> None:
     doubled = {key: 2 * value for key, value in ITEMS.items()}
     replicas.stop()
@@ -169,6 +170,7 @@ def test_adopt_continues_a_log_with_other_rules(replicas: Group) -> None:
 # --- backups and other numbers of partitions --------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_a_backup_becomes_a_group_with_other_partitions(replicas: Group, tmp_path: Path) -> None:
     at = ("--group", replicas.address)
     assert "other rules" in refused("group", "backup", f"{PROGRAMS}:ReplicatedDoubling", tmp_path / "monday", *at)
@@ -206,6 +208,7 @@ def test_one_store_becomes_three_then_two_then_one(single: Path, tmp_path: Path)
         assert dict(map(tuple, node.program.item)) == ITEMS
 
 
+@pytest.mark.slow
 def test_replicas_must_be_sealed_before_they_are_repartitioned(replicas: Group, tmp_path: Path) -> None:
     command = ("group", "repartition", f"{PROGRAMS}:Both", replicas.directory.path, "--partitions", 2, "--into", tmp_path / "new")
     assert "in use" in refused(*command)
@@ -287,6 +290,7 @@ def test_the_commands_need_the_secret(tmp_path: Path) -> None:
         assert status_of(tmp_path, "--secret", "right")[group.address]["role"] == "leader"
 
 
+@pytest.mark.slow
 def test_over_tls_a_user_reaches_the_program_but_not_the_log(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     certificates = Certificates(tmp_path)
     server = certificates.server()

@@ -1,7 +1,4 @@
-"""A lock service: the unchanged `LeaseServer` as partitions of replicas, with the unchanged `LeaseHolder` as its client.
-
-More seeds, and real processes: python -m pytest -m slow tests/groups/test_lock_service.py
-"""
+"""A lock service: the unchanged `LeaseServer` as partitions of replicas, with the unchanged `LeaseHolder` as its client."""
 
 from __future__ import annotations
 
@@ -23,6 +20,7 @@ from bloompy.std import LeaseHolder, LeaseServer
 from bloompy.tools.local_group import LocalGroup
 from bloompy.tools.route_query import route_query
 from bloompy_paxos import replicated
+from tests.campaigns.seeds import Seeds
 
 Locks = partitioned(replicated(LeaseServer), by="request.resource")
 
@@ -94,13 +92,12 @@ def one_holder_and_growing_tokens(sim: Simulation) -> None:
     assert all(len(partition.lease) for partition in locks.partitions)
 
 
-def test_one_holder_and_growing_tokens() -> None:
-    one_holder_and_growing_tokens(Simulation(1, faults=FAULTS, trace=False))
-
-
 @pytest.mark.slow
-def test_one_holder_and_growing_tokens_in_many_runs() -> None:
-    campaign(one_holder_and_growing_tokens, runs=20, faults=FAULTS).check(every_kind=False)
+@pytest.mark.campaign(size=3)
+def test_one_holder_and_growing_tokens(seeds: Seeds) -> None:
+    result = campaign(one_holder_and_growing_tokens, runs=seeds.size, first_seed=seeds.first, faults=FAULTS)
+    if result.failure or seeds.are_fixed:  # With other seeds, only luck decides whether a fault happens.
+        result.check(every_kind=False)
 
 
 # --- the clock of a new leader

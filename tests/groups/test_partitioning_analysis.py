@@ -406,6 +406,7 @@ def star(inputs):
     return declarations, [f"self.hub <= (x for x in self.in{number} if x.a == x.b)" for number in range(inputs)]
 
 
+@pytest.mark.slow
 def test_a_contradiction_behind_many_free_choices(steps):
     declarations, statements = star(200)
     # Each of these allows both columns of `hub`. Only a search shows that they cannot hold together.

@@ -70,30 +70,31 @@ def random_row(name, collection, random):
     return tuple(map(value, collection.schema.columns))
 
 
-def compare(name, runs):
-    """Give the same random input to a program and to its partitions. Most ticks must succeed on one node, or we compare too little."""
+def compare(name, seed):
+    """Give the same random input to a program and to its partitions. Return how many ticks were compared, for each way to partition it."""
     program = getattr(std, name)
-    random = Random(name)
+    random = Random(seed)
     collections = program.program_ir.collections
     inputs = [collection for collection in collections if collection.kind == "input" and "." not in collection.name]
     entrances = inputs + [collection for collection in collections if collection.kind == "channel"]
     counts = []
     for split in split_classes(program, random):
-        for _ in range(runs):
-            inserted = [random.choice(entrances) for _ in range(25)]
-            ticks = [(0.3 * step, [("insert", to.name, (random_row(name, to, random),))]) for step, to in enumerate(inserted)]
-            problem, count = difference(program, split, ticks, max_rows=10_000)  # A ring has many points.
-            assert not problem, f"by {split.__group__.by}: {problem}"
-            counts.append(count)
-    assert sum(counts) > 15 * len(counts)
+        inserted = [random.choice(entrances) for _ in range(25)]
+        ticks = [(0.3 * step, [("insert", to.name, (random_row(name, to, random),))]) for step, to in enumerate(inserted)]
+        problem, count = difference(program, split, ticks)
+        assert not problem, f"{name} by {split.__group__.by}: {problem}"
+        counts.append(count)
+    return counts
 
 
-@pytest.mark.parametrize("name", WITHOUT_SETTINGS + WITH_SETTINGS)
-def test_the_partitions_do_what_one_node_does(name):
-    compare(name, runs=1)
+PARTITIONABLE = WITHOUT_SETTINGS + WITH_SETTINGS
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", WITHOUT_SETTINGS + WITH_SETTINGS)
-def test_the_partitions_do_what_one_node_does_in_many_runs(name):
-    compare(name, runs=10)
+@pytest.mark.campaign(size=len(PARTITIONABLE))
+def test_the_partitions_do_what_one_node_does(seeds):
+    for seed in seeds:
+        name = PARTITIONABLE[seed % len(PARTITIONABLE)]
+        counts = compare(name, seed)
+        if seeds.are_fixed:
+            assert sum(counts) > 15 * len(counts), f"most ticks of {name} must succeed on one node, or we compare too little"

@@ -28,11 +28,9 @@ from tests.random.compare import _class_or_error
 
 ME = "n1"
 LAYOUT = (("a",), ("b",), ("c",))
-MAX_ROWS = 100
-"""A comparison ends when a collection has more rows. Ranks that flow back into a table can multiply its rows in each tick."""
 
 
-def difference(whole_class, split_class, ticks, max_rows=MAX_ROWS):
+def difference(whole_class, split_class, ticks):
     """Run both on the same input, a list of (time, operations). Return (the first difference or "", how many ticks were compared)."""
     whole = machine_of(whole_class(ME, evaluator="naive"))
     members = [Membership(split_class(ME), LAYOUT, member) for [member] in LAYOUT]
@@ -104,8 +102,6 @@ def difference(whole_class, split_class, ticks, max_rows=MAX_ROWS):
                 for row in rows if whole.program.by_name[name].kind == "loopback" else ():
                     part.deliver(name, row)
         count += 1
-        if any(len(whole.evaluator.read(name)) > max_rows for name in whole.program.by_name):
-            break
     return "", count
 
 
@@ -134,10 +130,10 @@ def random_case(seed):
             return generator.text, None, ticks
 
 
-def compare(first_seed, accepted):
+def compare(seeds):
+    """Compare the program of each seed with its partitions. Return counts of what the comparisons covered."""
     counts = Counter()
-    seed = first_seed
-    while counts["accepted"] < accepted:
+    for seed in seeds:
         text, program, ticks = random_case(seed)
         classes = split_classes(program, Random(seed)) if program else []
         counts["accepted" if classes else "refused"] += 1
@@ -147,21 +143,18 @@ def compare(first_seed, accepted):
             plan = partitioning.plan_of(split)
             counts.update(ways=1, ticks=compared, guarded=bool(plan.guards), in_tuples=any(key.path for key in plan.keys.values()))
             counts.update(spanning=bool(plan.spanning), checked=any(rule.kind == "invariant" for rule in split.program_ir.rules))
-        seed += 1
     return counts
 
 
-def test_random_programs():
-    counts = compare(0, 40)
-    assert min(counts["refused"], counts["guarded"], counts["in_tuples"]) >= 5
-    assert min(counts["spanning"], counts["checked"]) >= 1
-    assert counts["ticks"] > 8 * counts["ways"]
-
-
 @pytest.mark.slow
-@pytest.mark.parametrize("block", range(1, 11))
-def test_five_thousand_random_programs(block):
-    print(compare(100_000 * block, 500))
+@pytest.mark.campaign(size=120)
+def test_random_programs(seeds):
+    counts = compare(seeds)
+    if seeds.are_fixed:
+        assert counts["accepted"] >= 40
+        assert min(counts["refused"], counts["guarded"], counts["in_tuples"]) >= 5
+        assert min(counts["spanning"], counts["checked"]) >= 1
+        assert counts["ticks"] > 8 * counts["ways"]
 
 
 @pytest.mark.parametrize("mistake", ["no guards", "another key"])
@@ -177,7 +170,7 @@ def test_the_comparison_notices_a_wrong_plan(mistake, monkeypatch):
 
     monkeypatch.setattr(partitioning, "partition_plan", wrong_plan)
     with pytest.raises(AssertionError, match=r"seed \d+, by"):
-        compare(0, 40)
+        compare(range(120))
 
 
 def _without_probes(record_read):
@@ -203,6 +196,8 @@ PLANTED = {
     "unread tables need no key": (key_search, "_keeps_rows", lambda _: lambda collection: False),
     "1 and 1.0 hash differently": (partition_hash, "digest", lambda digest: lambda value: digest(repr(value))),
 }
+LATE_SEEDS = {"groups do not count": 40, "a scratch is where its invariant looks": 70}
+"""The first seeds that show the rare mistakes. To save time, the search for these begins there."""
 
 
 def _first_item(item, terms, term, path):
@@ -217,5 +212,5 @@ def test_the_comparison_notices_a_wrong_analysis(mistake, monkeypatch):
     owner, name, spoil = PLANTED[mistake]
     monkeypatch.setattr(owner, name, spoil(getattr(owner, name)))
     with pytest.raises(AssertionError, match=r"seed \d+, by") as caught:
-        compare(0, 300)
+        compare(range(LATE_SEEDS.get(mistake, 0), 900))
     print(mistake, str(caught.value).partition("\n")[0][:150])

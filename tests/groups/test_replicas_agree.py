@@ -223,12 +223,11 @@ def one_node_differs(program, run):
 
 # The version is a param of the log. With one version for all programs, the runs share the compiled rules of the log.
 @patch.object(ProgramVersion, "summary", (0, 0, 0))
-def compare(first_seed, programs):
+def compare(seeds):
+    """Run the program of each seed as a group under faults, and check the run. Return counts of what the runs covered."""
     counts = Counter()
     pool = EvaluatorPool()
-    seed = first_seed
-    while counts["programs"] < programs:
-        seed += 1
+    for seed in seeds:
         text, program, steps = random_case(seed)
         if program is None:
             continue
@@ -260,19 +259,14 @@ def compare(first_seed, programs):
     return counts
 
 
-def test_random_programs():
-    counts = compare(0, 12)
-    assert min(counts["snapshots"], counts["checkpoints"], counts["failovers"]) >= 3
-    assert counts["restless"] <= 4
-
-
 @pytest.mark.slow
-@pytest.mark.parametrize("block", range(1, 11))
-def test_two_thousand_random_programs(block):
-    counts = compare(100_000 * block, 200)
-    print(counts)
-    assert min(counts["snapshots"], counts["checkpoints"], counts["failovers"]) >= 50
-    assert counts["restless"] <= 50
+@pytest.mark.campaign(size=18)
+def test_random_programs(seeds):
+    counts = compare(seeds)
+    if seeds.are_fixed:
+        assert counts["programs"] >= 12
+        assert min(counts["snapshots"], counts["checkpoints"], counts["failovers"]) >= counts["programs"] / 4
+        assert counts["restless"] <= counts["programs"] / 3
 
 
 # --- planted bugs, which the comparison must find
@@ -307,24 +301,26 @@ def with_late_timers():
     return patch.object(StateMachine, "_take_input", take_without_timers)
 
 
+# For each bug: a seed that shows it, and what plants it. If a change to the log gives that seed another run, the search goes on from there.
 QUICK_BUGS = {
-    "each replica uses its own clock": with_own_clock,
-    "an entry loses its first part": lambda: changing_result(InputQueue, "take", lambda parts: parts[1:]),
+    "each replica uses its own clock": (1, with_own_clock),
+    "an entry loses its first part": (1, lambda: changing_result(InputQueue, "take", lambda parts: parts[1:])),
 }
 SLOW_BUGS = {
-    "a repeated entry is applied again": lambda: changing_result(StateMachine, "_is_new", lambda is_new: True),
-    "each replica draws its own numbers": lambda: patch.object(StateMachine, "_rand", lambda state, step: state.machine._random.random()),
-    "input overtakes a due timer": with_late_timers,
-    "a checkpoint has no timers": lambda: checkpoint_without("timers"),
-    "a checkpoint has no lifetimes": lambda: checkpoint_without("expiries"),
-    "a checkpoint has no transient rows": lambda: checkpoint_without("events"),
-    "a checkpoint has no mailbox": lambda: checkpoint_without("mailbox"),
-    "a checkpoint deletes no rows": lambda: changing_result(TableChanges, "unstored", lambda changes: ({}, changes[1])),
+    "a repeated entry is applied again": (3, lambda: changing_result(StateMachine, "_is_new", lambda is_new: True)),
+    "each replica draws its own numbers": (1, lambda: patch.object(StateMachine, "_rand", lambda state, step: state.machine._random.random())),
+    "input overtakes a due timer": (12, with_late_timers),
+    "a checkpoint has no timers": (4, lambda: checkpoint_without("timers")),
+    "a checkpoint has no lifetimes": (10, lambda: checkpoint_without("expiries")),
+    "a checkpoint has no transient rows": (12, lambda: checkpoint_without("events")),
+    "a checkpoint has no mailbox": (30, lambda: checkpoint_without("mailbox")),
+    "a checkpoint deletes no rows": (13, lambda: changing_result(TableChanges, "unstored", lambda changes: ({}, changes[1]))),
 }
 
 
 @pytest.mark.parametrize("bug", [*QUICK_BUGS, *(pytest.param(bug, marks=pytest.mark.slow) for bug in SLOW_BUGS)])
 def test_a_planted_bug_is_found(bug):
-    with (QUICK_BUGS | SLOW_BUGS)[bug](), pytest.raises(AssertionError, match=r"seed \d+: ") as caught:
-        compare(0, 200)
+    first_seed, plant = (QUICK_BUGS | SLOW_BUGS)[bug]
+    with plant(), pytest.raises(AssertionError, match=r"seed \d+: ") as caught:
+        compare(range(first_seed, 300))
     print(str(caught.value)[:100])

@@ -17,13 +17,14 @@ from bloompy.engine.machine import PeriodicTimer
 from bloompy.engine.tick_types import DurableChanges
 from bloompy.errors import GroupMismatch, NodeStopped, StoreError, WireError
 from bloompy.interfaces import StoreFull
-from bloompy.sim import Faults, Simulation
+from bloompy.sim import Faults
 from bloompy.sim.disk import DiskStore
 from bloompy_paxos import replicated
 from bloompy_paxos.replication import state_machine
 from bloompy_paxos.replication.errors import ReplicaDiverged
 from bloompy_paxos.replication.replica import LogReplica
 from tests.groups.replicated_programs import Asker, Tallies, Tally, at_each, entries, followers, started, user_machine
+from tests.pooled_simulations import simulation
 
 
 @pytest.fixture
@@ -43,18 +44,21 @@ def snapshots(monkeypatch):
 # --- input
 
 
-@pytest.mark.parametrize("seed", range(3))
-def test_each_insert_takes_effect_once_although_messages_repeat_and_leaders_die(seed):
-    sim, group = started(replicated(Tally, keep=3), seed, faults=Faults(drop=0.1, duplicate=0.3, delay=0.3), trace=False)
-    survivor = followers(group)[0]
-    for key in range(12):
-        survivor.add.insert((key,))
-        sim.run(for_s=0.1)
-        if key % 4 == 1 and group.leader is not survivor:
-            group.leader.power_loss(down_s=0.3)
-    sim.calm()
-    sim.run(for_s=3)
-    assert at_each(group, "count") == [{(key, 1) for key in range(12)}] * 3
+@pytest.mark.campaign(size=3)
+def test_each_insert_takes_effect_once_although_messages_repeat_and_leaders_die(seeds):
+    program = replicated(Tally, keep=3)
+    for seed in seeds:
+        sim, group = started(program, seed, faults=Faults(drop=0.1, duplicate=0.3, delay=0.3), trace=False)
+        survivor = followers(group)[0]
+        for key in range(12):
+            survivor.add.insert((key,))
+            sim.run(for_s=0.1)
+            if key % 4 == 1 and group.leader is not survivor:
+                group.leader.power_loss(down_s=0.3)
+        sim.calm()
+        sim.run(for_s=3)
+        assert at_each(group, "count") == [{(key, 1) for key in range(12)}] * 3
+        sim.close()
 
 
 def test_inserts_and_calls_work_at_a_follower():
@@ -514,6 +518,7 @@ def test_an_error_after_the_commit_of_a_tick_stops_the_replica_and_repeats_no_in
         sim.run(for_s=0.5)
 
 
+@pytest.mark.slow
 def test_a_program_that_is_never_done_does_not_block_the_log():
     sim, group = started(replicated(Everything), trace=False, latency_s=0.02)
     sim.run(for_s=0.3)
@@ -577,7 +582,7 @@ def test_replicas_with_other_rules_or_params_refuse_each_other(program, limit, i
     with pytest.raises(GroupMismatch, match=f"log, which was written with {in_store}"):
         followers(group)[0].restart(other)
 
-    sim = Simulation()
+    sim = simulation()
     group = sim.add(replicated(Limited), "g")
     stranger = group.members[2]
     stranger.wipe()

@@ -25,6 +25,7 @@ from bloompy import Node
 from bloompy.testing.histories import Recorder, linearizable, models
 from bloompy.tools.local_group import LocalGroup
 from bloompy.tools.server_launchers import are_free, free_addresses, wait_for
+from tests.campaigns.seeds import Seeds
 from tests.certificates import Certificates
 from tests.groups import served_programs as programs
 from tests.groups.served_groups import ITEMS, PROGRAMS, UNRECORDED, Group, client_of, refused, status_of
@@ -190,8 +191,15 @@ def test_a_local_group_restarts_a_killed_member_and_ends_with_its_command(tmp_pa
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["Replicated", "Split", "Both"])
-def test_histories_are_linearizable_under_kill_9(tmp_path: Path, name: str) -> None:
+@pytest.mark.campaign(size=1)
+def test_histories_are_linearizable_under_kill_9(seeds: Seeds, tmp_path: Path) -> None:
+    for seed in seeds:
+        name = ("Replicated", "Split", "Both")[seed % 3]
+        check_history_under_kill_9(name, tmp_path / str(seed), seed)
+
+
+def check_history_under_kill_9(name: str, directory: Path, seed: int) -> None:
+    """Kill a leader twice, and then all members, while four clients put and get. Their history must be linearizable."""
     keys = list(ITEMS)[:5]
     recorder = Recorder()
     values = count(1)
@@ -199,7 +207,7 @@ def test_histories_are_linearizable_under_kill_9(tmp_path: Path, name: str) -> N
     has_ended = threading.Event()
 
     def work(client_name: str) -> None:
-        draws = random.Random(client_name)
+        draws = random.Random(f"{seed} {client_name}")
         with client_of(address) as client:
             while not has_ended.wait(0.005):
                 key = draws.choice(keys)
@@ -216,8 +224,15 @@ def test_histories_are_linearizable_under_kill_9(tmp_path: Path, name: str) -> N
         goal = len(answers) + 100
         wait_for(lambda: len(answers) >= goal or any(client.done() for client in clients), "answers")
 
-    def leaders() -> list[str]:
-        return [member for member, status in status_of(address).items() if status["leads"]]
+    def wait_for_leaders() -> list[str]:
+        leaders: list[str] = []
+
+        def has_leader() -> bool:
+            leaders.extend(member for member, status in status_of(address).items() if status["leads"])
+            return bool(leaders)
+
+        wait_for(has_leader, "a leader")
+        return leaders
 
     def kill_and_restart(victims: list[str]) -> None:
         for member in victims:
@@ -228,14 +243,13 @@ def test_histories_are_linearizable_under_kill_9(tmp_path: Path, name: str) -> N
             server.wait_until_listening()
         wait_for_answers()
 
-    with LocalGroup(f"{FILE}:{name}", tmp_path) as local, ThreadPoolExecutor() as pool:
+    with LocalGroup(f"{FILE}:{name}", directory) as local, ThreadPoolExecutor() as pool:
         address = local.group.address
         clients = [pool.submit(work, f"client{number}") for number in range(4)]
         try:
             wait_for_answers()
             for round_number in range(2):
-                wait_for(lambda: bool(leaders()), "a leader")
-                kill_and_restart(leaders()[-round_number:][:1])
+                kill_and_restart([wait_for_leaders()[-round_number]])
             kill_and_restart(list(local.servers))
         finally:
             has_ended.set()

@@ -8,7 +8,7 @@ import pytest
 
 from bloompy import rule
 from bloompy.errors import InvariantViolation, OutcomeMissing, UsageError
-from bloompy.sim import Decision, Faults, Schedule, Simulation, travel
+from bloompy.sim import Decision, Faults, Schedule, travel
 from bloompy.sim.lineage import expect, lineage_driven
 from bloompy.sim.search.campaign import campaign
 from bloompy.sim.search.running import replay, run_once
@@ -16,19 +16,20 @@ from bloompy.sim.violation_witnesses import witnesses_of
 from bloompy.std import Coordinator, Fence, LeaseHolder, LeaseServer, Participant
 from bloompy.testing.clients import Ask, Clients
 from bloompy.testing.histories import linearizable, models
+from tests.campaigns.seeds import Seeds
 from tests.groups.shop import SHAPES, Buyer, Shop, ShopMessages, WatchedShop, as_group, key_of_partition
 from tests.mutants import leases, two_phase_commit
+from tests.pooled_simulations import close_simulations, simulation
 
 FIRST = key_of_partition(0)
 SECOND = key_of_partition(1)
 BOTH = "replicated partitioned"
-QUICK_AND_SLOW = [2, pytest.param(15, marks=pytest.mark.slow)]
 
 every_shape = pytest.mark.parametrize("shape", ["single", *SHAPES])
 
 
-def passes(test, runs, faults):
-    result = campaign(test, runs=runs, faults=faults, shrink_runs=0, options={"trace": False})
+def passes(test, seeds, faults):
+    result = campaign(test, runs=seeds.size, first_seed=seeds.first, faults=faults, shrink_runs=0, options={"trace": False})
     assert result.failure is None, str(result)
     return result
 
@@ -36,26 +37,29 @@ def passes(test, runs, faults):
 # --- existing tests
 
 
-@pytest.mark.parametrize("runs", QUICK_AND_SLOW)
+@pytest.mark.slow
+@pytest.mark.campaign(size=4)
 @pytest.mark.parametrize("shape", SHAPES)
-def test_the_test_of_two_phase_commit_passes(shape, runs):
+def test_the_test_of_two_phase_commit_passes(seeds, shape):
     programs = SimpleNamespace(Coordinator=as_group(Coordinator, shape, "submit.tx"), Participant=Participant, voter=VOTER)
-    passes(lambda sim: two_phase_commit.test(programs, sim), runs, two_phase_commit.COMMIT.faults)
+    passes(lambda sim: two_phase_commit.test(programs, sim), seeds, two_phase_commit.COMMIT.faults)
 
 
 VOTER = two_phase_commit.voter(SimpleNamespace(Participant=Participant))
 
 
-@pytest.mark.parametrize("runs", [1, pytest.param(15, marks=pytest.mark.slow)])
-def test_the_test_of_leases_passes(runs):
+@pytest.mark.slow
+@pytest.mark.campaign(size=3)
+def test_the_test_of_leases_passes(seeds):
     programs = SimpleNamespace(LeaseServer=as_group(LeaseServer, BOTH, "request.resource"), LeaseHolder=LeaseHolder, Fence=Fence)
     # The time of a group is its leader's. So leases need replicas whose clocks agree, and this leaves out skew and drift.
     faults = Faults(drop=0.1, duplicate=0.2, delay=0.3, delay_s=(0.0, 0.6), crashes=2, down_s=(0.0, 0.1), pauses=1, pause_s=(0.1, 0.6))
-    passes(lambda sim: leases.test(programs, sim), runs, faults)
+    passes(lambda sim: leases.test(programs, sim), seeds, faults)
 
 
-@pytest.mark.parametrize("runs", QUICK_AND_SLOW)
-def test_clients_see_a_linearizable_store_while_members_crash(runs):
+@pytest.mark.slow
+@pytest.mark.campaign(size=5)
+def test_clients_see_a_linearizable_store_while_members_crash(seeds):
     def ask(client, number, function, argument):
         if function == "put":
             return Ask("put", ("shop", client, number, *argument), "answer")
@@ -74,8 +78,9 @@ def test_clients_see_a_linearizable_store_while_members_crash(runs):
         sim.settle()
         linearizable(clients.history(), models.key_value()).require()
 
-    result = passes(test, runs, Faults(drop=0.02, crashes=3, down_s=(0.0, 0.5), spare={"client1", "client2"}))
-    assert result.counts["crash"]
+    result = passes(test, seeds, Faults(drop=0.02, crashes=3, down_s=(0.0, 0.5), spare={"client1", "client2"}))
+    if seeds.are_fixed:
+        assert result.counts["crash"]
 
 
 # --- the experiment of the design
@@ -89,7 +94,7 @@ class Agreeing(Participant):
 
 def is_blocked(seed, shape):
     """Crash the coordinator for good when the first participant has prepared. Return whether a participant stays in doubt."""
-    sim = Simulation(seed, faults=Faults(drop=0.05, duplicate=0.05, delay=0.2), trace=False)
+    sim = simulation(seed, faults=Faults(drop=0.05, duplicate=0.05, delay=0.2), trace=False)
     coordinator = sim.add(as_group(Coordinator, shape), "coordinator")
     participants = [sim.add(Agreeing, name) for name in "ab"]
     sim.run(for_s=1)
@@ -103,11 +108,12 @@ def is_blocked(seed, shape):
     return False
 
 
-@pytest.mark.parametrize("runs", [3, pytest.param(50, marks=pytest.mark.slow)])
-def test_a_replicated_coordinator_does_not_block(runs):
-    blocked = {shape: sum(is_blocked(seed, shape) for seed in range(runs)) for shape in ("single", "replicated")}
-    print(f"blocked runs of {runs}: {blocked}")
-    assert blocked == {"single": runs, "replicated": 0}
+@pytest.mark.campaign(size=3)
+def test_a_replicated_coordinator_does_not_block(seeds):
+    for seed in seeds:
+        assert is_blocked(seed, "single")
+        assert not is_blocked(seed, "replicated")
+        close_simulations()
 
 
 # --- the methods of a simulation
@@ -115,7 +121,7 @@ def test_a_replicated_coordinator_does_not_block(runs):
 
 @every_shape
 def test_run_until_sees_a_row_that_exists_for_one_tick(shape):
-    sim = Simulation()
+    sim = simulation()
     shop = sim.add(as_group(Shop, shape), "shop", store=False)  # With a disk, even a single node may run two ticks in one event.
     for value, key in enumerate([FIRST, SECOND, SECOND]):
         shop.restock.insert((key, value))
@@ -128,7 +134,7 @@ def test_run_until_sees_a_row_that_exists_for_one_tick(shape):
 
 
 def test_an_error_of_the_condition_reaches_the_test_and_ends_no_replica():
-    sim = Simulation()
+    sim = simulation()
     shop = sim.add(as_group(Shop, "replicated"), "shop")
     shop.restock.insert((FIRST, 1))
     with pytest.raises(ZeroDivisionError):
@@ -146,7 +152,7 @@ def test_setup_calls_callbacks_and_checks(shape):
         node.changed.on_insert(lambda row: seen.append(row.key))
         node.restock.insert((FIRST, 1), (SECOND, 2))
 
-    sim = Simulation()
+    sim = simulation()
     shop = sim.add(as_group(Shop, shape), "shop", setup=setup)
     buyer = sim.add(ShopMessages, "buyer")
     sim.always(lambda: sim.sometimes("both keys", shop.up and len(shop.stock) == 2) or True)
@@ -168,7 +174,7 @@ def test_setup_calls_callbacks_and_checks(shape):
 @every_shape
 @pytest.mark.parametrize(("rows", "name"), [([(FIRST, 1), (SECOND, 1)], "distinct"), ([(SECOND, -1)], "not_negative")])
 def test_a_violated_invariant_names_its_rows(shape, rows, name):
-    sim = Simulation()
+    sim = simulation()
     sim.add(as_group(WatchedShop, shape), "shop").restock.insert(*rows)
     with pytest.raises(InvariantViolation, match=name) as violation:
         sim.settle()
@@ -176,7 +182,7 @@ def test_a_violated_invariant_names_its_rows(shape, rows, name):
 
 
 def test_settle_does_not_wait_for_the_heartbeats_of_replicas():
-    sim = Simulation()
+    sim = simulation()
     shop = sim.add(as_group(Shop, "replicated"), "shop")
     *_, slow = (member for member in shop.members if member is not shop.leader)
     sim.link(shop.leader, slow).latency_s = 0.3
@@ -188,7 +194,7 @@ def test_settle_does_not_wait_for_the_heartbeats_of_replicas():
 
 def test_a_sender_can_crash_while_it_resends_to_a_new_leader():
     def run(*faults):
-        sim = Simulation(schedule=Schedule(faults), trace=False)
+        sim = simulation(schedule=Schedule(faults), trace=False)
         shop = sim.add(as_group(Shop, "replicated"), "shop")
         buyer = sim.add(Buyer, "buyer")
         shop.members[0].crash()
@@ -203,7 +209,7 @@ def test_a_sender_can_crash_while_it_resends_to_a_new_leader():
 
 
 def test_a_link_that_was_set_before_its_group_is_refused():
-    sim = Simulation()
+    sim = simulation()
     sim.link("buyer", "shop").drop = 1.0
     with pytest.raises(UsageError, match="before it was known to be a group"):
         sim.add(as_group(Shop, "replicated"), "shop")
@@ -228,6 +234,7 @@ def purchase(shape, **options):
     return test
 
 
+@pytest.mark.slow
 def test_a_campaign_shrinks_a_failure_and_its_token_repeats_it_with_the_log_shown():
     result = campaign(purchase("replicated"), runs=30, faults=Faults(drop=0.3), shrink_runs=30, options={"trace": False})
     outcome = result.failure.outcome
@@ -239,7 +246,7 @@ def test_a_campaign_shrinks_a_failure_and_its_token_repeats_it_with_the_log_show
 
 def test_the_summary_of_a_campaign_counts_the_rules_of_the_user():
     def summary(shape):
-        coverage = passes(purchase(shape), 2, Faults(duplicate=0.1)).coverage
+        coverage = passes(purchase(shape), Seeds(first=0, size=2), Faults(duplicate=0.1)).coverage
         return coverage[coverage.index("fired") :].partition("; no run had")[0]
 
     assert summary("replicated") == summary("single")
@@ -271,6 +278,7 @@ def test_a_lineage_driven_search_refuses_replicas():
         assert lineage_driven(purchase("replicated"), end_of_faults_s=1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("shape", "node"), [("replicated", "shop"), ("partitioned", "shop.2")])
 def test_travel_goes_to_the_ticks_of_the_user(shape, node):
     test = purchase(shape)

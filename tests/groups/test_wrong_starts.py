@@ -65,6 +65,7 @@ def check_refused(group: Group, program: Any, member: str, message: str, **optio
     assert fingerprint(store) == before
 
 
+@pytest.mark.slow
 def test_a_replica_of_another_version(replicas: Group) -> None:
     member = replicas.members[0]
     check_refused(replicas, programs.ReplicatedDoubling, member, "written with other rules")

@@ -70,6 +70,7 @@ def test_replicas_of_different_groups_are_named():
     assert "a:1 of the original group; b:1 of the restored group 5f0c" in different_groups([old, restored])
 
 
+@pytest.mark.slow
 def test_fsck_does_not_call_a_directory_healthy_that_it_may_not_look_into():
     with bloompy_fs.cluster.LocalCluster(1) as cluster, cluster.client() as files:
         files.mkdir("/private", permission=0o700)

@@ -13,6 +13,7 @@ from base64 import b64encode
 from collections.abc import Iterator
 from contextlib import AsyncExitStack, ExitStack, suppress
 from pathlib import Path
+from typing import NamedTuple
 from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
@@ -30,6 +31,7 @@ from bloompy.transports.descriptor_budget import BUDGET
 from bloompy.transports.greeting import FIRST_VERSION, Greeting
 from bloompy.transports.tcp import TcpTransport
 from bloompy_paxos import AsyncClient
+from tests.campaigns.seeds import Seeds
 from tests.explainer.asked import Shop
 from tests.incidents.shops import Trader
 
@@ -153,7 +155,7 @@ def test_a_burst_at_all_ports_leaves_descriptors_for_files(limited: Limited, kin
         for port in ports * 110:
             strangers.enter_context(socket.create_connection(port, 60))
         process.send_signal(signal.SIGCONT)
-        asyncio.run(asyncio.wait_for(until_served(), 60))
+        asyncio.run(asyncio.wait_for(until_served(), 300))
         with suppress(HTTPError):  # it may be unhealthy, without its cluster
             urlopen(f"http://{web}/health", timeout=60).close()
     assert process.poll() is None
@@ -178,7 +180,7 @@ def test_a_full_server_can_be_watched(limited: Limited) -> None:
             for path, text in {"health": "true", "metrics": 'reason="overloaded"', "api/nodes/all": '"replica'}.items():
                 await asyncio.to_thread(wait_for, lambda path=path, text=text: text in fetched(path).lower(), path)
 
-    asyncio.run(story())
+    asyncio.run(asyncio.wait_for(story(), 300))
 
 
 def test_server_commands_raise_their_limit() -> None:
@@ -223,52 +225,76 @@ async def test_connections_that_end_give_all_back(monkeypatch: pytest.MonkeyPatc
         assert sum(one.get(what, 0) for one in changes) == 0, what
 
 
+class Crowd(NamedTuple):
+    """So many clients come to replicas that may open only so many files."""
+
+    clients: int
+    open_files: int
+
+
 @pytest.mark.slow
-def test_three_replicas_outlive_5000_clients(limited: Limited, caplog: pytest.LogCaptureFixture) -> None:
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    if 0 <= hard < 16_000:
-        pytest.skip("this process may not open enough files for the clients")
+@pytest.mark.campaign(size=1)
+def test_three_replicas_outlive_a_crowd_of_clients(seeds: Seeds, limited: Limited, caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.ERROR)
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    for crowd in seeds.cases([Crowd(clients=200, open_files=128), Crowd(clients=5_000, open_files=1_024)]):
+        needed_files = 3 * crowd.clients + 400
+        if 0 <= hard < needed_files:
+            pytest.skip("this process may not open enough files for the clients")
+        resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, needed_files), hard))
+        try:
+            asyncio.run(asyncio.wait_for(outlive(limited, crowd), 1_200))
+        finally:
+            resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
+        assert "Too many open files" not in limited.log
+
+
+async def outlive(limited: Limited, crowd: Crowd) -> None:
+    """Fill three replicas with clients, and kill their leader twice. The clients that came first must get answers all the time."""
     members = free_addresses(3)
 
     def replica(address: str) -> subprocess.Popen[bytes]:
-        words = ["-m", "bloompy", "paxos", "serve", f"data{members.index(address)}", "--listen", address, "--members", ",".join(members)]
-        return limited.start(words, address, 1_024)
+        words = ["-m", "bloompy", "paxos", "serve", f"data-{address}", "--listen", address, "--members", ",".join(members)]
+        return limited.start(words, address, crowd.open_files)
 
-    async def comes(stack: AsyncExitStack, first: int) -> object:
-        values = await stack.enter_async_context(AsyncClient(members[first:] + members[:first], SECRET, timeout_s=3))
+    async def comes(stack: AsyncExitStack, number: int, timeout_s: float = 3) -> object:
+        """Connect a client that stays. Return its answer, or its error."""
+        first = number % 3
+        store = await stack.enter_async_context(AsyncClient(members[first:] + members[:first], SECRET, timeout_s=timeout_s))
         try:
-            await values.status(3)  # connects to all replicas, so that it fills the followers, too
-            return await values.get("x")
+            await store.status(timeout_s)  # This connects to all replicas, so that the followers fill up, too.
+            return await store.get("x")
         except BloomError as error:
             return error
 
-    async def story() -> None:
-        async with AsyncExitStack() as clients:
-            early = await clients.enter_async_context(AsyncClient(members, SECRET, timeout_s=120))
-            await early.put("x", 1)
-            await early.status(60)
-            answers = []
-            for _ in range(10):
-                answers += await asyncio.gather(*(comes(clients, number % 3) for number in range(500)))
-                await early.put("meanwhile", len(answers))
-            print(f"{answers.count(1)} of {len(answers)} clients were served")
-            assert 100 < answers.count(1) < 1_500
-            assert any("too many connections" in str(one) for one in answers)
-            assert [process.poll() for process in running.values()] == [None] * 3
-            for _ in range(2):  # the second election needs the vote of the replica that has come back to the full ones
-                leader = next(one.leader for one in await early.status(60) if one.leader)
-                running[leader].kill()
-                await early.put("without", leader)
-                running[leader] = await asyncio.to_thread(replica, leader)
-        async with AsyncClient(members, SECRET, timeout_s=120) as late:
-            assert await late.get("meanwhile") == 5_000
+    async def leader_known_to(store: AsyncClient) -> str:
+        while not (leaders := [status.address for status in await store.status(60) if status.leader == status.address]):
+            await asyncio.sleep(0.05)
+        return leaders[0]
 
     running = {address: replica(address) for address in members}
-    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, 16_000), hard))
-    try:
-        asyncio.run(story())
-    finally:
-        resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
+    async with AsyncExitStack() as clients:
+        early = await clients.enter_async_context(AsyncClient(members, SECRET, timeout_s=120))
+        await early.put("x", 1)
+        await early.status(60)
+        # These clients fit, so they can wait as long as a busy machine needs. The others give up soon, since most are turned away.
+        answers = list(await asyncio.gather(*(comes(clients, number, timeout_s=120) for number in range(crowd.open_files // 10))))
+        assert set(answers) == {1}
+        while missing := crowd.clients - len(answers):
+            answers += await asyncio.gather(*(comes(clients, number) for number in range(min(missing, 500))))
+            await early.put("meanwhile", len(answers))
+        # On a busy machine, a client may give up before a replica has told it why. Then one more client comes.
+        while not any("too many connections" in str(answer) for answer in answers):
+            answers.append(await comes(clients, len(answers)))
+        print(f"{answers.count(1)} of {len(answers)} clients were served")
+        assert answers.count(1) < 1.4 * crowd.open_files
+        assert [process.poll() for process in running.values()] == [None] * 3
+        for _ in range(2):  # The second election needs the vote of the replica that has come back to the full ones.
+            leader = await leader_known_to(early)
+            running[leader].kill()
+            running[leader].wait()
+            await early.put("without", leader)
+            running[leader] = await asyncio.to_thread(replica, leader)
+    async with AsyncClient(members, SECRET, timeout_s=120) as late:
+        assert await late.get("meanwhile") == crowd.clients
     assert [process.poll() for process in running.values()] == [None] * 3
-    assert "Too many open files" not in limited.log

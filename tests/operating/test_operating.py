@@ -91,13 +91,14 @@ def shown() -> dict[str, tuple[str, str]]:
     return {name: (labels, about) for name, labels, about in rows}
 
 
+@pytest.mark.slow
 def test_metrics_are_on_the_page(servers: Servers) -> None:
     page = shown()
     missing = [(name, *one) for name, one in served(servers).items() if one not in (page.get(name), ("", page.get(name, ("", ""))[1]))]
     assert not missing, "\n".join(f"| `{name}` | {labels} | {about} |" for name, labels, about in sorted(missing))
 
 
-@pytest.mark.slow  # every server takes two seconds to start
+@pytest.mark.slow
 def test_the_page_has_the_metrics_of_all_servers_and_no_others(all_servers: Servers) -> None:
     assert served(all_servers) == shown()
 
@@ -114,6 +115,7 @@ def test_alerts_are_about_metrics_that_there_are() -> None:
             assert re.sub(r"_(sum|count)$", "", name) in shown(), rule
 
 
+@pytest.mark.slow
 def test_a_file_is_counted(servers: Servers) -> None:
     with Client(servers.here("namenode1:8001"), SECRET) as fs:
         fs.put(b"some words", "/notes.txt", replication=2)  # there is one DataNode

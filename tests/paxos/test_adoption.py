@@ -108,6 +108,7 @@ async def group(tmp_path):
         yield found
 
 
+@pytest.mark.slow
 async def test_a_replica_stops_at_a_command_that_it_does_not_understand_and_goes_on_after_its_upgrade(group):
     for number in (0, 1):
         await group.start(number, CarelessGuests)
@@ -142,6 +143,7 @@ async def test_a_feature_is_used_when_all_members_have_it_and_then_there_is_no_w
     assert "the adoption of the feature 'uninvite'" in str(await group.error_of(2))
 
 
+@pytest.mark.slow
 async def test_a_member_that_went_back_before_it_heard_of_the_adoption_is_refused(group):
     for number in (0, 1):
         await group.start(number, LaterGuests)

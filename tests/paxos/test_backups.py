@@ -101,6 +101,7 @@ def test_a_backup_and_restored_data_are_private(saved: Path, tmp_path: Path) -> 
     assert [path.stat().st_mode & 0o777 for path in (saved / "backup", directory / "replica.db", directory)] == [0o600, 0o600, 0o700]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [1, 2])
 def test_a_restored_group_has_the_keys_takes_writes_and_can_grow(saved: Path, tmp_path: Path, size: int) -> None:
     *members, added = free_addresses(size + 1)

@@ -14,7 +14,7 @@ import pytest
 
 from bloompy.monitoring import Monitor
 from bloompy.runtime import erasure_and_full_disk
-from bloompy.sim import Simulation
+from bloompy.sim import EvaluatorPool, Simulation
 from bloompy.sim.node import SimNode
 from bloompy.stores import embedded, secure_erase
 from bloompy.tools.server_launchers import free_addresses, wait_for
@@ -26,6 +26,7 @@ from bloompy_paxos.rules.wings import truncation
 from bloompy_paxos.server import replica_server
 from bloompy_paxos.snapshot_chunks import piece_of
 from bloompy_paxos.timeouts_and_size_limits import CRAMPED_BYTES, LEARNED_BYTES, SLACK
+from tests.campaigns.seeds import Seeds
 from tests.small_disk import fill, on_small_disk
 
 
@@ -85,6 +86,7 @@ def test_an_idle_group_forgets_its_entries_and_a_replica_that_was_down_catches_u
         assert (log_bytes(replica), replica.program.kvs.store.rows()) == (0, {("stays", 1)})
 
 
+@pytest.mark.slow
 def test_namenodes_pass_the_bounds_on_to_their_log() -> None:
     sim = Simulation(3, trace=False)
     namenode = sim.add(ReplicatedNameNode, "a", members=("a",), keep_s=2.0)
@@ -120,6 +122,7 @@ def test_a_large_proposal_is_resent_seldom_but_in_time() -> None:
     group.sim.run_until(answer.done, limit_s=0.5)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stuck", [False, True])
 def test_the_log_behind_a_snapshot_may_grow_with_what_was_sent(monkeypatch: pytest.MonkeyPatch, stuck: bool) -> None:
     """So a replica that receives faster than the group writes needs one snapshot. One that stops receiving holds only a bounded log."""
@@ -149,6 +152,7 @@ def test_the_log_behind_a_snapshot_may_grow_with_what_was_sent(monkeypatch: pyte
     assert log_bytes(leader) <= SLACK * 20_000
 
 
+@pytest.mark.slow
 def test_a_deleted_value_leaves_the_files_of_all_replicas(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for module in (erasure_and_full_disk, secure_erase):
         monkeypatch.setattr(module, "ERASE_S", 0.2)
@@ -173,20 +177,23 @@ def test_a_deleted_value_leaves_the_files_of_all_replicas(tmp_path: Path, monkey
 # --- full disks -------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("seed", range(4))
-@pytest.mark.parametrize("members", ["abc", "abcde"])
-def test_replicas_without_room_leave_the_lead_to_the_others(members: str, seed: int) -> None:
+@pytest.mark.campaign(size=4)
+@pytest.mark.parametrize("members", ["abc", pytest.param("abcde", marks=pytest.mark.slow)])
+def test_replicas_without_room_leave_the_lead_to_the_others(seeds: Seeds, members: str) -> None:
     """As many lack room as may fail, each from a moment at which it leads."""
-    group = SimulatedGroup(sim=Simulation(seed, trace=False), members=members)
-    short: list[SimNode] = []
-    for _ in range(len(members) // 2):
-        short.append(group.elect())
-        short[-1].log.store_shortage.insert((True,))
-        group.sim.run(for_s=0.01)
-    for number in range(20):
-        group.put("ann", "x", number, limit_s=2)
-        group.sim.run(for_s=0.1)
-        assert not set(short) & set(group.leaders())
+    pool = EvaluatorPool()
+    for seed in seeds:
+        group = SimulatedGroup(sim=Simulation(seed, trace=False, pool=pool), members=members)
+        short: list[SimNode] = []
+        for _ in range(len(members) // 2):
+            short.append(group.elect())
+            short[-1].log.store_shortage.insert((True,))
+            group.sim.run(for_s=0.01)
+        for number in range(20):
+            group.put("ann", "x", number, limit_s=2)
+            group.sim.run(for_s=0.1)
+            assert not set(short) & set(group.leaders())
+        group.sim.close()
 
 
 def test_a_replica_without_room_follows_with_a_short_log() -> None:
@@ -265,7 +272,8 @@ def a_leader_s_disk_is_filled(directory: Path) -> None:
         wait_for(lambda: len(small.program.kvs.store) == 31, "the replica to catch up")
 
 
-@pytest.mark.parametrize("story", [a_replica_fills_its_disk, pytest.param(a_leader_s_disk_is_filled, marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("story", [a_replica_fills_its_disk, a_leader_s_disk_is_filled])
 def test_on_a_disk_that_really_fills_up(tmp_path: Path, story: Any) -> None:
     (tmp_path / "disk").mkdir()
     on_small_disk(story, tmp_path / "disk", 50)

@@ -1,22 +1,18 @@
-"""Random campaigns: all faults, several clients, members that come and go; then all heals, is answered, and was one list all the time.
-
-The slow ones, 10,000 seeds: `python -m pytest -m slow tests/paxos/test_campaign.py`, or in pieces
-`python -m tests.paxos.test_campaign FIRST_SEED RUNS`.
-"""
+"""Random campaigns: all faults, several clients, members that come and go; then all heals, is answered, and was one list all the time."""
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable
 
 import pytest
 from attrs import evolve
 
 from bloompy.sim import Faults, Simulation
-from bloompy.sim.search.campaign import Campaign, campaign
+from bloompy.sim.search.campaign import campaign
 from bloompy.sim.search.running import plan_of, replay
 from bloompy.testing.histories import Recorder
 from bloompy_paxos.rules import state
+from tests.campaigns.seeds import Seeds
 from tests.paxos.stage import Session, cluster, finish, replica_of
 
 UNTIL_S = 2.5
@@ -94,11 +90,6 @@ def group_under_faults(lease_s: float) -> Callable[[Simulation], None]:
     return run
 
 
-def run(first: int, runs: int, lease_s: float = 0.0) -> Campaign:
-    """So many runs from a seed on."""
-    return campaign(group_under_faults(lease_s), runs=runs, first_seed=first, faults=STEADY_CLOCKS if lease_s else FAULTS)
-
-
 CRASHED_AFTER_ITS_VOTE = (
     "bloompy1:eNp9Ve1u2zAMfJXBv91M1LeeJTAKx3Yxo10SOA7a5ulHSrIryc6AIgVDkTwej8zRMGnq47Hqp_azqo_Q1Ph3rG7vA5lVWzX1CzuAlcxxcvTT-DYvHjgwJrXWa"
     "cQJv2cHpjiHPCA4nHNGuTSgiyU0gM4CuiVAaJUG9DGAOVWU6GOEBiHTiCFESCW5lFnEsHTBlAgOT4NtamET20VaFpYY2iz9AnHoNAAwG09tLCtTW63-y5WAfFU1UkpV5uk"
@@ -118,19 +109,11 @@ def test_a_node_crashes_after_its_vote() -> None:
     assert set(outcome.schedule.decisions) == set(plan_of(CRASHED_AFTER_ITS_VOTE).schedule.decisions), "the run has taken another course"
 
 
-@pytest.mark.parametrize(("first", "lease_s", "runs"), [(0, 0.0, 2), pytest.param(0, 0.4, 20, marks=pytest.mark.slow)])
-def test_nothing_acknowledged_is_lost_or_done_twice_or_read_too_old(first: int, lease_s: float, runs: int) -> None:
-    run(first, runs, lease_s).check(every_kind=False)
-
-
 @pytest.mark.slow
-@pytest.mark.parametrize("first", range(1_000, 11_000, 500))
-def test_ten_thousand_seeds(first: int) -> None:
-    run(first, 400).check()
-    run(first, 100, 0.4).check()
-
-
-if __name__ == "__main__":
-    found = run(int(sys.argv[1]), int(sys.argv[2]), float(sys.argv[3]) if len(sys.argv) > 3 else 0.0)
-    print(found)
-    found.check()
+@pytest.mark.campaign(size=20)
+@pytest.mark.parametrize("lease_s", [0.0, 0.4], ids=["without leases", "with leases"])
+def test_nothing_acknowledged_is_lost_or_done_twice_or_read_too_old(seeds: Seeds, lease_s: float) -> None:
+    faults = STEADY_CLOCKS if lease_s else FAULTS
+    result = campaign(group_under_faults(lease_s), runs=seeds.size, first_seed=seeds.first, faults=faults)
+    if result.failure or seeds.are_fixed:  # With other seeds, only luck decides whether every kind of fault happens.
+        result.check()

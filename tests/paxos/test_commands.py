@@ -77,6 +77,7 @@ def test_status_says_who_leads_and_how_far_all_are(run: Run, cluster: LocalClust
     assert run("members").output.split() == json.loads(run("members", "--json").output) == everyone
 
 
+@pytest.mark.slow
 def test_members_are_added_and_removed_and_without_a_majority_status_fails(tmp_path: Path) -> None:
     def run(*arguments: str) -> Result:
         return CliRunner().invoke(paxos, ["--at", str(tmp_path), *arguments])

@@ -16,6 +16,7 @@ from bloompy.errors import CounterexampleFound
 from bloompy.sim.exploring import Model, View
 from bloompy_paxos.quorums import LOWEST
 from bloompy_paxos.rules.multipaxos import MultiPaxos
+from tests.campaigns.seeds import Seeds
 from tests.mutants.table import rows_of
 
 MEMBERS = ("a", "b", "c")
@@ -104,44 +105,54 @@ def broken_connection(program: type[MultiPaxos]) -> Model:
     return model
 
 
-@pytest.mark.parametrize(
-    "make_model",
-    [
-        pytest.param(first_election, id="first election"),
-        pytest.param(broken_connection, id="broken connection", marks=pytest.mark.slow),
-        pytest.param(two_candidates, id="two candidates", marks=pytest.mark.slow),
-        pytest.param(failover, id="failover", marks=pytest.mark.slow),
-        pytest.param(partial(first_election, network="bag"), id="messages overtake each other", marks=pytest.mark.slow),
-        pytest.param(partial(first_election, within_s=6, loss=1), id="a lost message", marks=pytest.mark.slow),
-    ],
-)
-def test_elections_are_safe_and_end_in_time(make_model: Callable[[type[MultiPaxos]], Model]) -> None:
-    make_model(MultiPaxos).explore().raise_if_failed()
+MakeModel = Callable[[type[MultiPaxos]], Model]
 
+MODELS: dict[str, MakeModel] = {
+    "first election": first_election,
+    "broken connection": broken_connection,
+    "two candidates": two_candidates,
+    "failover": failover,
+    "messages overtake each other": partial(first_election, network="bag"),
+    "a lost message": partial(first_election, within_s=6, loss=1),
+}
 
-@pytest.mark.parametrize(
-    ("make_model", "broken"),
-    [
-        pytest.param(partial(first_election, loss=1), "all follow one leader", id="a lost message"),
-        pytest.param(partial(failover, within_s=5), "a is replaced", id="less than the timeout of b", marks=pytest.mark.slow),
-    ],
-)
-def test_the_search_finds_a_deadline_that_is_too_short(make_model: Callable[[type[MultiPaxos]], Model], broken: str) -> None:
-    with pytest.raises(CounterexampleFound, match=broken):
-        make_model(MultiPaxos).explore().raise_if_failed()
+TOO_SHORT: list[tuple[MakeModel, str]] = [
+    (partial(first_election, loss=1), "all follow one leader"),
+    (partial(failover, within_s=5), "a is replaced"),  # This is less than the timeout of b.
+]
+"""Models whose deadline is too short, each with the property that it breaks."""
+
+MISTAKES: list[tuple[str, MakeModel, str]] = [
+    ("wrong quorum: half of what is left is enough", first_election, "a majority has promised"),
+    ("no pre-vote: who misses the leader begins a ballot", broken_connection, "the leader stays"),
+    ("pre-vote: supported though the leader is heard", broken_connection, "the leader stays"),
+    ("leads on after it has promised a higher ballot", two_candidates, "all follow one leader"),
+]
+"""Mutants of the rules, each with a model that shows it, and the property that it breaks."""
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("mistake", "make_model", "broken"),
-    [
-        ("wrong quorum: half of what is left is enough", first_election, "a majority has promised"),
-        ("no pre-vote: who misses the leader begins a ballot", broken_connection, "the leader stays"),
-        ("pre-vote: supported though the leader is heard", broken_connection, "the leader stays"),
-        ("leads on after it has promised a higher ballot", two_candidates, "all follow one leader"),
-    ],
-)
-def test_the_search_finds_a_planted_mistake(mistake: str, make_model: Callable[[type[MultiPaxos]], Model], broken: str) -> None:
-    programs = next(row for row in rows_of("multipaxos") if row.name == mistake).programs()
-    with pytest.raises(CounterexampleFound, match=broken):
-        make_model(programs.MultiPaxos).explore().raise_if_failed()
+@pytest.mark.campaign(size=1)
+def test_elections_are_safe_and_end_in_time(seeds: Seeds) -> None:
+    for name in seeds.cases(list(MODELS)):
+        print(name)
+        MODELS[name](MultiPaxos).explore().raise_if_failed()
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=1)
+def test_the_search_finds_a_deadline_that_is_too_short(seeds: Seeds) -> None:
+    for make_model, broken in seeds.cases(TOO_SHORT):
+        print(broken)
+        with pytest.raises(CounterexampleFound, match=broken):
+            make_model(MultiPaxos).explore().raise_if_failed()
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=1)
+def test_the_search_finds_a_planted_mistake(seeds: Seeds) -> None:
+    for mistake, make_model, broken in seeds.cases(MISTAKES):
+        print(mistake)
+        programs = next(row for row in rows_of("multipaxos") if row.name == mistake).programs()
+        with pytest.raises(CounterexampleFound, match=broken):
+            make_model(programs.MultiPaxos).explore().raise_if_failed()

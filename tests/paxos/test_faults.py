@@ -8,7 +8,7 @@ from bloompy.sim import EvaluatorPool, Simulation
 from bloompy_paxos.rules import state
 from tests.paxos.stage import STORIES, told
 
-AT_NIGHT = {
+SLOW = {
     "two votes, the clock of the first ahead", "votes for two slots, two before are missing",
     "catching up from just after what is truncated",
     "lease and restart", "lease and late answers", "lease and drift", "a member that runs too late", "too few members would be left",
@@ -24,7 +24,7 @@ POOL = EvaluatorPool()
 """All stories have the same replicas."""
 
 
-@pytest.mark.parametrize("story", [pytest.param(one, marks=pytest.mark.slow) if one in AT_NIGHT else one for one in STORIES])
+@pytest.mark.parametrize("story", [pytest.param(one, marks=pytest.mark.slow) if one in SLOW else one for one in STORIES])
 def test_replicas_answer_agree_and_go_on(story: str) -> None:
     sim = Simulation(0, trace=False, pool=POOL, allow="undeliverable" if story in WITH_A_MISSING_MEMBER else None)
     told(story)(state, sim)

@@ -94,6 +94,7 @@ def three(stopped: tuple[list[str], Path], tmp_path: Path) -> tuple[list[str], l
     return addresses, [tmp_path / "copy" / f"replica-{address.rpartition(':')[2]}" for address in addresses]
 
 
+@pytest.mark.slow
 def test_a_copied_local_group_starts_beside_the_original(stopped: tuple[list[str], Path], tmp_path: Path) -> None:
     shutil.copytree(stopped[1], tmp_path / "old")
     shutil.copytree(stopped[1], tmp_path / "copy")

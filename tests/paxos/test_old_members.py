@@ -6,6 +6,7 @@ import signal
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -14,20 +15,16 @@ from bloompy.errors import IncompatibleVersion
 from bloompy.tools.server_launchers import free_addresses, wait_for
 from bloompy_paxos import Client
 from bloompy_paxos.commands import leader_of
+from tests.campaigns.seeds import Seeds
 from tests.compat.releases import ROOT, running, sources_of
 from tests.paxos.disasters import done, restore_group
 
-pytestmark = pytest.mark.slow
 Start = Callable[..., subprocess.Popen]
 
 
-@pytest.fixture(scope="module", params=["today", "681e0285"])
-def old_sources(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return ROOT if request.param == "today" else sources_of(request.param, tmp_path_factory.mktemp("sources"))
-
-
-@pytest.fixture
-def start(tmp_path: Path) -> Iterator[Start]:
+@contextmanager
+def replicas(tmp_path: Path) -> Iterator[Start]:
+    """Yield a function that starts a replica from some sources. Kill all replicas at the end."""
     started: list[subprocess.Popen] = []
 
     def replica(sources: Path, directory: Path, *options: str) -> subprocess.Popen:
@@ -36,10 +33,12 @@ def start(tmp_path: Path) -> Iterator[Start]:
             started.append(subprocess.Popen(command, **running(sources) | {"stdout": log, "stderr": log}))
         return started[-1]
 
-    yield replica
-    for process in started:
-        process.kill()
-        process.wait()
+    try:
+        yield replica
+    finally:
+        for process in started:
+            process.kill()
+            process.wait()
 
 
 def leader_among(addresses: list[str]) -> str:
@@ -54,7 +53,7 @@ def own_view(address: str, *keys: str) -> list[object]:
         return [client.get(key, stale=True) for key in keys]
 
 
-def test_an_old_majority_and_a_restored_member_at_the_third_address_both_go_on(old_sources: Path, start: Start, tmp_path: Path) -> None:
+def an_old_majority_and_a_restored_member_at_the_third_address_both_go_on(old_sources: Path, start: Start, tmp_path: Path) -> None:
     members = free_addresses(3)
     old = [start(old_sources, tmp_path / f"old{one}", "--listen", one, "--members", ",".join(members)) for one in members]
     with Client(members, timeout_s=60) as client:
@@ -81,7 +80,7 @@ def test_an_old_majority_and_a_restored_member_at_the_third_address_both_go_on(o
         assert max(one.ballot[0] for one in rest.status(10, others)) < 1_000  # no ballot of the new group has reached them
 
 
-def test_a_stale_leader_at_the_address_of_a_new_member_stays_outside(old_sources: Path, start: Start, tmp_path: Path) -> None:
+def a_stale_leader_at_the_address_of_a_new_member_stays_outside(old_sources: Path, start: Start, tmp_path: Path) -> None:
     members = free_addresses(3)
     old = {one: start(old_sources, tmp_path / f"old{one}", "--listen", one, "--members", ",".join(members)) for one in members}
     with Client(members, timeout_s=60) as client:
@@ -109,3 +108,23 @@ def test_a_stale_leader_at_the_address_of_a_new_member_stays_outside(old_sources
         old[stale].wait()
         start(ROOT, directories[2])
         wait_for(lambda: [own_view(one, "before", "lost", "new") for one in members] == [[0, None, 99]] * 3, "all three to agree")
+
+
+CASES = [
+    (an_old_majority_and_a_restored_member_at_the_third_address_both_go_on, "681e0285"),
+    (a_stale_leader_at_the_address_of_a_new_member_stays_outside, "today"),
+    (an_old_majority_and_a_restored_member_at_the_third_address_both_go_on, "today"),
+    (a_stale_leader_at_the_address_of_a_new_member_stays_outside, "681e0285"),
+]
+"""Each story, with the release that the old members run."""
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=2)
+def test_old_members_and_a_restored_group_never_mix(seeds: Seeds, tmp_path_factory: pytest.TempPathFactory) -> None:
+    for story, release in seeds.cases(CASES):
+        print(story.__name__, release)
+        old_sources = ROOT if release == "today" else sources_of(release, tmp_path_factory.mktemp("sources"))
+        directory = tmp_path_factory.mktemp("groups")
+        with replicas(directory) as start:
+            story(old_sources, start, directory)

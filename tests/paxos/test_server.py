@@ -1,4 +1,4 @@
-"""Replicas as threads, at night as processes, too, with clients over TCP: what is acknowledged stays, whoever is killed."""
+"""Replicas as threads and as processes, with clients over TCP: what is acknowledged stays, whoever is killed."""
 
 from __future__ import annotations
 
@@ -23,6 +23,7 @@ from bloompy_paxos.commands import paxos
 from bloompy_paxos.errors import NoAnswer
 from bloompy_paxos.server import LostStore, WrongIdentity, replica_server
 from bloompy_paxos.status import has_taken_part
+from tests.campaigns.seeds import Seeds
 
 pytestmark = pytest.mark.anyio
 CALM = {"election_s": 1.0}
@@ -60,6 +61,8 @@ class Work:
     async def end(self) -> None:
         """What was recorded is linearizable, with what every key has at the end. However slow the machine is, it is not about nothing."""
         while sum(operation.status == "ok" for operation in self.recorder.history()) <= 50:
+            if any(task.done() for task in self.tasks):  # A client has failed, and `gather` raises its error.
+                break
             await asyncio.sleep(0.1)
         self.running = False
         await asyncio.gather(*self.tasks)
@@ -84,13 +87,16 @@ async def test_a_leader_killed_while_clients_write_costs_nothing_that_was_acknow
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("processes", [False, True], ids=["threads", "processes"])
-async def test_five_replicas_of_which_two_at_a_time_are_down_and_whose_members_change(tmp_path: Path, processes: bool) -> None:
-    draw = random.Random(5)
+@pytest.mark.parametrize(
+    "processes",
+    [pytest.param(False, id="threads", marks=pytest.mark.campaign(size=2)), pytest.param(True, id="processes", marks=pytest.mark.campaign(size=1))],
+)
+async def test_five_replicas_of_which_two_at_a_time_are_down_and_whose_members_change(seeds: Seeds, tmp_path: Path, processes: bool) -> None:
+    """Each seed is one round in the life of the same group, so only all seeds together repeat a failure."""
     with LocalCluster(5, tmp_path, processes=processes, **({} if processes else CALM)) as cluster:
         work = Work(cluster)
-        for _ in range(6):
-            down = draw.sample(cluster.addresses, 2)
+        for seed in range(seeds.first, seeds.first + seeds.size):
+            down = random.Random(seed).sample(cluster.addresses, 2)
             for address in down:
                 cluster.kill(address)
             await leader_of(cluster)
@@ -104,23 +110,30 @@ async def test_five_replicas_of_which_two_at_a_time_are_down_and_whose_members_c
         await work.end()
 
 
-IDLE_S = float(os.environ.get("BLOOMPY_IDLE_S", "600"))
+@pytest.mark.slow
+@pytest.mark.campaign(size=1)
+async def test_idle_processes_hold_no_election(seeds: Seeds, tmp_path: Path) -> None:
+    """A busy machine can stop the leader for longer than the default `election_s`, and an election is right then.
+
+    So this test allows more silence. `test_simulated.py` checks the defaults.
+    """
+    for idle_s in seeds.cases([1, 90]):
+        with LocalCluster(3, tmp_path / str(idle_s), processes=True, election_s=3.0) as cluster:
+            async with AsyncClient(cluster.addresses, cluster.secret, timeout_s=60) as store:
+                await store.put("key", 1)
+                async with asyncio.timeout(120):
+                    while len(before := await views_of(store)) > 1:  # The third replica may still be starting.
+                        await asyncio.sleep(0.05)
+                await asyncio.sleep(idle_s)
+                assert await views_of(store) == before
+
+
+async def views_of(store: AsyncClient) -> set[tuple[str, tuple[object, ...]]]:
+    """Return the different pairs of a leader and a ballot that the replicas report."""
+    return {(status.leader, status.ballot) for status in await store.status(60)}
 
 
 @pytest.mark.slow
-async def test_ten_idle_minutes_pass_without_an_election(tmp_path: Path) -> None:
-    """At default settings; BLOOMPY_IDLE_S makes it another time."""
-    with LocalCluster(3, tmp_path, processes=True) as cluster:
-        leader = await leader_of(cluster)
-        async with AsyncClient(cluster.addresses, cluster.secret) as store:
-            await store.put("key", 1)
-            before = await store.status()
-            await asyncio.sleep(IDLE_S)
-            after = await store.status()
-        assert {one.leader for one in after} == {leader}
-        assert [one.ballot for one in after] == [one.ballot for one in before]
-
-
 def test_all_killed_go_on_with_what_they_had_and_one_that_is_lost_is_replaced(tmp_path: Path) -> None:
     """Neither by hand nor by itself one that took part is taken for a new one."""
 

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 
 from bloompy.errors import CallTimeout
-from bloompy.sim import Simulation
+from bloompy.sim import EvaluatorPool, Simulation
 from bloompy.testing.histories import linearizable, models
 from bloompy_paxos import RequestRefused, SimulatedGroup
+from bloompy_paxos.timeouts_and_size_limits import RHYTHM
+from tests.campaigns.seeds import Seeds
 
 
 def test_clients_go_on_without_the_leader() -> None:
@@ -82,17 +86,31 @@ def test_slow_disks_depose_nobody_for_ever(busy_s: float) -> None:
     assert [node.log.promised[()] for node in group.replicas] == before, "and one leads"
 
 
-@pytest.mark.parametrize("seed", range(5))
-def test_who_hears_that_the_leader_has_ended_elects_another_at_once(seed: int) -> None:
+@pytest.mark.campaign(size=5)
+def test_who_hears_that_the_leader_has_ended_elects_another_at_once(seeds: Seeds) -> None:
     """Whoever hears of it first: nobody waits for a heartbeat, nor for the end of a candidacy."""
-    sim = Simulation(seed, trace=False)
-    group = SimulatedGroup(sim=sim, pulse_s=1.0, election_s=3.0)
-    head = group.elect()
-    sim.run(for_s=0.5)
-    head.crash()
-    for node in set(group.replicas) - {head}:
-        sim.at(sim.now + sim.integer(0, 30) / 10_000, lambda node=node: node.program.log.hung_up.insert((head.address,)))  # type: ignore[misc]
-    sim.run_until(lambda: set(group.leaders()) - {head}, 0.02)
+    pool = EvaluatorPool()
+    for seed in seeds:
+        sim = Simulation(seed, trace=False, pool=pool)
+        group = SimulatedGroup(sim=sim, pulse_s=1.0, election_s=3.0)
+        head = group.elect()
+        sim.run(for_s=0.5)
+        head.crash()
+        for node in (replica for replica in group.replicas if replica is not head):
+            sim.at(sim.now + sim.integer(0, 30) / 10_000, partial(node.program.log.hung_up.insert, (head.address,)))
+        sim.run_until(lambda group=group, head=head: set(group.leaders()) - {head}, 0.02)
+        sim.close()
+
+
+@pytest.mark.slow
+def test_ten_idle_minutes_pass_without_an_election_at_the_settings_of_servers() -> None:
+    group = SimulatedGroup(sim=Simulation(1, trace=False), **RHYTHM)
+    group.put("ann", "key", 1)
+    leader = group.elect()
+    ballot = leader.log.promised[()].ballot
+    group.sim.run(for_s=600)
+    assert group.leaders() == [leader]
+    assert [node.log.promised[()].ballot for node in group.replicas] == [ballot] * 3
 
 
 def test_a_leader_stays_whose_promises_took_long(sim: Simulation) -> None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import pytest
 
 from bloompy.engine.tick_types import DurableChanges
-from bloompy.sim import Faults, Simulation
+from bloompy.sim import EvaluatorPool, Faults, Simulation
 from bloompy.sim.disk import DiskStore
 from bloompy.sim.network import SimFrame
 from bloompy.sim.node import SimNode
@@ -24,9 +24,11 @@ from bloompy_paxos.backups.restored_group import restored_group_of
 from bloompy_paxos.backups.snapshot_data_types import Backup
 from bloompy_paxos.batches import value_of
 from bloompy_paxos.restore_fencing import ANY_GROUP, OtherGroup, check_frame, check_greeting, founded_at_restore, group_name
+from tests.campaigns.seeds import Seeds
 
 SCHEMAS = tables_of(ReplicatedKeyValueStore)
 OLD = Greeting(version=FIRST_VERSION)
+POOL = EvaluatorPool()
 
 
 def disk_of(node: SimNode) -> DiskStore:
@@ -57,16 +59,18 @@ def store_of(applied: int, decided: dict[int, object], votes: dict[int, object])
 # --- the survivor -----------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("seed", range(4))
-def test_every_majority_has_a_disk_with_all_acknowledged_writes_after_a_power_cut(seed: int) -> None:
-    group = SimulatedGroup(sim=Simulation(seed, faults=Faults(drop=0.05), trace=False))
-    for number in range(8):
-        group.put("ann", number, number)
-    for node in group.replicas:
-        node.power_loss()
-    kept = [dict(backup_of(node).tables["kvs.store"]) for node in group.replicas]
-    assert all(items == {number: number for number in range(len(items))} for items in kept)
-    assert max(map(len, kept)) == 8
+@pytest.mark.campaign(size=4)
+def test_every_majority_has_a_disk_with_all_acknowledged_writes_after_a_power_cut(seeds: Seeds) -> None:
+    for seed in seeds:
+        group = SimulatedGroup(sim=Simulation(seed, faults=Faults(drop=0.05), trace=False, pool=POOL))
+        for number in range(8):
+            group.put("ann", number, number)
+        for node in group.replicas:
+            node.power_loss()
+        kept = [dict(backup_of(node).tables["kvs.store"]) for node in group.replicas]
+        assert all(items == {number: number for number in range(len(items))} for items in kept)
+        assert max(map(len, kept)) == 8
+        group.sim.close()
 
 
 def test_votes_are_kept_up_to_the_first_hole_and_the_report_says_so() -> None:
@@ -126,7 +130,7 @@ def two_groups(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def restored_and_disturbed(seed: int, is_fenced: bool) -> list[dict[object, object]]:
     """Restore a and b of five, at their addresses, from an early backup. Return the keys of all five, after each group has written."""
-    sim = Simulation(seed, faults=Faults(drop=0.02, duplicate=0.02), trace=False, dead_letters="allow")
+    sim = Simulation(seed, faults=Faults(drop=0.02, duplicate=0.02), trace=False, dead_letters="allow", pool=POOL)
     old = SimulatedGroup(sim=sim, members="abcde")
     connections = Connections(sim, is_fenced)
     old.put("ann", "before", 0)
@@ -155,15 +159,20 @@ def restored_and_disturbed(seed: int, is_fenced: bool) -> list[dict[object, obje
         leader = next(node for node in old.leaders() if node in rest)
         leader.pause(1)  # it wakes up as a stale leader
         sim.run(for_s=2)
-    return [items_of(node) for node in old.replicas]
+    items = [items_of(node) for node in old.replicas]
+    sim.close()
+    return items
 
 
-@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 20))])
+@pytest.mark.slow
+@pytest.mark.campaign(size=4)
 @pytest.mark.usefixtures("two_groups")
-def test_old_members_and_late_messages_do_not_reach_a_group_at_their_addresses(seed: int) -> None:
-    assert restored_and_disturbed(seed, True) == [{"before": 0, "new": 1}] * 2 + [{"before": 0, "lost": 2, "old": 1}] * 3
+def test_old_members_and_late_messages_do_not_reach_a_group_at_their_addresses(seeds: Seeds) -> None:
+    for seed in seeds:
+        assert restored_and_disturbed(seed, True) == [{"before": 0, "new": 1}] * 2 + [{"before": 0, "lost": 2, "old": 1}] * 3
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("two_groups")
 def test_without_the_fence_they_would() -> None:
     assert "lost" in restored_and_disturbed(0, False)[0]

@@ -10,8 +10,9 @@ import pytest
 from bloompy.errors import CounterexampleFound, InvariantViolation
 from bloompy.sim import Faults, Simulation
 from bloompy.sim.exploring import Model, View
-from bloompy.testing import random_faults
+from bloompy.sim.search.campaign import campaign
 from bloompy_paxos.synod import Acceptor, PatientSynod, Proposer, Synod
+from tests.campaigns.seeds import Seeds
 from tests.mutants.paxos import Observer
 from tests.mutants.table import rows_of
 
@@ -91,15 +92,17 @@ def decide(sim: Simulation, members: tuple[str, ...], proposers: tuple[str, ...]
     assert observer.chosen <= observer.proposed
 
 
-@random_faults(runs=10, faults=FAULTS)
-def test_nodes_agree(sim: Simulation) -> None:
-    decide(sim, tuple("abcde"), ("a", "b", "c"))
-
-
-@pytest.mark.slow
-@random_faults(runs=5_000, faults=FAULTS)
-def test_nodes_agree_in_many_runs(sim: Simulation) -> None:
-    decide(sim, MEMBERS, ("a", "b", "c"))
+@pytest.mark.parametrize(
+    "members",
+    [
+        pytest.param("abcde", marks=pytest.mark.campaign(size=10)),
+        pytest.param("abc", marks=[pytest.mark.campaign(size=100), pytest.mark.slow]),
+    ],
+)
+def test_nodes_agree(seeds: Seeds, members: str) -> None:
+    result = campaign(lambda sim: decide(sim, tuple(members), ("a", "b", "c")), runs=seeds.size, first_seed=seeds.first, faults=FAULTS)
+    if result.failure or seeds.are_fixed:  # With other seeds, only luck decides whether each `sometimes` comes true.
+        result.check()
 
 
 # --- every order -------------------------------------------------------------------------------------------------
@@ -158,21 +161,24 @@ ORDERS = {
     "all messages lost and repeated at will": (agents, 38_933),
     "one message lost": (lambda: agents("bag", alike=False, loss=1), 126_346),
     "acceptors told apart": (lambda: agents(alike=False), 223_993),
-    "changes that wait for the next tick": (lambda: agents(alike=False, atomic=False), 863_166),
-    "a crash of each acceptor": (lambda: agents(crash=MEMBERS), 391_347),
     "a crash of each proposer": (lambda: agents(crash=tuple(PROPOSERS)), 242_192),
+    "a crash of each acceptor": (lambda: agents(crash=MEMBERS), 391_347),
     "one message lost and one repeated": (lambda: agents("bag", loss=1, duplication=1), 410_555),
+    "changes that wait for the next tick": (lambda: agents(alike=False, atomic=False), 863_166),
     "three nodes that are all in one": (nodes, 1_235_197),
 }
-"""How many states each has."""
+"""Each model with its number of states, the smallest first."""
 
 
-@pytest.mark.parametrize("order", [next(iter(ORDERS)), *(pytest.param(one, marks=pytest.mark.slow) for one in list(ORDERS)[1:])])
-def test_every_order(order: str) -> None:
-    model, states = ORDERS[order]
-    found = model().explore()
-    found.raise_if_failed()
-    assert found.states == states
+@pytest.mark.slow
+@pytest.mark.campaign(size=2)
+def test_every_order(seeds: Seeds) -> None:
+    for order in seeds.cases(list(ORDERS)):
+        make_model, states = ORDERS[order]
+        print(order)
+        exploration = make_model().explore()
+        exploration.raise_if_failed()
+        assert exploration.states == states, order
 
 
 SHORTEST = {
@@ -191,12 +197,14 @@ SHORTEST = {
 """Of each of these mistakes how many steps it takes until it shows, and in what."""
 
 
-@pytest.mark.parametrize("name", [pytest.param(one, marks=pytest.mark.slow) if SHORTEST[one][0] > 9 else one for one in SHORTEST])
-def test_a_mistake_is_caught_by_a_shortest_way(name: str) -> None:
-    steps, what = SHORTEST[name]
-    programs = next(row for row in rows_of("paxos") if row.name == name).programs()
-    found = agents(programs=programs, crash=MEMBERS if "durable" in name else ()).explore()
-    with pytest.raises(CounterexampleFound, match=what):
-        found.raise_if_failed()
-    assert found.counterexample is not None
-    assert len(found.counterexample) == steps
+@pytest.mark.campaign(size=2)
+def test_a_mistake_is_caught_by_a_shortest_way(seeds: Seeds) -> None:
+    for name in seeds.cases(list(SHORTEST)):
+        print(name)
+        steps, what = SHORTEST[name]
+        programs = next(row for row in rows_of("paxos") if row.name == name).programs()
+        exploration = agents(programs=programs, crash=MEMBERS if "durable" in name else ()).explore()
+        with pytest.raises(CounterexampleFound, match=what):
+            exploration.raise_if_failed()
+        assert exploration.counterexample is not None
+        assert len(exploration.counterexample) == steps, name
