@@ -119,6 +119,7 @@ async def sabotaged_life(directory: Path, saboteur: Saboteur) -> None:
         assert node.state == "running"
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=1)
 def test_each_call_of_a_watcher_may_fail(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, seeds: Seeds) -> None:
     caplog.set_level(logging.CRITICAL + 1)
