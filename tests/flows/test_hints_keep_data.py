@@ -66,6 +66,7 @@ def letters_of(record: Any) -> tuple[int, str, int]:
     return key, re.sub(r'[",;\t]', "", name + note), age
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=400)
 def test_a_missing_or_stray_quote_never_costs_a_record(seeds: Seeds, tmp_path: Path):
     results = {"read": 0, "refused": 0}

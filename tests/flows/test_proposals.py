@@ -54,6 +54,7 @@ PROGRAMS = {
 """The dialect, decimal separator, date format, missing value and encoding with which a program saves a table."""
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=12)
 @pytest.mark.parametrize("program", PROGRAMS)
 def test_a_saved_table_comes_back(seeds: Seeds, tmp_path: Path, program: str):
@@ -159,6 +160,7 @@ ODD_FIELDS = ["a", "A", "", " ", "1", "2", "007", "+1", "-", "1,5", "1.250", '"x
 ODD_FIELDS += ["²", "$5", "(5)", '\\"', "\\", "\r", "class", "_", "1 000", "9" * 5000, "# c"]
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=200)
 def test_any_file_gives_a_valid_class_or_a_message(seeds: Seeds, tmp_path: Path):
     exit_codes = set[int]()

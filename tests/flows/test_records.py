@@ -75,6 +75,7 @@ def as_lists(module: Any, statements: list[tuple[str, str]], rows: dict[str, lis
     return {name: list(map(tuple, getattr(held, name))) for name, _ in statements}
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=9, regressions=[67])
 def test_collections_are_lists(seeds: Seeds, tmp_path: Path) -> None:
     for seed in seeds:

@@ -77,6 +77,7 @@ def directory(tmp_path: Path) -> Path:
     return tmp_path
 
 
+@pytest.mark.slow
 def test_other_processes_find_steps(directory: Path) -> None:
     program = f"from pathlib import Path; from tests.flows.test_reuse import reused; print(reused(Path({str(directory)!r})))"
     done = subprocess.run([sys.executable, "-c", program], env={**os.environ, "PYTHONHASHSEED": "7"}, capture_output=True, text=True, timeout=120)

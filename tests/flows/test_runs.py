@@ -87,6 +87,7 @@ VALUES: list[list[Any]] = [
 ]  # fmt: skip
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("values", VALUES, ids=lambda values: type(values[0]).__name__)
 def test_values_of_any_type_are_kept_and_compared_as_here(tmp_path: Path, values: list[Any]) -> None:
     rows = [(one, other) for one in values for other in values[:3]]
@@ -386,6 +387,7 @@ Crashing(data=[(0,)]).run()
 """
 
 
+@pytest.mark.slow
 def test_a_crash_of_the_process_that_runs_a_flow_shows_the_line(tmp_path: Path) -> None:
     (tmp_path / "crashing.py").write_text(CRASHING)
     done = subprocess.run([sys.executable, tmp_path / "crashing.py"], capture_output=True, text=True, timeout=120)

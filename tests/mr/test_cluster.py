@@ -146,6 +146,7 @@ def test_a_tracker_clears_up_after_those_that_died_and_after_its_jobs_before_it_
     assert list(tmp_path.iterdir()) == [alive]
 
 
+@pytest.mark.slow
 def test_a_tracker_that_dies_and_output_that_rots_cost_nothing_but_time(cluster: LocalCluster, texts: Path, tmp_path: Path) -> None:
     """Completed maps run again; the result is the same."""
     gate, seen, client, others = tmp_path / "gate", tmp_path / "seen", cluster.client, {one.address: one for one in cluster.trackers}
@@ -333,6 +334,7 @@ def test_a_job_with_a_begin_and_an_end_side_files_named_outputs_and_logs(
     assert caplog.text.count("whose data port must be reachable: a firewall") == 2  # once for each tracker: neither said nor waited for at each task
 
 
+@pytest.mark.slow
 def test_a_run_that_is_terminated_ends_its_job(cluster: LocalCluster, text: Path, tmp_path: Path) -> None:
     """As by `timeout`, which sends SIGTERM."""
     (tmp_path / "slow.py").write_text(f"""

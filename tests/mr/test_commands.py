@@ -99,6 +99,7 @@ def test_a_secret_is_the_same_however_its_file_was_saved(tmp_path: Path, encodin
     assert read_secret(path) == b"\xff\xfe\x00\xd8\x01"
 
 
+@pytest.mark.slow
 def test_a_tasktracker_stops_on_a_signal_with_its_workers_and_nothing_is_left_of_their_job(text: Path, tmp_path: Path) -> None:
     with LocalCluster(0, map_slots=1, reduce_slots=1, secret=SECRET) as made, tasktracker(made.address) as process:
         made.client.submit(Job(map=lambda at, line: [time.sleep(1000)]), str(text), str(tmp_path / "out"))

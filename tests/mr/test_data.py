@@ -435,6 +435,7 @@ def test_keys_of_any_number_of_values(monkeypatch: pytest.MonkeyPatch, values: s
         assert repr(half) == repr([(key, held[0]) for key, held in wanted])
 
 
+@pytest.mark.slow
 def test_the_values_of_a_key_pass_as_they_are_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     monkeypatch.setattr(run_merge, "AHEAD_BYTES", 1)
     shuffled = FetchedRuns(tmp_path, gauge := TaskProgress())

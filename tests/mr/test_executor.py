@@ -56,6 +56,7 @@ def test_lambdas_closures_and_large_values_travel(executor: Executor) -> None:
     assert isinstance(executor.submit(KeyError).result(), KeyError)  # returned, not raised
 
 
+@pytest.mark.slow
 def test_many_calls_share_few_jobs_and_processes(cluster: LocalCluster) -> None:
     with cluster.client.executor(name="many") as executor:
         futures = [executor.submit(lambda x: (x, os.getpid()), x) for x in range(200)]
@@ -256,6 +257,7 @@ def test_dask_uses_it(executor: Executor) -> None:
         dask.delayed(lambda: 1 / 0)().compute(scheduler=executor)
 
 
+@pytest.mark.slow
 def test_a_secret_may_be_text() -> None:
     with LocalCluster(map_slots=1, secret="sésame".encode()) as own, Client(own.address, secret="sésame") as client, client.executor() as executor:
         assert executor.submit(abs, -1).result() == 1

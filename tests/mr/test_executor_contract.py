@@ -85,6 +85,7 @@ executor.submit(pathlib.Path("ran").touch)
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_ours", [False, True])
 def test_the_end_of_a_program_waits_for_calls_and_callbacks(is_ours: bool, cluster: LocalCluster, tmp_path: Path) -> None:
     command = [sys.executable, "-c", PROGRAM_THAT_ENDS_EARLY, cluster.address if is_ours else ""]

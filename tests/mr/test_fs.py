@@ -58,6 +58,7 @@ def test_files_that_are_replaced_and_committed(root: str, fs: bloompy_fs.Client)
     assert [(one.name, fs.read(one.path)) for one in fs.ls("/commit")] == [("part", b"first")]
 
 
+@pytest.mark.slow
 def test_jobs_from_and_to_the_file_system(root: str, fs: bloompy_fs.Client, cluster: LocalCluster, tmp_path: Path) -> None:
     """Lines across chunks are read once; side files and named outputs may be there, too."""
 

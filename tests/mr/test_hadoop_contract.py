@@ -51,6 +51,7 @@ def test_line_ends_do_not_depend_on_the_chunks_of_a_pipe(chunk_bytes: int, cr_en
     assert [line for chunk in [*chunks, b""] for line in splitter.add(chunk)] == expected
 
 
+@pytest.mark.slow
 def test_a_reducer_gets_lines_as_in_hadoop_and_writes_nothing_without_input(streaming: Run) -> None:
     Path("in").write_bytes(b"a\rb\r\n")
     mapper = """awk '{ printf "%s\\r\\n%s\\t%d\\r", $0, $0, NR }'"""
@@ -93,6 +94,7 @@ def test_a_key_goes_to_the_same_reduce_task_as_in_hadoop(options: str, expected:
     assert [keys.partition(text.encode(), 97) for text in texts] == expected
 
 
+@pytest.mark.slow
 def test_a_missing_number_sorts_before_negative_ones(streaming: Run) -> None:
     Path("in").write_text("a.1\nb\nc.-1\nd.x\n")
     properties = [f"{COMPARATOR}=KeyFieldBasedComparator", "map.output.key.field.separator=.", "mapred.text.key.comparator.options=-k2,2n"]
@@ -103,6 +105,7 @@ def test_a_missing_number_sorts_before_negative_ones(streaming: Run) -> None:
 # -- inputs
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_local", [True, False])
 def test_globs_match_as_in_hadoop(is_local: bool, tmp_path: Path, request: pytest.FixtureRequest, caplog: pytest.LogCaptureFixture) -> None:
     base = str(tmp_path) if is_local else request.getfixturevalue("root") + "/hadoop-globs"
@@ -127,6 +130,7 @@ def test_globs_match_as_in_hadoop(is_local: bool, tmp_path: Path, request: pytes
     assert {message.partition(": skipped")[0] for message in warnings} == {f"{base}/day3", f"{base}/_meta"}
 
 
+@pytest.mark.slow
 def test_several_inputs_and_harmless_options(streaming: Run, tmp_path: Path) -> None:
     for name in ("a", "b", "c", "d"):
         Path(name).write_text(f"{name}\n")
@@ -141,6 +145,7 @@ def test_several_inputs_and_harmless_options(streaming: Run, tmp_path: Path) -> 
     assert "repeat -cmdenv" in said
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setting", ["mapred.map.tasks=1", "mapred.min.split.size=9223372036854775807"])
 def test_a_mapper_can_ask_for_whole_files(streaming: Run, setting: str) -> None:
     Path("in").write_text(("x" * 999 + "\n") * 3000)
@@ -151,6 +156,7 @@ def test_a_mapper_can_ask_for_whole_files(streaming: Run, setting: str) -> None:
 # -- the environment
 
 
+@pytest.mark.slow
 def test_a_command_finds_its_directories_in_variables(streaming: Run, tmp_path: Path) -> None:
     Path("in").write_text("x\n")
     script = "test -d $mapreduce_task_output_dir -a -w $job_local_dir && cat - $mapred_cache_localFiles; echo $mapred_output_dir $mapred_input_dir"
@@ -158,6 +164,7 @@ def test_a_command_finds_its_directories_in_variables(streaming: Run, tmp_path: 
     assert lines_of(Path("out")) == ["x", "x", f"file://{tmp_path}/out file://{tmp_path}/in 1"]
 
 
+@pytest.mark.slow
 def test_each_task_has_its_own_pwd_and_tmpdir(streaming: Run) -> None:
     """The mapper is not a shell, which would correct PWD by itself."""
     Path("a").write_text("a\n")
@@ -170,6 +177,7 @@ def test_each_task_has_its_own_pwd_and_tmpdir(streaming: Run) -> None:
     assert first != second
 
 
+@pytest.mark.slow
 def test_a_file_in_the_output_directory_of_a_task_is_not_lost_in_silence(streaming: Run, text: Path) -> None:
     result = streaming("-input", "text", "-mapper", "sh -c 'cat > ${mapreduce_task_output_dir:?}/extra'")
     assert result.exit_code == 1
@@ -186,6 +194,7 @@ def test_an_output_separator_may_be_empty_and_a_flag_that_hadoop_ignores_is_name
 # -- mrjob
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("on_cluster")
 @pytest.mark.parametrize(
     ("jobconf", "expected"),
@@ -224,6 +233,7 @@ class Streams(MRJob):
         yield None, str(os.environ["PATH"].split(os.pathsep).index("/first") == 0 < os.environ["PATH"].count(os.pathsep))
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("on_cluster")
 def test_python_methods_have_the_streams_and_variables_of_mrjob(tmp_path: Path, cluster: LocalCluster) -> None:
     Path("in").touch()

@@ -145,6 +145,7 @@ def test_a_zstd_file_may_have_a_long_window(tmp_path: Path) -> None:
     assert records(saved(tmp_path, packer.compress(b"one\n") + packer.flush())) == [(0, "one")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("pack", PACKED)
 def test_archives(tmp_path: Path, pack: str) -> None:
     """One split each, whose lines come in pieces; and one text if there are several in a file."""

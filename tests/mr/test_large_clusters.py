@@ -39,6 +39,7 @@ def cost(trackers: int, located: bool, work: Callable[[Stage], None]) -> int:
     return count.bytecodes
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("located", "work"), [(False, fill), (False, replace_tasks), (True, replace_tasks), (False, retry)])
 def test_three_times_as_many_trackers_cost_no_more(located: bool, work: Callable[[Stage], None]) -> None:
     few = min(cost(192, located, work) for _ in range(2))  # the first run also writes functions

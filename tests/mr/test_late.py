@@ -77,7 +77,7 @@ OUT_OF_ATTEMPTS = (
 """A task fails for the last time in the tick in which a tracker asks. That task does not wait for a slot."""
 
 
-@pytest.mark.parametrize("kind", ["late", "default"])
+@pytest.mark.parametrize("kind", [pytest.param("late", marks=pytest.mark.slow), "default"])
 @settings(max_examples=6)
 @example(stream=LOST_BEFORE_IT_BEGAN)
 @example(stream=OUT_OF_ATTEMPTS)
@@ -111,6 +111,7 @@ def test_a_slow_tracker_costs_a_job_at_most_half_of_its_time(job: dict[str, int]
 LOSSES = Faults(drop=0.1, duplicate=0.1, delay=0.2, partitions=1, partition_s=(1.0, 5.0))
 
 
+@pytest.mark.slow
 def test_whatever_is_lost_there_are_early_answers_and_the_job_succeeds() -> None:
     answers_early(Simulation(faults=LOSSES, trace=False))
 

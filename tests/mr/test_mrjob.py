@@ -106,6 +106,7 @@ def test_commands_and_filters_and_sorted_values() -> None:
     assert results(with_steps(first, second, SORT_VALUES=True)(["in"]))[0] == [("b", "12")]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("on_cluster")
 def test_whole_files_from_a_file_system_into_a_directory_there(root: str) -> None:
     files = files_of(root, SECRET)

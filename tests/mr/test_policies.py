@@ -130,6 +130,7 @@ def keeps_to_the_limit(jt: Any) -> bool:
     return not jt.up or all(len([a for a in jt.live if a.kind == kind and jt.job[a.jobid].user == "ann"]) <= 2 for kind in ("map", "reduce"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("choice", QUICK, ids=str)
 def test_all_jobs_succeed_under_faults_and_nothing_is_left_of_them(choice: Choice) -> None:
     all_jobs_succeed(choice, Simulation(0, faults=FAULTS, trace=False))

@@ -40,6 +40,7 @@ def test_with_one_pool_the_matching_is_the_plain_one_in_whatever_order_candidate
         assert greedy_matching(offers) == plain_matching(candidates)
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=1)
 def test_offers_to_the_emptiest_trackers_give_what_offers_to_all_give(seeds: Seeds) -> None:
     for seed in seeds:

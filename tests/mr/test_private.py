@@ -81,6 +81,7 @@ def test_all_files_of_a_running_job_are_private(open_to_all: Path, tmp_path: Pat
     assert modes_below(open_to_all)["out"] == 0o777
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("given", ["a file", "rows"])
 def test_the_steps_of_a_flow_are_private(open_to_all: Path, cluster: LocalCluster, text: Path, given: str) -> None:
     flow = Words(lines=str(text) if given == "a file" else [("a b",), ("b c",)])
@@ -89,6 +90,7 @@ def test_the_steps_of_a_flow_are_private(open_to_all: Path, cluster: LocalCluste
     assert at_the_top == dict.fromkeys({"work", *at_the_top}, 0o700)  # the cluster's nodes may begin their recordings there meanwhile
 
 
+@pytest.mark.slow
 def test_in_a_file_system_the_workplace_is_private(cluster: LocalCluster, root: str, text: Path, tmp_path: Path) -> None:
     jobid = cluster.client.submit(held_in_reduce(tmp_path), str(text), f"{root}/private/out")
     with FsClient(root.removeprefix("fs://"), SECRET) as fs:

@@ -368,6 +368,7 @@ def share() -> None:
         time.sleep(0.1)
 
 
+@pytest.mark.slow
 def test_limits_name_themselves_and_nothing_is_left_of_a_closed_pool(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Of time only what passes without progress counts: here each key takes less than the limit, all together more."""
 

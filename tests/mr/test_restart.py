@@ -140,6 +140,7 @@ def jobtracker_process(listen: str, *options: str) -> Iterator[str]:
             process.kill()
 
 
+@pytest.mark.slow
 def test_a_job_survives_kill_9_of_its_jobtracker(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     """The second JobTracker has another policy. Tasks finish while there is none, and the client waits for longer than its timeout."""
     (tmp_path / "in").write_text("".join(f"{number}\n" for number in range(6)))

@@ -102,6 +102,7 @@ def cost(tasks: int) -> int:
     return lines_run(lambda: go(96))
 
 
+@pytest.mark.slow
 def test_a_task_of_a_large_job_costs_the_jobtracker_what_one_of_a_small_job_does() -> None:
     cost(320)  # writes the functions that the others run
     assert cost(640) <= 1.01 * cost(320)

@@ -105,6 +105,7 @@ def test_wrong_arguments_say_what_to_give(arguments: dict[str, Any], message: st
         make_jobtracker(**{"policy": "fair", "locality_wait_s": 2, "speculation": "none", **arguments})
 
 
+@pytest.mark.slow
 def test_a_policy_of_ones_own_comes_from_a_file_and_takes_params(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "path", [*sys.path])
     (tmp_path / "own_policy.py").write_text(OWN)
@@ -127,6 +128,7 @@ def test_a_local_cluster_takes_the_choices_and_jobs_name_their_user(text: Path, 
         until(lambda: {one.pool: one.weight for one in cluster.jobtracker.share} == {"ann": 2, "bob": 1})
 
 
+@pytest.mark.slow
 def test_a_jobtracker_process_shares_its_slots_fairly(text: Path, tmp_path: Path) -> None:
     """Ann's job comes first, and could use all four slots. Bob's minimum is three."""
     gate, variables = tmp_path / "gate", {**os.environ, "BLOOMPY_SECRET": SECRET.decode()}

@@ -39,6 +39,7 @@ def test_a_forged_job_is_not_countersigned() -> None:
     assert countersigned(OLD, NEW, b"code", b"settings", forged) == forged
 
 
+@pytest.mark.slow
 def test_stored_jobs_outlive_their_secret(text: Path, tmp_path: Path) -> None:
     """One job is from before the change, and one from the time of two secrets. Both run when only the new secret is left."""
 

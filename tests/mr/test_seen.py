@@ -52,6 +52,7 @@ def test_a_slow_tracker_is_seen_with_what_overtook_it(read: Callable[[str], Any]
     assert [(tracker, round(times)) for tracker, times in answer["slower"]] == [("t3", 6)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("maps", "reduces", "slowdown"), [(10, 0, 4), (9, 10, 4), (25, 5, 8)])
 def test_the_estimate_without_speculation_is_near_the_run_without_it(maps: int, reduces: int, slowdown: float) -> None:
     work = [SimulatedJob(maps=maps, map_s=20, reduces=reduces, reduce_s=15)]

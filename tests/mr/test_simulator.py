@@ -72,6 +72,7 @@ def random_run(seed: int, jobtracker: Any = JobTracker) -> tuple[SimulatedCluste
     return cluster, simulate(jobtracker, jobs, cluster, seed=seed)
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=4)
 def test_all_tasks_succeed_and_no_tracker_runs_more_than_its_slots(seeds: Seeds) -> None:
     for seed in seeds:
@@ -102,6 +103,7 @@ def check(cluster: SimulatedCluster, results: list[JobResult], *, fills_slots: b
     assert most_at_once == cluster.map_slots if fills_slots else most_at_once <= cluster.map_slots
 
 
+@pytest.mark.slow
 def test_a_seed_repeats_its_run() -> None:
     assert random_run(1) == random_run(1) != random_run(2)
 

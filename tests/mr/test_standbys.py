@@ -102,6 +102,7 @@ def test_no_task_runs_again_with_any_scheduling(seeds: Seeds) -> None:
         search_with_faults(partial(no_task_runs_again, SCHEDULING[(seed + 1) % len(SCHEDULING)]), FAULTS, seeds, runs=3)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("down_s", "repeats_tasks"), [(5.0, False), (15.0, True)])
 def test_tasks_run_again_only_if_the_whole_group_is_down_for_longer_than_expiry_s(down_s: float, repeats_tasks: bool) -> None:
     """To its rules, the group has only paused. So the TaskTrackers seem to have been silent. The manual names this limit."""
@@ -114,6 +115,7 @@ def test_tasks_run_again_only_if_the_whole_group_is_down_for_longer_than_expiry_
     assert bool(repeated_tasks(jobtracker, lives)) == repeats_tasks
 
 
+@pytest.mark.slow
 def test_an_idle_group_writes_only_for_heartbeats() -> None:
     sim = Simulation(trace=False)
     jobtracker = sim.add(with_standbys(SCHEDULING[0]), "jt", secret=SECRET)
@@ -286,6 +288,7 @@ def run_job_across(event: Callable[[], None], group: Group, tmp_path: Path) -> N
     assert counts_of(tmp_path / "out") == dict.fromkeys("012345", 1)
 
 
+@pytest.mark.slow
 def test_a_job_survives_kill_9_of_the_leader(group: Group, tmp_path: Path) -> None:
     run_job_across(lambda: group.kill(group.leader()), group, tmp_path)
     listing = CliRunner().invoke(mr, ["jobs", "--jobtracker", group.address, "--timeout-s", "60"], env={"BLOOMPY_SECRET": SECRET.decode()})

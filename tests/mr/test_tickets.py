@@ -87,6 +87,7 @@ def check_ends_and_logs(bench: Bench, directory: Path, deeds: list[str]) -> None
     assert any(isinstance(one, tracker_protocol.Done) and one.goes_on for key in keys for one in ends(bench, key))
 
 
+@pytest.mark.slow
 def test_each_attempt_knows_its_own_numbers(cluster: LocalCluster, tmp_path: Path) -> None:
     class Telling(FunctionWork):
         def write(self, split: Split, out: BinaryIO, task: TaskContext) -> None:

@@ -101,6 +101,7 @@ def traffic(monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
     return seen
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("with_tls", [True, False])
 def test_no_port_has_data_in_clear(with_tls: bool, request: pytest.FixtureRequest, traffic: list[bytes], tmp_path: Path) -> None:
     """Without TLS, the tap finds each of the words. So it listens in the right places."""
@@ -127,6 +128,7 @@ class Words(Flow):
         self.counts <= (row(word=word, times=agg.count()) for one in self.lines for word in one.text.split())
 
 
+@pytest.mark.slow
 def test_a_user_runs_flows_with_a_certificate_alone(client_of: Callable[..., Client], tmp_path: Path) -> None:
     (tmp_path / "in").write_text("a b\nb c\n")
     flow = Words(lines=str(tmp_path / "in"))
@@ -191,6 +193,7 @@ def homes(certificates: Certificates) -> Iterator[FsCluster]:
         yield cluster
 
 
+@pytest.mark.slow
 def test_tasks_have_the_permissions_of_their_user(client_of: Callable[..., Client], homes: FsCluster, text: Path) -> None:
     ann, root = client_of("ann"), f"fs://{homes.namenode}"
     ann.run(wordcount.make(), f"{root}/ann/in", f"{root}/ann/out", reduces=1, side_files=[str(text)])
@@ -205,6 +208,7 @@ def test_tasks_have_the_permissions_of_their_user(client_of: Callable[..., Clien
             ann.wait(jobid)
 
 
+@pytest.mark.slow
 def test_a_user_runs_a_job_on_the_own_machine(certificates: Certificates, homes: FsCluster) -> None:
     """A user's certificate cannot serve, so it is only for the file system."""
     root = f"fs://{homes.namenode}"
@@ -301,6 +305,7 @@ def test_the_commands(certificates: Certificates, text: Path, tmp_path: Path) ->
         assert [one["user"] for one in json.loads(run("ann", "jobs", "--json").stdout)] == ["ann"]
 
 
+@pytest.mark.slow
 def test_mrjob_takes_the_certificate_from_the_environment(
     secured: LocalCluster, certificates: Certificates, homes: FsCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -318,6 +323,7 @@ def test_mrjob_takes_the_certificate_from_the_environment(
     assert secured.client.jobs()[-1].user == "ann"
 
 
+@pytest.mark.slow
 def test_hosted_tasktrackers_get_the_path_of_their_certificate(certificates: Certificates) -> None:
     class Elsewhere(Here):
         def _start_on(self, host: Any, order: Any) -> str:
