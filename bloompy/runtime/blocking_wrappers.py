@@ -8,6 +8,7 @@ Example:
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
 from contextlib import suppress
 from functools import partial, wraps
@@ -43,21 +44,29 @@ def blocking_iterator(
     @wraps(operation)
     def call(self: Any, /, *args: P.args, **options: P.kwargs) -> Iterator[T]:
         generator = getattr(self._client, operation.__name__)(*args, **options)
+        in_use = asyncio.Lock()
         try:
-            while items := self._run(_next_items, generator, at_once):
+            while items := self._run(_next_items, generator, in_use, at_once):
                 yield from items
         finally:
             with suppress(ClientClosed):  # The end of the client's event loop has closed the generator.
-                self._run(generator.aclose)
+                self._run(_close, generator, in_use)
 
     return call
 
 
-async def _next_items(generator: AsyncGenerator[T, None], count: int) -> list[T]:
+async def _next_items(generator: AsyncGenerator[T, None], in_use: asyncio.Lock, count: int) -> list[T]:
     """Return the next `count` items of a generator, or fewer if it ends."""
     items: list[T] = []
-    async for item in generator:
-        items.append(item)
-        if len(items) == count:
-            break
+    async with in_use:
+        async for item in generator:
+            items.append(item)
+            if len(items) == count:
+                break
     return items
+
+
+async def _close(generator: AsyncGenerator[Any, None], in_use: asyncio.Lock) -> None:
+    """Close a generator as soon as it does not run. After Ctrl-C, the cancelled `_next_items` may still be cleaning up inside it."""
+    async with in_use:
+        await generator.aclose()

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 import errno
 import io
 import os
 import warnings
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from bloompy.errors import ClientClosed
 from bloompy_fs.blocking.exception_exit_detection import current_exception_id, is_left_by_exception
@@ -18,6 +19,8 @@ from bloompy_fs.files import Layout
 if TYPE_CHECKING:
     from bloompy_fs.blocking import Client
     from bloompy_fs.client.file_writer import AsyncFileWriter
+
+T = TypeVar("T")
 
 READ_BYTES = 1024 * 1024
 _WRITE_BYTES = 4 * 1024 * 1024
@@ -41,6 +44,7 @@ class RawFileReader(io.RawIOBase):
         self._size = layout.size
         self._position = 0
         self._stream: AsyncGenerator[bytes, None] | None = None  # the open stream of blocks, if any
+        self._stream_in_use = asyncio.Lock()
         self._unread = memoryview(b"")  # the part of the stream's last block that has not been returned yet
         self._last_read_end = -1  # where the last successful read ended; -1 before the first read and after a failure
 
@@ -80,10 +84,22 @@ class RawFileReader(io.RawIOBase):
             return []
         is_sequential = self._position == self._last_read_end
         self._last_read_end = -1  # if the read fails, the position of the stream is unknown, so the next read must open a new one
-        parts = self._client._run(self._fetch_parts, count, is_sequential)
+        parts = self._use_stream(self._fetch_parts, count, is_sequential)
         self._position += count
         self._last_read_end = self._position
         return parts
+
+    def _use_stream(self, operation: Callable[..., Awaitable[T]], *args: Any) -> T:
+        """Run an operation in the client's event loop, after the previous one has ended.
+
+        After Ctrl-C, the cancelled read may still be cleaning up inside the stream, and Python cannot close a generator that runs.
+        """
+
+        async def in_turn() -> T:
+            async with self._stream_in_use:
+                return await operation(*args)
+
+        return self._client._run(in_turn)
 
     async def _fetch_parts(self, count: int, is_sequential: bool) -> list[memoryview]:
         """Fetch `count` bytes from the DataNodes, in the client's event loop. Only a sequential read leaves the stream open."""
@@ -123,7 +139,7 @@ class RawFileReader(io.RawIOBase):
     def close(self) -> None:
         if not self.closed and self._stream is not None:
             with suppress(ClientClosed):  # The end of the client's event loop has closed the stream.
-                self._client._run(self._close_stream)
+                self._use_stream(self._close_stream)
         super().close()
 
     def __del__(self) -> None:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import io
 import random
+import signal
+import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -16,6 +18,7 @@ from anyio import to_thread
 from attrs import evolve
 
 from bloompy.runtime.client_session import ClientSession
+from bloompy.tools.server_launchers import wait_for
 from bloompy_fs import AsyncClient, Client, FsError, errors
 from bloompy_fs.chunks.disk_file_writer import ChunkWriter
 from bloompy_fs.client import file_writer, namenode_session, namespace, reads
@@ -291,6 +294,32 @@ def test_a_read_that_was_interrupted_begins_again(fs: Client, monkeypatch: pytes
         patch.setattr(fs, "_run", interrupted)
         file.read(7)
     assert found + file.read(7) + file.readall() == NEW
+
+
+def read_as_blocks(fs: Client) -> None:
+    list(fs.blocks("/file"))
+
+
+def read_as_file(fs: Client) -> None:
+    with fs.open("/file") as file:
+        file.read()
+
+
+@pytest.mark.parametrize("read", [read_as_blocks, read_as_file])
+def test_ctrl_c_closes_a_stream_only_after_its_read_has_ended(fs: Client, monkeypatch: pytest.MonkeyPatch, read: Callable[..., None]) -> None:
+    """Python cannot close a generator while it runs. The user would get a RuntimeError in place of the KeyboardInterrupt."""
+    fs.put(NEW, "/file")
+
+    def interrupted_batch(incoming: Any, stream: Any) -> Any:
+        signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+        wait_for(lambda: stream._is_shut, "the read to be cancelled")
+        time.sleep(0.1)  # The caller now tries to close the stream. If it comes later, the test passes, too.
+        raise ConnectionResetError
+
+    with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
+        patch.setattr("bloompy_fs.dataport.client._next_batch", interrupted_batch)
+        read(fs)
+    assert fs.read("/file") == NEW
 
 
 def test_a_writer_that_failed_does_not_end_as_if_all_were_well(cluster: LocalCluster) -> None:
