@@ -11,8 +11,6 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from bloompy.base.plain_imports import plain_imports
-
 if TYPE_CHECKING:
     from bloompy_fs.testing.cluster import HdfsCluster
 
@@ -30,6 +28,8 @@ def hdfs_cluster(request: pytest.FixtureRequest) -> Iterator[HdfsCluster]:
 
     Give it arguments with `@pytest.mark.hdfs_cluster(datanodes=1, namenodes=3)`, or as a dict in an indirect parameter.
     """
+    from bloompy.base.plain_imports import plain_imports
+
     with plain_imports():  # for the whole test, because the servers import some modules on first use
         from bloompy_fs.testing.cluster import HdfsCluster
 
