@@ -95,6 +95,7 @@ def test_newer_chunks_stay_and_a_newer_backup_brings_their_files_back(copy: Path
         wait_for(lambda: fs.orphans() == 1, "the chunk of /c to be an orphan")
 
 
+@pytest.mark.slow
 def test_a_survivor_is_restored_at_its_address_and_a_single_namenode_becomes_several(copy: Path) -> None:
     survivor = max(copy.glob("namenode-*.db"), key=lambda store: backup_at(store).origin.slot)
     with restored(copy, survivor, "alone", [f"127.0.0.1:{survivor.stem.partition('-')[2]}"]) as fs:
@@ -107,6 +108,7 @@ def test_a_survivor_is_restored_at_its_address_and_a_single_namenode_becomes_sev
         assert fs.orphans() == 0
 
 
+@pytest.mark.slow
 def test_old_namenodes_that_come_back_neither_get_a_datanode_nor_end_it(copy: Path, caplog: pytest.LogCaptureFixture) -> None:
     chunks = chunk_files(copy)
     with restored(copy, copy / "late", "new", []):

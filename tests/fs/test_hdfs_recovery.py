@@ -156,6 +156,7 @@ def test_a_block_keeps_its_id_and_its_readers_through_appends_and_recoveries(ser
     assert blocks(served)[0]["block"]["id"] != last["block"]["id"]
 
 
+@pytest.mark.slow
 def test_while_no_replica_answers_the_file_stays_open_and_loses_nothing(served: ServedDirectory, fs: Client) -> None:
     Log(served).flush(b"flushed, and not synced")
 

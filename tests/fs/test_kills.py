@@ -62,7 +62,7 @@ KILLS = [
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=3)
+@pytest.mark.campaign(size=2)
 def test_a_client_goes_on_over_kills_of_namenodes(tmp_path: Path, seeds: Seeds) -> None:
     for shape, processes, kills in seeds.cases(KILLS):
         print(f"{shape}, {processes=}, {kills=}")

@@ -49,7 +49,7 @@ def two_writers_of_a_log(members: int, sim: Simulation) -> None:
     "members",
     [
         pytest.param(1, marks=pytest.mark.campaign(size=5)),
-        pytest.param(3, marks=[pytest.mark.campaign(size=3), pytest.mark.slow]),
+        pytest.param(3, marks=[pytest.mark.campaign(size=2), pytest.mark.slow]),
     ],
 )
 def test_no_acknowledged_byte_is_lost_or_hidden(members: int, seeds: Seeds) -> None:

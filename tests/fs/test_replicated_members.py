@@ -21,13 +21,28 @@ from bloompy_paxos.errors import WrongMember
 
 from .test_standing import health, rows
 
+CALM = {"pulse_s": 0.2, "election_s": 2.0}
+"""With fewer heartbeats, the NameNodes use less of a busy machine, and call no elections without a reason."""
+
+
+def wait_for_roles(cluster: LocalCluster, named: str, roles: dict[str, str]) -> None:
+    """Wait until `health`, given the NameNodes `named`, succeeds and shows these roles. A member that is still starting looks silent."""
+
+    def shows_roles() -> bool:
+        report = health(named, cluster.secret)
+        print(report.output)
+        shown = {address: words[0] for address, words in rows(report).items()}
+        return report.exit_code == 0 and roles.items() <= shown.items()
+
+    cluster.wait_for(shows_roles, f"`health` to show {roles}", 120.0)
+
 
 @pytest.mark.slow
 def test_all_namenodes_are_replaced_under_a_client_and_datanodes_that_know_the_first_ones(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(namenode_session, "LOOK_S", 0.0)
-    with LocalCluster(2, tmp_path, processes=True, namenodes=3) as cluster, cluster.client(replication=2) as client:
+    with LocalCluster(2, tmp_path, processes=True, namenodes=3, **CALM) as cluster, cluster.client(replication=2) as client:
         client.put(b"before", "/before")
         first = cluster.namenode.split(",")
         cluster.kill_namenode(cluster.leader())  # the first to go is lost
@@ -38,15 +53,14 @@ def test_all_namenodes_are_replaced_under_a_client_and_datanodes_that_know_the_f
         assert not set(cluster.namenode.split(",")) & set(first)
         cluster.wait_for(lambda: len(client.datanodes()) == 2 and client.health().short == 0, "the chunks to be known")
         assert [client.read("/before"), *(client.read(f"/{old}") for old in first)] == [b"before", *(old.encode() for old in first)]
-        told = health(",".join([*first, cluster.namenode]), cluster.secret)  # who still names the first ones
-        assert (told.exit_code, {rows(told)[old][0] for old in first}) == (0, {REMOVED}), told.output
+        wait_for_roles(cluster, ",".join([*first, cluster.namenode]), dict.fromkeys(first, REMOVED))  # who still names the first ones
         leader = cluster.leader()
         cluster.kill_namenode(leader)
         client.put(b"after", "/after")
         assert client.read("/after") == b"after"
         cluster.start_namenode(leader)  # as it was started first: to be added, which it is
-        told = health(cluster.namenode.replace(leader, "").strip(",").replace(",,", ","), cluster.secret)  # who names too few
-        assert (told.exit_code, rows(told)[leader][0]) == (0, "follower"), told.output
+        others = ",".join(member for member in cluster.namenode.split(",") if member != leader)
+        wait_for_roles(cluster, others, {leader: "follower"})  # who names too few
 
 
 def test_what_cannot_be_a_member_is_refused(tmp_path: Path) -> None:

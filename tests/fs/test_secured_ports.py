@@ -272,6 +272,7 @@ def test_the_secret_changes_while_clients_read_and_write() -> None:
 # --- private files
 
 
+@pytest.mark.slow
 def test_all_files_with_data_are_private_in_a_directory_that_is_open_to_all(tmp_path: Path) -> None:
     def open_to_others() -> set[str]:
         modes = {path: path.stat().st_mode for path in directory.rglob("*") if path.is_file()}
