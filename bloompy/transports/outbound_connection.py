@@ -117,6 +117,9 @@ class OutboundConnection(asyncio.Protocol):
             except (OSError, ValueError) as error:  # ValueError means a host name that TLS or the resolver cannot handle
                 self.trouble = _describe_error(error)
                 _LOG.debug("%s cannot be reached: %s", self.address, error)
+            except Exception as error:  # If this task died, the transport would queue the frames for this peer for ever.
+                self.trouble = f"{type(error).__name__}: {error}"
+                _LOG.exception("an unexpected error has ended an attempt to connect to %s", self.address)
             self._failures += 1
             if loop.time() + delay_s > deadline:
                 self._owner.forget(self.address, self)
@@ -248,7 +251,7 @@ class OutboundConnection(asyncio.Protocol):
             self.greeting = self._handshake.peer
         assert self.greeting is not None
         if not owner_of(self.address):
-            self._owner.on_greeting(self.address, self.greeting)
+            self._owner.greeted(self.address, self.greeting)
         self._pending_authenticator = authenticator
         self._write(proof)
 
