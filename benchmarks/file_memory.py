@@ -128,7 +128,7 @@ def figures(small: bool = False) -> list[Figure]:
     if lacking := missing():
         print(f"there is no HDFS to compare with: it takes {lacking}", file=sys.stderr)
         return found
-    return [*found, Figure("heap of HDFS for a file without data", hdfs_file_bytes(few, many // 2 if small else many), "bytes")]
+    return [*found, Figure("heap of HDFS for a file without data", hdfs_file_bytes(few, many), "bytes")]
 
 
 if __name__ == "__main__":
