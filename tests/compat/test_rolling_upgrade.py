@@ -1,6 +1,6 @@
 """Servers of the real earlier release are replaced one at a time, while clients of both versions write.
 
-Run it with `-m slow -s` to see how many writes were acknowledged, and the longest pause.
+Run it with `-m slow -s --seeds 0:3` to see how many writes were acknowledged, and the longest pause.
 """
 
 from __future__ import annotations
@@ -9,7 +9,8 @@ import json
 import socket
 import subprocess
 import sys
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
+from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
 
@@ -81,14 +82,16 @@ class Servers:
         for address, process in self.processes.items():
             assert process.poll() is None, self.log_of(address).read_text()
 
+    def close(self):
+        for process in self.processes.values():
+            process.kill()
+            process.wait()
+
 
 @pytest.fixture
 def servers(tmp_path):
-    found = Servers(tmp_path)
-    yield found
-    for process in found.processes.values():
-        process.kill()
-        process.wait()
+    with closing(Servers(tmp_path)) as running_servers:
+        yield running_servers
 
 
 class Group:
@@ -161,11 +164,11 @@ def under_load(clients):
             assert figures["wrong"] == []
 
 
-def test_a_key_value_store(servers, old, tmp_path):
+def check_upgrade_of_a_key_value_store(servers, old):
     members = free_addresses(3)
     everyone = ",".join(members)
     for address in members:
-        servers.add(address, old, "paxos", "serve", tmp_path / address, "--listen", address, "--members", everyone, *SHORT_LOG)
+        servers.add(address, old, "paxos", "serve", servers.directory / address, "--listen", address, "--members", everyone, *SHORT_LOG)
     with Keys(members, SECRET) as keys, under_load([(old, ["keys", "old", everyone]), (ROOT, ["keys", "new", everyone])]):
         Group(servers, members, keys.status).upgrade(old)
 
@@ -182,14 +185,13 @@ def state_of(store):
     return {name: set(tables[name]) for name in ("log.applied", *ReplicatedNameNode._state_names)}
 
 
-@pytest.mark.parametrize("first", ["DataNodes", "NameNodes"])
-def test_a_file_system(servers, old, tmp_path, first):
+def check_upgrade_of_a_file_system(servers, old, first):
     addresses = free_addresses(10)
     members, hdfs_ports, datanodes = addresses[:3], addresses[3:6], addresses[6:]
     everyone = ",".join(members)
     start_namenodes(servers, old, members, hdfs_ports)
     for address in datanodes:
-        servers.add(address, old, "fs", "datanode", "--namenode", everyone, "--listen", address, "--data-dir", tmp_path / address)
+        servers.add(address, old, "fs", "datanode", "--namenode", everyone, "--listen", address, "--data-dir", servers.directory / address)
     clients = [(old, ["files", "old", everyone]), (ROOT, ["files", "new", everyone])]
     if find_spec("hdfs_native"):
         clients.append((ROOT, ["hdfs", "hdfs", ",".join(hdfs_ports), everyone]))
@@ -222,10 +224,25 @@ def test_a_file_system(servers, old, tmp_path, first):
 
     for address in members:
         servers.stop(address)
-    states = [state_of(tmp_path / f"{address}.db") for address in members]
+    states = [state_of(servers.directory / f"{address}.db") for address in members]
     assert all(state["adoption.adopted"] == {(PIPELINES,)} for state in states)
     assert states[0]["inode"] == states[1]["inode"] == states[2]["inode"]
     assert all(one == other for one in states for other in states if one["log.applied"] == other["log.applied"])
+
+
+UPGRADES = {
+    "a key-value store": check_upgrade_of_a_key_value_store,
+    "a file system, NameNodes first": partial(check_upgrade_of_a_file_system, first="NameNodes"),
+    "a file system, DataNodes first": partial(check_upgrade_of_a_file_system, first="DataNodes"),
+}
+
+
+@pytest.mark.campaign(size=1)
+def test_a_rolling_upgrade_loses_nothing(old, tmp_path_factory, seeds):
+    for name in seeds.cases(list(UPGRADES)):
+        print(f"\nThe upgrade of {name}")
+        with closing(Servers(tmp_path_factory.mktemp("servers"))) as servers:
+            UPGRADES[name](servers, old)
 
 
 @pytest.mark.parametrize("release", ["2ff4188", "3c82df5"])

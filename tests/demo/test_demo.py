@@ -18,6 +18,7 @@ from click.testing import CliRunner
 from bloompy.tools.commands import main
 from bloompy.tools.demo.progress_output import Screen
 from bloompy.tools.demo.scenario import DemoScenario
+from tests.campaigns.seeds import Seeds
 
 ROOT = Path(__file__).parents[2]
 TOLD = ["12 files, ", "738 words", "lose a replica", "replicas again", "the same as with collections.Counter", "removed everything"]
@@ -60,25 +61,29 @@ def nothing_is_left(temporary: Path) -> bool:
     return not servers and not list(temporary.iterdir())
 
 
-@pytest.mark.slow  # .ci/installed runs the first, with the text that comes with Python
-@pytest.mark.parametrize(("options", "told"), [
+CLUSTERS = [
     ([], ["7 processes", "by SIGKILL"]),
+    (["--replicated", "--in-process"], ["3 NameNodes that act as one"]),
     (["--in-process"], ["by closing its sockets"]),
     (["--replicated"], ["3 NameNodes that act as one"]),
-    (["--replicated", "--in-process"], ["3 NameNodes that act as one"]),
-], ids=["processes", "threads", "replicated", "replicated threads"])  # fmt: skip
-def test_the_cluster_survives_the_kill_and_counts_right(
-    files: list[Path], temporary: Path, monkeypatch: pytest.MonkeyPatch, options: list[str], told: list[str]
-) -> None:
+]
+"""The options of the demo, each with what it must then print. The first two try each option both ways."""
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=2)
+def test_the_cluster_survives_the_kill_and_counts_right(files: list[Path], temporary: Path, monkeypatch: pytest.MonkeyPatch, seeds: Seeds) -> None:
     monkeypatch.setenv("TMPDIR", str(temporary))
     monkeypatch.setattr("tempfile.tempdir", str(temporary))
-    done = CliRunner().invoke(main, ["demo", *options, *map(str, files)])
-    assert done.exit_code == 0, done.output
-    assert [text for text in (*told, *TOLD) if text not in done.output] == [], done.output
-    assert done.output.count("a new leader took over, and writes waited") == 2 * ("--replicated" in options)
-    assert len(done.output.splitlines()) < 25, "a line for each state, none for what is under way"
-    assert signal.getsignal(signal.SIGTERM) is signal.SIG_DFL
-    assert nothing_is_left(temporary)
+    for options, told in seeds.cases(CLUSTERS):
+        print("bloompy demo", *options)
+        done = CliRunner().invoke(main, ["demo", *options, *map(str, files)])
+        assert done.exit_code == 0, done.output
+        assert [text for text in (*told, *TOLD) if text not in done.output] == [], done.output
+        assert done.output.count("a new leader took over, and writes waited") == 2 * ("--replicated" in options)
+        assert len(done.output.splitlines()) < 25, "a line for each state, none for what is under way"
+        assert signal.getsignal(signal.SIGTERM) is signal.SIG_DFL
+        assert nothing_is_left(temporary)
 
 
 @pytest.mark.parametrize(("number", "after"), [

@@ -11,6 +11,7 @@ from docs.playground.headless import run_headless
 from docs.playground.runner.file_run import FileRun
 from docs.playground.runner.messages import Request
 from docs.playground.toolchain import has_node
+from tests.campaigns.seeds import Seeds
 from tests.docs.pages import blocks
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not has_node(), reason="Node.js is not installed")]
@@ -18,14 +19,16 @@ pytestmark = [pytest.mark.slow, pytest.mark.skipif(not has_node(), reason="Node.
 ROOT = Path(__file__).parents[2]
 
 
-def test_every_famous_bug_is_found_and_drawn_with_the_native_token() -> None:
-    requests = [example.request() for example in EXAMPLES.values() if example.has_bug]
+@pytest.mark.campaign(size=3)
+def test_every_famous_bug_is_found_and_drawn_with_the_native_token(seeds: Seeds) -> None:
+    bugs = [example for example in EXAMPLES.values() if example.has_bug]
+    requests = [example.request() for example in seeds.cases(bugs)]
     for request, run in zip(requests, run_headless(requests), strict=True):
         native = FileRun(request).run()
-        assert native.token
+        assert native.token, request.file_name
         assert run.result == native, request.file_name
-        assert run.story["headline"]["failure"]
-        assert run.printed == ""
+        assert run.story["headline"]["failure"], request.file_name
+        assert run.printed == "", request.file_name
 
 
 def test_the_asyncio_worker_of_the_manual_writes_after_its_lease() -> None:
