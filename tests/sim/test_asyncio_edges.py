@@ -284,6 +284,7 @@ kept = simulate(tidy, stubborn)
 """
 
 
+@pytest.mark.slow
 def test_a_script_ends_whatever_its_coroutines_catch(tmp_path):
     (tmp_path / "script.py").write_text(SCRIPT)
     ended = subprocess.run([sys.executable, tmp_path / "script.py"], capture_output=True, text=True, check=True, timeout=60)

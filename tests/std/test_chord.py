@@ -52,6 +52,7 @@ def test_nodes_that_join_at_once_make_a_ring_and_find_every_key(count: int) -> N
     assert all_right(ring_of(count), [*KEYS, *NAMES]), "the address of a node is a key of its own"
 
 
+@pytest.mark.slow
 def test_both_evaluators_find_the_same(evaluator: str) -> None:
     assert all_right(ring_of(3, evaluator=evaluator), KEYS[:3])
 

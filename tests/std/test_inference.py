@@ -46,6 +46,7 @@ def test_each_part_of_a_network_believes_what_it_knows() -> None:
     assert settled(within_s=2)
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=2)
 def test_beliefs_are_the_same_to_the_last_bit_whatever_comes_first(seeds: Seeds) -> None:
     def beliefs(sim: Simulation) -> set[tuple[object, ...]]:

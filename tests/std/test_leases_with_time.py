@@ -108,7 +108,7 @@ def takeover(programs: Any, within_s: float = 2, delay_s: float = 0, term_s: flo
     return model
 
 
-@pytest.mark.parametrize("make_model", [growing_tokens, takeover], ids=["any delay", "takeover"])
+@pytest.mark.parametrize("make_model", [pytest.param(growing_tokens, marks=pytest.mark.slow), takeover], ids=["any delay", "takeover"])
 def test_leases_keep_their_guarantees(make_model: Callable[[Any], Model]) -> None:
     make_model(std).explore().raise_if_failed()
 

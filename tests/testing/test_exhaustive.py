@@ -48,6 +48,7 @@ def run(pytester):
     return run
 
 
+@pytest.mark.slow
 def test_the_report_names_a_page_and_a_token_that_is_replayed_before_and_after_a_repair(run, pytester):
     result = run()
     result.stdout.fnmatch_lines([

@@ -68,6 +68,7 @@ def test_the_morphisms_are(function):
     assert_holds(laws.check_morphism, function, values=[values, elements] if None in others else [], examples=ENOUGH_TO_CHANGE)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "function",
     [lattice.lset.size, lattice.lpset.sum, lattice.lbag.size, lattice.lmap.size],

@@ -368,6 +368,7 @@ def test_stories(run, story, monkeypatch):
 WATCHED = [(True, [], True), (True, ["-q"], False), (False, [], False), (False, ["-v"], True)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("terminal", "options", "told"), WATCHED)
 def test_long_campaigns_and_explorations_say_how_far_they_are_where_somebody_waits(run, pytester, monkeypatch, terminal, options, told):
     monkeypatch.setattr("bloompy.testing.pytest_plugin.PROGRESS_S", 0.0)
@@ -549,6 +550,7 @@ def test_a_failure_names_the_page_that_shows_it_from_where_pytest_was_started(py
     assert '"failure":"small","text":"does not hold","place":"test_it.py:' in page.read_text(encoding="utf-8")
 
 
+@pytest.mark.slow
 def test_where_nothing_can_be_cached_there_is_no_page_and_tests_run(pytester):
     (pytester.path / ".pytest_cache").write_text("no directory")
     pytester.makepyfile(test_it=PROGRAM + "def test_small(sim):\n    say(sim, 500)\n\ndef test_right(sim):\n    say(sim, 1)\n")

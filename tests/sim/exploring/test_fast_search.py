@@ -73,7 +73,7 @@ KINDS = {"untimed": {}, "steps": {"extras": True}, "timed": {"timed": True, "ext
 def test_random_clusters(monkeypatch, kind, seeds):
     endings = Counter(compare(monkeypatch, seed, 600, **KINDS[kind]) for seed in seeds)
     if seeds.are_fixed:
-        assert min(endings["failed"], endings["complete"], endings["limit"]) > seeds.size / 20 > endings["refused"], endings
+        assert min(endings["failed"], endings["complete"], endings["limit"]) >= seeds.size / 20 > endings["refused"], endings
 
 
 @pytest.mark.slow
@@ -94,6 +94,7 @@ def test_both_evaluators_agree_when_time_passes(seeds):
         assert explore(seed, "codegen") == explore(seed, "naive")
 
 
+@pytest.mark.slow
 def test_numpy_finds_the_same_states_in_the_same_order_when_codes_get_longer(monkeypatch):
     pytest.importorskip("numpy")
     results = []

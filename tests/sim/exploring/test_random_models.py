@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
 from hypothesis import HealthCheck, assume, given, settings
 from hypothesis import strategies as st
 
@@ -17,6 +18,7 @@ NETWORKS = st.sampled_from(["set", "bag", "fifo"])
 QUIET = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow, HealthCheck.filter_too_much])
 
 
+@pytest.mark.slow
 @settings(QUIET, max_examples=12)
 @given(RULE_SETS, INPUTS, NETWORKS, st.booleans())
 def test_both_evaluators_find_the_same(rules: list[str], inputs: Any, network: str, atomic: bool) -> None:
@@ -30,6 +32,7 @@ def test_both_evaluators_find_the_same(rules: list[str], inputs: Any, network: s
     assert told(found[0]) == told(found[1])
 
 
+@pytest.mark.slow
 @settings(QUIET, max_examples=6)
 @given(RULE_SETS, INPUTS, st.booleans())
 def test_loss_in_a_set_adds_no_state_of_the_nodes(rules: list[str], inputs: Any, atomic: bool) -> None:

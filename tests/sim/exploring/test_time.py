@@ -85,6 +85,7 @@ def test_a_model_has_exactly_the_states_of_a_real_node(seeds):
 # -- delays and clocks
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("program", "options", "holds"), [
     *((program, {"network": network}, False) for program in (ByClock, ByLifetime) for network in ("set", "bag", "fifo")),
     # One heartbeat arrives at once, and the next one, 0.25 s later, takes the whole delay. A row expires at 1 s; the clock needs more.

@@ -132,7 +132,7 @@ EVERYTHING = Faults.mix(crashes=3, partitions=2, pauses=2, disk_errors=1, wipe=0
 
 
 @pytest.mark.campaign(size=11)
-@pytest.mark.parametrize("test", [with_a_goal, by_waiting, with_faults_by_hand])
+@pytest.mark.parametrize("test", [with_a_goal, by_waiting, pytest.param(with_faults_by_hand, marks=pytest.mark.slow)])
 def test_every_run_repeats_exactly_from_its_schedule(test, seeds):
     def events(sim):
         """A pause or a duplicate that comes to its end early has been announced with its planned length."""
@@ -173,6 +173,7 @@ def test_runs_use_nearly_all_faults_that_they_may_have(usual):
         assert sum(counts) > 0.7 * len(counts)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("first_seed", range(0, 50, 10))
 def test_a_few_runs_have_every_kind_of_fault(first_seed):
     def test(sim):
@@ -205,6 +206,7 @@ def test_no_fault_goes_on_after_the_test_has_ended_the_faults(usual):
     assert max(sim.overhang_s for sim in usual if sim.order == "latency") <= 0.051  # a frame within its range may be in flight
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=24)
 def test_ranges_that_the_test_gives_are_strict(seeds):
     ranges = {"crash": (0.2, 0.4), "pause": (0.1, 0.3), "partition": (0.5, 0.6), "delay": (0.01, 0.02)}
@@ -224,6 +226,7 @@ def test_only_the_usual_mix_has_a_long_tail():
         Faults(long_tail="down")
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=24)
 def test_spared_nodes_and_the_end_of_the_faults(seeds):
     for sim in runs_of(by_the_clock, evolve(EVERYTHING, spare="a", until_s=2.0), 1 + seeds.size, seeds.first, trace=True):

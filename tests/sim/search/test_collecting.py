@@ -38,6 +38,7 @@ def test_it_rests_within_a_campaign_and_goes_on_afterwards_also_after_a_failure(
     assert gc.isenabled()
 
 
+@pytest.mark.slow
 def test_what_runs_leave_behind_does_not_pile_up() -> None:
     def test(sim: Simulation) -> None:
         for name in "ab":

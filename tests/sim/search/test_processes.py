@@ -104,6 +104,7 @@ def with_rare_step(step: Callable[[], object]) -> Callable[[Simulation], None]:
 # -- the same result
 
 
+@pytest.mark.slow
 def test_every_run_is_the_same_for_any_number_of_processes(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
     def test(sim: Simulation) -> None:
         echoes(sim)

@@ -58,6 +58,7 @@ def test_stale_reads_of_a_replica_are_found():
     assert "impossible answer: client" in str(found)
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=8)
 def test_a_put_that_is_done_twice_is_found(seeds):
     faults = Faults(duplicate=0.3, delay_s=(0.0, 0.2))
