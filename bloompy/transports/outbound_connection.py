@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import asyncio
 import errno
-import logging
 import os
 import random
 import socket
@@ -17,6 +16,7 @@ import ssl
 from collections import deque
 from typing import cast
 
+from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import AuthenticationError, BloomError, CertificateError, IncompatibleVersion, TransportError, WireError
 from bloompy.transports.addresses import owner_of, split_address
 from bloompy.transports.authentication_handshake import (
@@ -34,7 +34,7 @@ from bloompy.transports.stream_framing import FrameReader, enable_keepalive, wit
 from bloompy.transports.tcp_shared_state import TcpTransportBase
 from bloompy.transports.tls_session import TlsSession, certificate_error
 
-_LOG = logging.getLogger("bloompy.transports")
+_LOG = traceback_logger("bloompy.transports")
 _FIRST_DELAY_S = 0.02
 _LONGEST_DELAY_S = 1.0
 
