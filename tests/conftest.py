@@ -8,7 +8,6 @@ import importlib
 import os
 import shutil
 import signal
-import sys
 import tempfile
 from collections import Counter
 from collections.abc import Iterator
@@ -18,7 +17,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from _pytest.assertion import rewrite
 from hypothesis import HealthCheck, Phase, settings
 
 from bloompy.base.os_compat import cores
@@ -38,27 +36,6 @@ settings.load_profile("bloompy")
 for number, handler in ((signal.SIGINT, signal.default_int_handler), (signal.SIGQUIT, signal.SIG_DFL), (signal.SIGHUP, lambda *_: None)):
     if signal.getsignal(number) is signal.SIG_IGN:
         signal.signal(number, handler)
-
-
-def _retry_rewriting() -> None:
-    """Let pytest parse a module again if another thread disturbed its first attempt.
-
-    pytest parses each of our modules when it is first imported, to rewrite its assertions. In a new clone, that often happens while the
-    thread of a node parses rules. CPython 3.11 can then raise a SystemError without cause; `bloompy.base.thread_safe_parse` explains why.
-    """
-    rewrite_once = rewrite._rewrite_test
-
-    def rewrite_twice(*arguments: Any) -> Any:
-        try:
-            return rewrite_once(*arguments)
-        except SystemError:
-            return rewrite_once(*arguments)
-
-    rewrite._rewrite_test = rewrite_twice
-
-
-if sys.version_info < (3, 12) and hasattr(rewrite, "_rewrite_test"):
-    _retry_rewriting()
 
 ROOT = Path(__file__).parents[1]
 TIMES = Path(__file__).with_name("times.txt")
