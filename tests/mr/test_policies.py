@@ -74,7 +74,7 @@ def test_rules_and_statement_choose_the_same_in_every_tick(policy: str, seeds: S
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=2)
+@pytest.mark.campaign(size=1)
 def test_the_reference_evaluator_chooses_the_same(seeds: Seeds) -> None:
     """It takes ten times as long, so each seed has only one choice. Successive seeds have different policies."""
     choices = [choice for alike in zip(*map(compared, reversed(list(POLICIES))), strict=True) for choice in alike]

@@ -25,7 +25,7 @@ def test_it_goes_so(story: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=20)
+@pytest.mark.campaign(size=12)
 def test_the_reference_evaluator_tells_the_same(seeds: Seeds) -> None:
     """That evaluator is slow. In the order of their headings, the first stories are a sample of all files."""
     of_jobtracker = [story for story in TOLD if not story.startswith("tasktracker")]

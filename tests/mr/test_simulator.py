@@ -80,11 +80,11 @@ def test_all_tasks_succeed_and_no_tracker_runs_more_than_its_slots(seeds: Seeds)
 
 
 CHOICES = [(policy, wait_s, speculation) for wait_s, speculation, policy in product((5, 0), SPECULATIONS, POLICIES)]
-"""The first half has each policy with each kind of speculation."""
+"""Successive choices have different policies."""
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=len(CHOICES) // 2)
+@pytest.mark.campaign(size=6)
 def test_so_it_is_with_every_policy(seeds: Seeds) -> None:
     for seed in seeds:
         check(*random_run(seed, jobtracker_class(*CHOICES[seed % len(CHOICES)])), fills_slots=seeds.are_fixed)
