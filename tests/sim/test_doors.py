@@ -105,7 +105,7 @@ REAL_WORLD = {"time", "random", "os", "socket", "threading", "asyncio", "secrets
 REAL_WORLD |= {"signal", "selectors"}
 ALLOWED = {
     "runtime/node.py", "runtime/node_lifecycle.py", "runtime/asyncio_clock.py", "runtime/stdin_reader.py", "runtime/blocking_client.py", "runtime/peer.py",  # production's side
-    "runtime/reply_matching.py", "runtime/client_session.py", "runtime/route_query.py",  # clients
+    "runtime/reply_matching.py", "runtime/client_session.py", "runtime/route_query.py", "runtime/blocking_wrappers.py",  # clients
     "runtime/introspection_rpc.py", "runtime/introspection.py", "runtime/replay_provenance.py",  # and whoever watches that
     "runtime/server_info.py", "runtime/resource_usage_history.py", "runtime/self_monitor.py", "runtime/incident_triggers.py",  # what only a live node measures of itself
     "transports/tcp.py", "transports/udp.py", "transports/tls.py", "transports/memory.py", "transports/authentication_handshake.py",

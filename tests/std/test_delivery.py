@@ -50,6 +50,7 @@ def test_protocols_are_swapped_by_the_name_of_a_module(protocol: type[Delivery],
     assert a.posted.rows() == {("b", 1), ("b", 2), ("a", 3)}
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=8)
 @pytest.mark.parametrize("protocol", RELIABLE)
 def test_what_is_derived_from_a_message_is_on_disk_with_it(protocol: type[Delivery], seeds: Seeds) -> None:

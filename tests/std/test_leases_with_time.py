@@ -132,6 +132,7 @@ def test_leases_keep_their_guarantees_in_large_models(seeds: Seeds) -> None:
         LARGE_MODELS[name](std).explore().raise_if_failed()
 
 
+@pytest.mark.slow
 def test_two_nodes_hold_the_lease_if_clocks_differ_by_more_than_the_margin_allows() -> None:
     with pytest.raises(CounterexampleFound, match="one holder"):
         skewed_clocks(std, skew_s=2).explore().raise_if_failed()

@@ -50,7 +50,7 @@ LONGER: dict[str, dict[str, int]] = {
 }
 """The arguments that make a scenario long enough for many crashes and partitions."""
 
-QUICK = ("reliable delivery", "FIFO delivery", "reliable multicast", "Lamport clock", "replicated store", "cart")
+QUICK = ("reliable delivery", "Lamport clock", "replicated store", "cart")
 
 
 def with_marks(promise: str) -> object:

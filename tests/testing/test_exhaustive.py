@@ -66,6 +66,7 @@ def test_the_report_names_a_page_and_a_token_that_is_replayed_before_and_after_a
     run(f"--bloompy-replay={Schedule().encode()}").stdout.fnmatch_lines(["the search found a failing run *"])
 
 
+@pytest.mark.slow
 def test_a_saved_run_is_repeated_before_the_search(run, pytester):
     run("--bloompy-save").assert_outcomes(failed=1)
     run("--bloompy-save").stdout.fnmatch_lines(["a run saved in bloompy-regressions.txt failed"])

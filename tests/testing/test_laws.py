@@ -53,6 +53,7 @@ def test_lmax_and_lmin_of_anything_with_an_order(kind, values):
     assert_holds(laws.check_lattice, of_values, values)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "function",
     [
@@ -87,6 +88,7 @@ def test_at_is_a_morphism(of):
     assert_holds(laws.check_morphism, lattice.lmap.at, of=[lattice.lmap[of], None], to=of, values=values, examples=ENOUGH_TO_CHANGE)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kinds", "to", "function"),
     [

@@ -111,6 +111,7 @@ class Outer(Bloom):
         self.back <= ((c.to, c.node) for c in self.inner.count)
 
 
+@pytest.mark.slow
 def test_views_of_modules_count_as_well() -> None:
     network = Network(Simulation(), Outer, "abc")
     for node, to in ("ab", "bc"):

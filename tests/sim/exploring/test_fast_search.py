@@ -106,6 +106,7 @@ def test_numpy_finds_the_same_states_in_the_same_order_when_codes_get_longer(mon
     assert with_numpy._all._packing.bit_count > 64
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=1)
 @pytest.mark.parametrize("is_crowded", [False, True])
 @pytest.mark.parametrize("word_count", [1, 3])

@@ -81,6 +81,7 @@ def verdict(found: Exploration) -> Any:
     return found.missed, {view.content() for view in found.ended()}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cluster", CLUSTERS, ids=lambda cluster: cluster[0])
 def test_what_is_found_without_needless_orders_is_the_same(cluster: Any) -> None:
     _, by_ticks, at_rest, *rules = cluster

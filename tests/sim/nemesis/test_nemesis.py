@@ -290,6 +290,7 @@ def test_counting_rules_for_the_campaign_does_not_show_in_the_counts_of_the_test
     campaign(test, runs=3, faults=Faults()).check()
 
 
+@pytest.mark.slow
 def test_the_summary_says_what_never_happened():
     found = campaign(by_the_clock, runs=8, faults=Faults(crashes=1, drop=0.1, until_s=1.5))
     covered, rules, channels, kinds, parts = found.coverage.split("; ")

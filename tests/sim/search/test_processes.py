@@ -122,6 +122,7 @@ def test_every_run_is_the_same_for_any_number_of_processes(capsys: pytest.Captur
     assert seen[0][1].err.split() == [str(seed) for seed in range(7, 147)]
 
 
+@pytest.mark.slow
 def test_the_first_hundred_runs_are_those_of_earlier_releases() -> None:
     result = campaign(echoes, faults=FAULTS, processes=2)
     assert (result.frames, dict(result.counts)) == (365, {'drop': 69, 'partition': 69, 'crash': 44, 'duplicate': 31, 'delay': 29})
