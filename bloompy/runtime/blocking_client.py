@@ -164,6 +164,7 @@ class LoopThread(Generic[C]):
         self._in_flight: set[asyncio.Task[Any]] = set()  # the tasks that other threads have submitted
         self._process = os.getpid()  # to detect a fork
         self._leaving = False
+        self._accepts_work = True
         self._loop: asyncio.AbstractEventLoop | None = None
         self._ended: Future[None] = Future()  # completes when the loop has ended, with its error if it had one
         self._thread = threading.Thread(target=self._serve, args=(manager, entered), name=name, daemon=True)
@@ -237,6 +238,9 @@ class LoopThread(Generic[C]):
 
     async def _run_tracked(self, operation: Callable[..., Awaitable[T]], args: tuple[Any, ...]) -> T:
         """Run an operation, and keep its task in `_in_flight` meanwhile, so that the shutdown can wait for it."""
+        # The loop runs a little longer to close its generators. Work that began now could run inside one, and would never be finished.
+        if not self._accepts_work:
+            raise asyncio.CancelledError
         task = asyncio.current_task()
         assert task is not None
         self._in_flight.add(task)
@@ -268,6 +272,7 @@ class LoopThread(Generic[C]):
                     await asyncio.wait(cancelled)
             while self._in_flight:
                 await asyncio.wait(self._in_flight)
+            self._accepts_work = False
 
         def note_failure(error: BaseException) -> None:
             """Record the error before the tasks are cancelled, so that their callers learn the cause."""
