@@ -304,7 +304,9 @@ def test_over_tls_a_user_reaches_the_program_but_not_the_log(tmp_path: Path, cap
         group.start(programs.Both, users=lambda user, channel, row: True)
         with client_of(group.address, tls=ann) as client:
             client.fill()
-            assert "did not carry out" in refused("group", "seal", "--group", group.address, "--tls", ann, "--timeout-s", 0.5)
+            # On a busy machine, the command may give up before it has even reached a member.
+            seal = ("group", "seal", "--group", group.address, "--tls", ann, "--timeout-s", 0.5)
+            wait_for(lambda: "did not carry out" in refused(*seal), "the command to report that no member obeys")
             wait_for(lambda: "sent what only servers may send" in caplog.text, "a member to reject the order")
             assert client.items() == ITEMS
         assert {route.version for route in asyncio.run(routes_for_ann()).values()} == {()}

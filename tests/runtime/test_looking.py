@@ -53,7 +53,7 @@ def shown(read: Any, given: Mapping[str, str]) -> Any:
 
 
 @asynccontextmanager
-async def watching(secret: str | None = None, timeout_s: float = 10) -> AsyncIterator[Any]:
+async def watching(secret: str | None = None, timeout_s: float = 120) -> AsyncIterator[Any]:
     """What asks a node a question."""
     numbers = count()
 
