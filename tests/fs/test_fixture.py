@@ -81,7 +81,8 @@ def test_webhdfs_of_a_local_cluster_asks_for_the_secret_unless_hdfs_is_open_to_a
 
 @pytest.mark.slow
 def test_namenodes_keep_their_ports_while_others_come_and_go() -> None:
-    with LocalCluster(1, namenodes=3, hdfs=True, web=True) as cluster:
+    # Four NameNodes share this process. On a busy machine, the default timers would make them call one election after the other.
+    with LocalCluster(1, namenodes=3, hdfs=True, web=True, pulse_s=0.2, election_s=2.0) as cluster:
         first, *_ = cluster.namenode.split(",")
         web, hdfs = cluster.web, cluster.hdfs
         cluster.add_namenode()

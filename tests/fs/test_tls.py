@@ -125,8 +125,9 @@ def test_the_places_of_a_single_chunk_have_tickets_too(secured: Secured) -> None
 @pytest.mark.slow
 @pytest.mark.parametrize(("namenodes", "partitions"), [(3, 1), (1, 2)])
 def test_several_namenodes_serve_users_and_datanodes_copy(certificates: Certificates, namenodes: int, partitions: int) -> None:
+    timers = {"pulse_s": 0.2, "election_s": 2.0} if namenodes > 1 else {}  # on a busy machine, shorter ones cause needless elections
     with (
-        LocalCluster(2, tls=certificates.server(), namenodes=namenodes, partitions=partitions) as cluster,
+        LocalCluster(2, tls=certificates.server(), namenodes=namenodes, partitions=partitions, **timers) as cluster,
         cluster.client() as server,
         cluster.client(tls=certificates.user("ann", "staff"), replication=1) as ann,
         cluster.client(tls=certificates.user("ben", "staff")) as ben,
