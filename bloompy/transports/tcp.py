@@ -168,6 +168,10 @@ class TcpTransport(TcpTransportBase):
 
     def _connect_to(self, address: str) -> OutboundConnection | None:
         """Start connecting to an address, and return the connection. If that is impossible, count the frame as dropped and return None."""
+        if not hasattr(self, "loop"):
+            raise TransportError(
+                f"the transport cannot send to {address}, because it is not open", hint="give it to a Node, and start that"
+            )
         try:
             split_address(address)
         except TransportError as error:

@@ -82,7 +82,10 @@ class UdpTransport:
 
     def send(self, address: str, frame: bytes) -> None:
         """Send a frame as one datagram. Prefer IP addresses, because looking up a host name can block."""
-        assert self._socket is not None
+        if self._socket is None:
+            raise TransportError(
+                f"the transport cannot send to {address}, because it is not open", hint="give it to a Node, and start that"
+            )
         try:
             target = split_address(address)
         except TransportError as error:

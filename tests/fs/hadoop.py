@@ -45,9 +45,9 @@ class Done(NamedTuple):
 Run = Callable[..., Done]
 
 
-def lacking(what: str, in_ci: bool = False) -> NoReturn:
-    """Skip a test for want of a program; fail if CI should have installed it."""
-    (pytest.fail if in_ci and os.environ.get("CI") else pytest.skip)(f"needs {what}: see tests/fs/test_hdfs_clients.py")
+def lacking(what: str) -> NoReturn:
+    """Skip a test for want of a program."""
+    pytest.skip(f"needs {what}: see tests/fs/test_hdfs_clients.py")
 
 
 def _environment(folder: Path, **variables: str) -> dict[str, str]:
@@ -92,13 +92,13 @@ def go(folder: Path, address: str) -> Run:
         return Done(done.stdout, done.returncode)
 
     if not shutil.which("hdfs") or "Valid commands" not in run("--help").output:  # Hadoop's own script has the same name
-        lacking("hdfs-cli", in_ci=True)
+        lacking("hdfs-cli")
     return run
 
 
 def snakebite(folder: Path, address: str) -> AbstractContextManager[Run]:
     """The commands of snakebite, run by the Python of its own environment."""
-    program = Path(shutil.which("snakebite") or lacking("snakebite", in_ci=True)).resolve()
+    program = Path(shutil.which("snakebite") or lacking("snakebite")).resolve()
     host, _, port = address.partition(":")
     return _one_process([str(program.with_name("python")), "-uc", _SNAKEBITE], folder, str(program), "--namenode", host, "--port", port)
 

@@ -11,7 +11,7 @@ import pytest
 import bloompy_fs
 import bloompy_paxos
 from bloompy import Bloom, Node, channel, interface, module, table
-from bloompy.errors import ClientClosed, UsageError
+from bloompy.errors import ClientClosed, TransportError, UsageError
 from bloompy.runtime.blocking_client import LoopThread
 from bloompy.runtime.client_session import ClientSession
 from bloompy.runtime.peer import ProtocolPeer
@@ -19,6 +19,8 @@ from bloompy.stores.memory import MemoryStore
 from bloompy.tools.server_launchers import free_addresses
 from bloompy.transports.memory import MemoryNetwork
 from bloompy.transports.outbound_connection import OutboundConnection
+from bloompy.transports.tcp import TcpTransport
+from bloompy.transports.udp import UdpTransport
 from bloompy.ui.cluster.poller import ClusterPoller, LiveClusterSource
 from bloompy.ui.run_page_serving import Shown, live_site
 from bloompy_fs.files import Chunk, Layout
@@ -297,3 +299,9 @@ def test_the_end_of_a_page_ends_the_wait_for_it(dies, monkeypatch):
     assert isinstance(wait.exception(HANG_S), SystemExit if dies else type(None))
     assert_all_refuse(page, {}, ["close"], ClientClosed, says="HTTP server is closed")
     assert repr(page) == "<page, closed>"
+
+
+@pytest.mark.parametrize("transport", [TcpTransport, UdpTransport])
+def test_a_transport_that_was_never_opened_says_so(transport):
+    with pytest.raises(TransportError, match="cannot send to 127.0.0.1:1, because it is not open"):
+        transport("127.0.0.1:0").send("127.0.0.1:1", b"frame")
