@@ -13,7 +13,7 @@ from bloompy.engine.columnar.columns import Columns, EncodedColumn
 from bloompy.engine.columnar.dictionary_encoding import ValueCodes
 from bloompy.engine.columnar.lazy_relation import LazyRelation, load
 from bloompy.engine.planning.query_planner import MeasuredSizes, Step, layouts_of, plan
-from bloompy.engine.planning.query_planner import Test as Tested  # pytest would take its own name for a class of tests
+from bloompy.engine.planning.query_planner import Test as FilterStep  # pytest would collect a name that begins with "Test"
 from bloompy.engine.planning.rule_lowering import lower
 from bloompy.engine.planning.type_inference import ANY, TypeScope, column_types, infer_type
 from bloompy.engine.rows.packed_pages import PackedPages
@@ -109,7 +109,7 @@ def test_the_order_of_a_plan(text, driver, expected):
 
 def test_conditions_keep_the_place_that_they_have_in_the_text_unless_a_param_could_make_them_raise():
     text = TYPED + "p.k == q.x and p.v > 0 and self.limit <= p.v + 1 < 10)"
-    columns = [step.condition.test.span.column for step in steps(text, 0, limit=3) if isinstance(step, Tested)]
+    columns = [step.condition.test.span.column for step in steps(text, 0, limit=3) if isinstance(step, FilterStep)]
     assert columns == sorted(set(columns))
     assert shown(steps(text, 0, limit="three")) == "drive a, test, probe b, test"
 

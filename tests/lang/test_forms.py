@@ -44,6 +44,7 @@ def ticks(program: Any) -> list[Any]:
 
 
 @pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:y is a row of one:SyntaxWarning")  # One form stores a whole row, and bloompy rightly warns of it.
 @pytest.mark.parametrize("rule", RULES + MORE)
 def test_both_evaluators_agree_on_a_form(rule: str, capsys: pytest.CaptureFixture[str]) -> None:
     made = exec_source(program_of([rule]).replace(METHODS, ""), {"__name__": "forms"})["P"]

@@ -48,7 +48,9 @@ def test_queries_yield_exactly_their_rows():
     for i, (query, found) in enumerate(QUERIES.items()):
         width = len((rows(found) or [0])[0]) if found.strip().startswith("(") else 1
         text += f"    out{i} = scratch({', '.join('abcd'[:width])!r})\n    @rule\n    def query{i}(self): self.out{i} <= {query}\n"
-    program = exec_source(text)["P"]
+    # One query shows what a lookup before `or` means, and bloompy rightly warns of it.
+    with pytest.warns(SyntaxWarning, match="even if the part after `or` is true"):
+        program = exec_source(text)["P"]
     for evaluator in ("naive", "codegen"):
         p = answered(program(evaluator=evaluator))
         found = {query: getattr(p, f"out{i}") for i, query in enumerate(QUERIES)}

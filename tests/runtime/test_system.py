@@ -99,6 +99,8 @@ for module, names in {
 }.items():
     for name in names.split():
         vars(module).pop(name, None)
+if hasattr(os, "process_cpu_count"):  # Since Python 3.13. On Linux, it calls sched_getaffinity.
+    os.process_cpu_count = os.cpu_count
 """
 """Takes away what these modules have only on Linux."""
 
