@@ -2,11 +2,7 @@
 
 from __future__ import annotations
 
-KNOWN_MISSES: dict[str, str] = {
-    "Paxos of 5: promises counted by message": (
-        "a promise must arrive twice, and the minority that it completes must not know the chosen value: fewer than one run in 700 has both"
-    ),
-}
+KNOWN_MISSES: dict[str, str] = {}
 """For the title of each such mutant, why the search misses it. `python -m tests.mutants` ends with the titles to add or to remove."""
 
 MAX_MISSED_SHARE = 0.05
