@@ -338,3 +338,11 @@ def test_hosted_tasktrackers_get_the_path_of_their_certificate(certificates: Cer
 
 def test_submitters_need_tls() -> None:
     assert "--submitter needs --tls" in CliRunner().invoke(mr, ["jobtracker", "--secret", "s", "--submitter", "ann"]).output
+
+
+@pytest.fixture(scope="module", autouse=True)
+def without_uvloop():
+    """The tap listens at Python's sockets, and uvloop sends past them."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("bloompy.runtime.event_loop_factory._factory", lambda: None)
+        yield
