@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from bloompy import Bloom, Node, Row, agg, param, rule, scratch, table
+from bloompy import Bloom, Node, Row, agg, exec_source, param, rule, scratch, table
 from bloompy.engine.incremental_evaluator import Codegen
 from bloompy.errors import UsageError
 from bloompy.program import machine_of
@@ -304,3 +304,27 @@ def test_long_answers_are_cut(routes):
     assert len(str(found).splitlines()) < 20
     assert "and 1,988 more" in str(found)
     assert len(found._repr_html_()) < 20_000
+
+
+@pytest.mark.parametrize("second_column", ["0", "agg.count()", "agg.rank(i.name)"])
+def test_a_reason_has_nothing_that_the_head_has_read_for_another_row(second_column: str) -> None:
+    text = f"""
+from bloompy import *
+class P(Bloom):
+    item = table("name")
+    price = table("name -> cents")
+    label = scratch("cents, n")
+    @rule
+    def rules(self):
+        self.label <= ((self.price[i.name].cents, {second_column}) for i in self.item)
+"""
+    program = exec_source(text)["P"](provenance=True)
+    prices = {"apple": 1, "pear": 2, "plum": 3}
+    program.item.insert(*prices)
+    program.price.insert(*prices.items())
+    program.tick()
+    for label in program.label:
+        reason = str(program.why(label))
+        # A rank also depends on the rows before it.
+        expected = [name for name, cents in prices.items() if cents == label.cents or "rank" in second_column and cents < label.cents]
+        assert [name for name in prices if f"price('{name}'" in reason] == expected

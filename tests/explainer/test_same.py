@@ -138,7 +138,7 @@ def cramped(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("cramped")
-@pytest.mark.campaign(size=4, regressions=[56])
+@pytest.mark.campaign(size=4, regressions=[56, 982945140])
 @pytest.mark.parametrize("family", ["programs", "views", "growing"])
 def test_random_programs(family: str, seeds: Seeds, tmp_path: Path) -> None:
     counts = Counter[str]()

@@ -238,8 +238,10 @@ class BackwardQuery(NestedLoopQuery):
             return
         for names, reads in self.solve(self.rule.query.body, {}, context, self._required_values(head_values), ReadLog()):
             row = self._head_row(names, context)
+            # Take the log even if the row is not the wanted one. Otherwise the next binding would get what this head has read.
+            head_reads = context.take_log()
             if row is not None and _has_values(row, head_values):
-                yield QueryMatch(names, reads + context.take_log(), row)
+                yield QueryMatch(names, reads + head_reads, row)
 
     def report_dead_ends(
         self, facts: Mapping[str, RowsAtTick], batch: TickBatch, head_values: Mapping[int, Any], on_dead_end: DeadEndCallback
@@ -444,9 +446,10 @@ class BackwardQuery(NestedLoopQuery):
             except Exception:
                 context.take_log()
                 continue
+            head_reads = context.take_log()  # also for another group, as in `found`
             if all(group[self.plain_columns.index(i)] == value for i, value in group_values.items()):
                 arguments = [values[0] if len(values) == 1 else values for values in argument_tuples]
-                member = _GroupMember(names, reads + context.take_log(), arguments)
+                member = _GroupMember(names, reads + head_reads, arguments)
                 groups.setdefault(() if self.ranking else group, []).append(member)
         for group, members in groups.items():
             if self.ranking:
@@ -461,11 +464,12 @@ class BackwardQuery(NestedLoopQuery):
         for i, aggregate in enumerate(self.aggregates):
             context.aggregated[i] = self._aggregate(aggregate, [member.arguments[i] for member in members], group)
         row = self._head_row(members[0].names, context)
+        head_reads = context.take_log()
         if row is not None and _has_values(row, head_values):
             # List first the binding that supplies the aggregate's value, because it is the most interesting one for the user.
             # For `min`, that is the binding with the minimum.
             decisive = [member for member in members if self._is_decisive(member.arguments, context)]
-            reads = _merge_logs([member.reads for member in (*decisive, *members)]) + context.take_log()
+            reads = _merge_logs([member.reads for member in (*decisive, *members)]) + head_reads
             first = decisive[0] if decisive else members[0]
             decisive_row_count = len(dict.fromkeys(first.reads.rows)) if decisive else 0
             yield QueryMatch(first.names, reads, row, len(members), decisive_row_count)
@@ -500,10 +504,11 @@ class BackwardQuery(NestedLoopQuery):
         for number, member in enumerate(members):
             context.aggregated.update((i, rank[number]) for i, rank in enumerate(ranks))
             row = self._head_row(member.names, context)
+            head_reads = context.take_log()
             if row is None or not _has_values(row, head_values):
                 continue
             earlier_reads = [other.reads for other_number, other in enumerate(members) if ranks_before(other_number, number)]
-            reads = _merge_logs([member.reads, *earlier_reads]) + context.take_log()
+            reads = _merge_logs([member.reads, *earlier_reads]) + head_reads
             yield QueryMatch(member.names, reads, row, 1 + len(earlier_reads))
 
     # -- texts
