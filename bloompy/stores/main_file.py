@@ -487,7 +487,8 @@ class MainFile:
         self._page_bytes = self.number("PRAGMA page_size")
         # In exclusive locking mode, this lock is held until the file is closed or the process ends. So a crash leaves no stale lock.
         execute("BEGIN EXCLUSIVE")
-        execute("COMMIT")
+        # A commit could change a damaged file before we have checked it: SQLite corrects a wrong size in the header when a write begins.
+        execute("ROLLBACK")
 
     def _check_application(self) -> None:
         """Raise StoreError if the file is the database of another application, or has no tables."""
