@@ -141,8 +141,7 @@ class SimNode:
         """
         host = self._running_host()
         host.end("crash", "power loss" if power_loss else "")
-        if down_s is not None:
-            host.sim.agenda.at(host.sim.now + down_s, host.start_again)
+        host.plan_restart_by_hand(down_s)
 
     def restart(self, program: Make | None = None) -> None:
         """Start a new instance with the rows on the disk. If the node is running, it crashes first.

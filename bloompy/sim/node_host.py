@@ -176,6 +176,7 @@ class SimHost:
         self._crash: Any = None  # [down_s, how], once `crash_point` has decided to crash this incarnation
         self.pauses: list[tuple[float, float]] = []
         self.planned_restart: Call | None = None
+        self._restart_by_hand: Call | None = None  # ends the last crash that the test has caused
         self.down_since_s = 0.0
         self._unreported_ticks: list[tuple[TickBatch, Tick]] = []  # the ticks that have run, but whose messages may not leave yet
         self.safe_step = 0
@@ -345,6 +346,14 @@ class SimHost:
             self.disk.wipe()
         if down_s is not None:
             self.plan_restart(float(down_s))
+
+    def plan_restart_by_hand(self, down_s: float | None) -> None:
+        """Schedule the restart after a crash that the test has caused. With None, the node stays down."""
+        # The node may have been restarted before the end of an earlier outage. That outage must not end this one.
+        for restart in (self.planned_restart, self._restart_by_hand):
+            if restart is not None:
+                restart.cancel()
+        self._restart_by_hand = None if down_s is None else self.sim.agenda.at(self.sim.now + down_s, self.start_again)
 
     def plan_restart(self, down_s: float) -> None:
         """Schedule the restart after a random crash or disk error."""

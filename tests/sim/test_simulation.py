@@ -18,7 +18,7 @@ from bloompy.errors import (
     UsageError,
 )
 from bloompy.sim import Faults, Schedule, Simulation
-from bloompy.sim.schedule import decode_token, encode_token
+from bloompy.sim.schedule import Decision, decode_token, encode_token
 from bloompy.testing import random_faults
 from tests.campaigns.seeds import Seeds
 from tests.sim.programs import Beat, Broadcast, Fragile, Journal, Ping, Service
@@ -364,3 +364,21 @@ def test_runs_are_the_same_on_every_python_and_for_every_hash_seed() -> None:
         "ab76c810cc00",
         "47f25abe4160",
     ]
+
+
+@pytest.mark.parametrize("first_crash", ["by hand", "by a schedule"])
+@pytest.mark.parametrize("down_s", [None, 5.0])
+def test_the_end_of_an_earlier_outage_does_not_end_a_crash_by_hand(first_crash: str, down_s: float | None) -> None:
+    crash = Decision("crash", ("a", "tick", 1), [2.0, "crash"])
+    sim = Simulation(schedule=Schedule((crash,) if first_crash == "by a schedule" else ()))
+    node = sim.add(Beat, "a")
+    sim.run(until=0.5)
+    if first_crash == "by hand":
+        node.crash(down_s=2.0)
+    assert not node.up
+    sim.calm()
+    node.crash(down_s=down_s)
+    sim.run(until=5)
+    assert not node.up
+    sim.run(until=6)
+    assert node.up == (down_s is not None)

@@ -54,16 +54,17 @@ class FrameFault(InjectedFault):
         late_frames: the frames that the fault has delayed or duplicated so far.
     """
 
-    def __init__(self, kind: str, selector: FrameSelector, start_s: float, length_s: float) -> None:
+    def __init__(self, kind: str, selector: FrameSelector, start_s: float, length_s: float, shortest_delay_s: float) -> None:
         super().__init__(start_s, length_s)
+        self._shortest_delay_s = shortest_delay_s
         self.kind = kind
         self.selector = selector
         self.late_frames: list[LateFrame] = []
 
     def _shorten(self, length_s: float) -> None:
-        """Let the late frames arrive by the new end of the fault."""
+        """Let the late frames arrive by the new end of the fault. Each still gets at least the test's shortest delay."""
         for late_frame in self.late_frames:
-            late_frame.end_by(self.start_s + length_s)
+            late_frame.end_by(max(self.start_s + length_s, late_frame.start_s + self._shortest_delay_s))
 
 
 class FrameFaults:

@@ -161,6 +161,7 @@ class FaultInjector:
             kind = planned.kind
             destination = receiver if self.random.random() < 0.6 else None
             selector = FrameSelector(source=actor.address, destination=destination, sent_s=now)
-        fault = FrameFault(kind, selector, now, 0.0 if planned.kind == "drop" else length_s)
+        shortest_delay_s, _ = self.sim.faults.delay_s
+        fault = FrameFault(kind, selector, now, 0.0 if planned.kind == "drop" else length_s, shortest_delay_s)
         self.frame_faults.active.append(fault)
         return FaultHit(receiver, fault)

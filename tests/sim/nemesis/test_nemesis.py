@@ -13,6 +13,9 @@ from attrs import evolve
 from bloompy import Bloom, channel, interface, param, periodic, rule, table
 from bloompy.errors import SimulationError, UsageError
 from bloompy.sim import Decision, Faults, Schedule, Simulation
+from bloompy.sim.nemesis.frame_delivery_faults import FrameFault
+from bloompy.sim.nemesis.outages import InjectedFault
+from bloompy.sim.nemesis.targets import FrameSelector
 from bloompy.sim.search.campaign import campaign
 from bloompy.sim.search.running import run_once
 from bloompy.sim.search.shrinking import shrink
@@ -300,3 +303,12 @@ def test_the_summary_says_what_never_happened():
     assert channels == "no message arrived on unused"
     assert kinds == "no run had a partition, pause, late frame or duplicate"
     assert parts == "no crash came in the second or last third of a run."
+
+
+def test_a_frame_keeps_the_shortest_delay_when_its_stall_is_cut_short():
+    late_frame = InjectedFault(start_s=0.995, length_s=1.0)
+    late_frame._shorten = lambda length_s: None
+    stall = FrameFault("delay", FrameSelector(source="a"), 0.0, length_s=2.0, shortest_delay_s=0.01)
+    stall.late_frames.append(late_frame)
+    stall.end_by(1.0)
+    assert late_frame.end_s - late_frame.start_s == pytest.approx(0.01, abs=1e-5)
