@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from bloompy import Bloom, agg, channel, exec_source, interface, module, rule, scratch, table
-from bloompy.errors import UsageError
+from bloompy.errors import Unstratifiable, UsageError
 from bloompy.pictures.dataflow import Dataflow
 from bloompy.pictures.dataflow_graph_types import DataflowEdge, Vertex
 from bloompy.pictures.layered_layout import layout
@@ -140,9 +140,14 @@ def test_without_cycles_arrows_lead_to_the_right():
     assert thread.x == found.nodes["b"].x
 
 
-@pytest.mark.campaign(size=20)
+@pytest.mark.campaign(size=20, regressions=[634418735])
 def test_random_programs_can_be_drawn(seeds):
     for seed in seeds:
-        flow = exec_source(random_source(Random(seed)).text, name="<random>")["P"].dataflow()
+        try:
+            flow = exec_source(random_source(Random(seed)).text, name="<random>")["P"].dataflow()
+        except Unstratifiable:
+            # Rarely, the value of a query uses a name of a recursive outer query. Such a text is not a program.
+            assert not seeds.are_fixed or seed in seeds.regressions
+            continue
         ElementTree.fromstring(flow.svg())
         assert flow.mermaid().count("\n  n") >= len(flow.arrows)

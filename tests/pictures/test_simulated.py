@@ -86,15 +86,17 @@ def test_an_arrow_ends_nearer_to_its_own_tick_than_to_the_one_before() -> None:
     assert [way for way in ways if abs(way.y(way.end) - way.goal[1]) > 14] == []
 
 
-@pytest.mark.campaign(size=3)
+@pytest.mark.campaign(size=3, regressions=[180298394, 180298487])
 def test_a_tick_and_its_arrows_can_be_read_in_the_text(seeds: Seeds) -> None:
     for seed in seeds:
         sim = run(seed)
         drawn = SpaceTime(sim.trace, limit=1_000).text(140)
         assert max(map(display_width, drawn.splitlines())) <= 140
         assert drawn.count("▶") + drawn.count("◀") == sum(one.kind == "deliver" for one in sim.trace.events)
-        for text in {row[1] for one in sim.trace.events if one.kind == "deliver" for row in one.rows["note"]}:
-            assert f"note({text}, " in drawn
+        for (_, text, sender), *others in (event.rows["note"] for event in sim.trace.events if event.kind == "deliver"):
+            # An arrow shows the first row of its frame, and counts the others. A short arrow cuts that label off.
+            label = f"note({text}, {sender})" + (f" +{len(others)}" if others else "")
+            assert label in drawn or any(f"{label[:length]}…" in drawn for length in range(len("note("), len(label)))
 
 
 def test_partitions_by_hand_are_shaded_from_split_to_heal() -> None:
