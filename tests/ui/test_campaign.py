@@ -76,6 +76,13 @@ def test_a_lie_is_found(tmp_path: Path, true: str, false: str) -> None:
     assert judged(tmp_path, lies).count("FALSE") == 1
 
 
+def test_the_loser_of_a_duel_may_have_led_between_two_probes(tmp_path: Path) -> None:
+    """Only a server with a lower ballot can have led just before the winner, and only at the time of the election."""
+    assert judged(tmp_path, [*STORIES, (10.7, 10.7, "namenode1 became the leader", "")])[-1] == "unsure"
+    assert judged(tmp_path, [*STORIES, (15, 15, "namenode1 became the leader", "")])[-1] == "FALSE"
+    assert judged(tmp_path, [*STORIES, (2.8, 2.8, "namenode2 became the leader", "")])[-1] == "FALSE"
+
+
 @pytest.mark.slow
 @pytest.mark.campaign(size=1)
 def test_each_story_of_real_incidents_is_true(tmp_path: Path, seeds: Seeds) -> None:

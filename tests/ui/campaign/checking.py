@@ -201,7 +201,7 @@ class Claims:
     def _elected(self, who: str, at: float) -> bool | None:
         found = [one for one in self.truth.elections if one[0] == who and one[1].has(at, NEAR_S)]
         self.told.update(found)
-        return bool(found) or (None if self.truth.is_unrest(at) else False)
+        return bool(found) or (None if self.truth.may_have_led_unseen(who, at) else False)
 
     @says("WHO became the leader(?: again)?")
     def elected(self, who: str) -> bool | None:
@@ -213,12 +213,12 @@ class Claims:
 
     @says("WHO led before")
     def led_before(self, who: str) -> bool | None:
-        return who in self.truth.leaders(self.at - NEAR_S, NOTICED_S) or (None if self.truth.is_unrest(self.at) else False)
+        return who in self.truth.leaders(self.at - NEAR_S, NOTICED_S) or (None if self.truth.may_have_led_unseen(who, self.at) else False)
 
     @says("WHO ceased to lead")
     def ceased(self, who: str) -> bool | None:
         ceased = any(one["role"] != "leader" and between(one).has(self.at, NEAR_S) for one in self.truth.all("status", who))
-        return ceased or (None if self.truth.is_unrest(self.at) else False)
+        return ceased or (None if self.truth.may_have_led_unseen(who, self.at) else False)
 
     @says("No other server has said that it leads")
     def nobody_follows(self) -> bool | None:

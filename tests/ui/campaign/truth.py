@@ -112,6 +112,15 @@ class Truth:
         before = max((one["ballot"][0] for one in self.all("status") if one["ballot"] and one["at"] < time - 1.0), default=0)
         return bool(rounds) and (max(rounds) > before + 1 or len({str(one["ballot"]) for one in near if one["ballot"][0] > before}) > 1)
 
+    def may_have_led_unseen(self, server: str, time: float) -> bool:
+        """Whether this server may have led at about this time, although no probe saw it.
+
+        Besides in unrest, that happens if two servers begin ballots in the same round. The one with the lower address can lead until the
+        other's request arrives, and then all of them show only the higher ballot.
+        """
+        winners = [status["ballot"][1] for status in self.all("status") if status["role"] == "leader" and between(status).has(time, 1.0)]
+        return self.is_unrest(time) or any(life.address < winner for life in self.lives(server) for winner in winners)
+
     def _shortages(self) -> Iterator[Shortage]:
         lines: list[Line] = []
         for one in [*self.all("health"), {"since": self.end, "at": math.inf, "short": 0, "safe": True}]:
