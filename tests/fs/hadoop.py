@@ -100,7 +100,9 @@ def snakebite(folder: Path, address: str) -> AbstractContextManager[Run]:
     """The commands of snakebite, run by the Python of its own environment."""
     program = Path(shutil.which("snakebite") or lacking("snakebite")).resolve()
     host, _, port = address.partition(":")
-    return _one_process([str(program.with_name("python")), "-uc", _SNAKEBITE], folder, str(program), "--namenode", host, "--port", port)
+    # Python warns of snakebite's source when it first compiles it, and that would be part of the first command's output.
+    python = [str(program.with_name("python")), "-W", "ignore::SyntaxWarning"]
+    return _one_process([*python, "-uc", _SNAKEBITE], folder, str(program), "--namenode", host, "--port", port)
 
 
 def spark_home() -> Path:

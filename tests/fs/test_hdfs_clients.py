@@ -69,8 +69,16 @@ def folder(tmp_path: Path, native: Any) -> Path:
 
 
 def write(native: Any, path: str, data: bytes, **options: Any) -> None:
-    with native.create(path, hdfs_native.WriteOptions(replication=1, **options)) as file:
-        file.write(data)
+    # The real HDFS refuses a block until a DataNode has reported the last but one. Java's client then waits, but hdfs-native gives up.
+    for tries_left in reversed(range(5)):
+        try:
+            with native.create(path, hdfs_native.WriteOptions(replication=1, **options)) as file:
+                file.write(data)
+            return
+        except RuntimeError as error:
+            if not tries_left or "NotReplicatedYetException" not in f"{error} {error.__context__}":
+                raise
+            native.delete(path)
 
 
 # --- commands
