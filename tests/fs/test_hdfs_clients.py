@@ -46,6 +46,10 @@ def address(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
             yield next(iter(ours.namenodes.values())).served.hdfs
     elif hdfs.installed():
         with hdfs.cluster(directory) as real:
+            # A new DataNode is slow to report its first block, and only Java's client is patient with that. Closing a file waits for it.
+            client = hdfs_native.Client(real.address)
+            write(client, "/first", b"block")
+            client.delete("/first")
             yield real.address.removeprefix("hdfs://")
     else:
         hadoop.lacking(f"a Java and {hdfs.VARIABLE}")
