@@ -15,7 +15,10 @@ from bloompy.sim.exploring.view import View, is_true_answer
 Predicate: TypeAlias = Callable[[View], Any]
 """A function that gets the view of a state, and returns whether something is true in this state."""
 
-PropertyKind: TypeAlias = Literal["always", "sometimes", "at_end", "leads_to", "within", "every_step", "every_history"]
+PropertyKind: TypeAlias = Literal["always", "sometimes", "at_end", "leads_to", "eventually_always", "within", "every_step", "every_history"]
+
+LIVENESS_KINDS = ("leads_to", "eventually_always")
+"""The kinds of properties that speak of fair runs. Only a complete search can check them."""
 
 
 @frozen
@@ -28,6 +31,7 @@ class Property:
     - "sometimes": in at least one state.
     - "at_end": in every state after which nothing can happen, except a fault.
     - "leads_to": in every fair run, at some time after `cause` was true.
+    - "eventually_always": in every fair run, in all states from some time on.
     - "every_step": for every step that changes the state. The predicate gets two views: before and after the step.
     - "every_history": for the clients' history in every state. The predicate gets the `History`.
     - "within": nowhere, because this is a limit. The search does not explore beyond a state in which the predicate is false.

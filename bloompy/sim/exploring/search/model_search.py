@@ -30,7 +30,6 @@ from bloompy.sim.exploring.search.random_walks import RandomWalker
 from bloompy.sim.exploring.search.state_packing import FIRST_COUNTER_BITS, PackingOutgrown, StatePacking
 from bloompy.sim.exploring.search.time_stops import require_time_passes
 from bloompy.sim.exploring.search.vacuity import no_end_errors, unchecked_goal_errors
-from bloompy.sim.exploring.semantics.message_delays import DelayedNetwork
 from bloompy.sim.exploring.semantics.state import Failure
 from bloompy.sim.exploring.semantics.state_space import StateSpace
 
@@ -53,6 +52,9 @@ _PLAIN_SLICE_STATES = 1_024
 """The plain loop expands this many states between two looks at the clock."""
 
 _NUMPY_SLICE_STATES = 8_192
+
+_LIMITED_SLICE_STATES = 4
+"""A search with `max_work` expands this many states between two looks at its work."""
 
 
 @frozen
@@ -83,7 +85,12 @@ class Progress:
 
 @frozen(kw_only=True)
 class SearchOptions:
-    """The arguments of `Model.explore`, which explains them."""
+    """The arguments of `Model.explore`, which explains them.
+
+    Attributes:
+        max_work: the search stops when it has done this much work, as `StateSpace.work` counts it. Its walks then get as much again.
+            Only a second search has such a limit.
+    """
 
     reduce: bool = False
     max_states: int | None = None
@@ -91,6 +98,7 @@ class SearchOptions:
     walks: int | None = None
     seed: int = 0
     progress: Callable[[Progress], object] | None = None
+    max_work: float = math.inf
 
 
 def search_model(model: Model, options: SearchOptions) -> ModelSearch:
@@ -196,12 +204,12 @@ class ModelSearch:
         options = self._options
         time_for_walks_s = 0.0 if options.limit_s is None or options.walks == 0 else options.limit_s * _WALKING_SHARE_OF_LIMIT
         expand = search.expand
-        slice_states = _PLAIN_SLICE_STATES
+        slice_states = _PLAIN_SLICE_STATES if options.max_work == math.inf else _LIMITED_SLICE_STATES
         may_use_numpy = self._suits_numpy()
         search.start()
         while not search.is_finished:
             self._report_progress()
-            if self.is_out_of_memory or time.monotonic() > self._deadline - time_for_walks_s:
+            if self.is_out_of_memory or time.monotonic() > self._deadline - time_for_walks_s or self.space.work > options.max_work:
                 return
             if may_use_numpy and len(search.codes) >= NUMPY_FROM_STATES and len(search.codes) - search.expanded >= NUMPY_FROM_STATES // 10:
                 may_use_numpy = False
@@ -221,7 +229,7 @@ class ModelSearch:
 
     def _suits_numpy(self) -> bool:
         """Return whether numpy can speed up this search. It cannot if Python code has to look at nearly every state anyway."""
-        needs_each_state = self.reduction or self._symmetry or self.checker.goals or isinstance(self.space.network, DelayedNetwork)
+        needs_each_state = self.reduction or self._symmetry
         return not needs_each_state
 
     def _report_progress(self) -> None:
@@ -252,7 +260,10 @@ class ModelSearch:
     def _walk_after_limit(self) -> None:
         """Make the walks that follow an incomplete search."""
         walker = self.walker
-        if (walks := self._options.walks) is not None:
+        if self._options.max_work != math.inf:
+            max_work = self.space.work + self._options.max_work
+            self._walk_while(lambda: self.space.work < max_work)
+        elif (walks := self._options.walks) is not None:
             walk_count = walker.walk_count + walks
             self._walk_while(lambda: walker.walk_count < walk_count)
         elif self._options.limit_s is not None and len(self.breadth_first.codes) != self._options.max_states:

@@ -65,6 +65,7 @@ class NodeAutomaton:
         unstarted: the number of the local state before the first start.
         read_by_conditions: the collections that the `when=` conditions of the inputs have read so far.
         fired_rules: the positions in `program.rules` of the rules that have derived a new row so far.
+        tick_count: for how many pairs of a local state and stimuli the ticks have been evaluated so far.
     """
 
     def __init__(self, model: Model, number: int, address_book: AddressBook, network: NetworkModel, timing: Timing | None) -> None:
@@ -84,6 +85,7 @@ class NodeAutomaton:
         self.script = ClientScript(self.address, self.program, operations) if operations else None
         self.read_by_conditions: set[str] = set()
         self.fired_rules: set[int] = set()
+        self.tick_count = 0
         self._messages = address_book.messages
         self._network = network
         self._is_atomic = model.atomic
@@ -257,6 +259,7 @@ class NodeAutomaton:
             if len(stimuli) > 1:
                 outcomes = tuple(outcome for outcome in outcomes if outcome.error is None)
             local.outcomes[stimuli] = outcomes
+            self.tick_count += 1
         return outcomes
 
     def _run_step(self, before: LocalState, stimuli: Stimuli, draw: float) -> TickTransition:

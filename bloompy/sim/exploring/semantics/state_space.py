@@ -26,6 +26,9 @@ from bloompy.sim.exploring.semantics.state import CRASHES, DUPLICATION, LOSS, No
 from bloompy.sim.exploring.semantics.stimuli import Stimuli
 from bloompy.sim.exploring.semantics.timing import timing_of
 
+_WORK_PER_TICK = 20
+"""Evaluating a tick takes about as long as computing this many steps whose ticks are cached."""
+
 
 class StateSpace:
     """Computes the initial states of a model, and the steps from each state.
@@ -79,6 +82,7 @@ class StateSpace:
             self._check_names(f"{prop.name!r} reads", prop.reads or ())
         self.initial_budget = (model.loss, model.duplication, *(crashes.times for crashes in model.crashes))
         self.spent_counters: set[int] = set()
+        self._computed_steps = 0
         clocks = () if self.timing is None else (0,) * self.node_count
         self.before_start = State(
             tuple(automaton.unstarted for automaton in self.automata), self.network.empty, self.initial_budget, clocks
@@ -105,7 +109,12 @@ class StateSpace:
 
     def tick_count(self) -> int:
         """Return how many different ticks have been evaluated so far."""
-        return sum(len(local.outcomes) for automaton in self.automata for local in automaton.local_states)
+        return sum(automaton.tick_count for automaton in self.automata)
+
+    @property
+    def work(self) -> int:
+        """A measure of the time that computing steps has taken so far. Unlike a time, it is the same on every machine."""
+        return self._computed_steps + _WORK_PER_TICK * self.tick_count()
 
     # -- initial states and runs
 
@@ -141,11 +150,13 @@ class StateSpace:
 
     def steps_of(self, state: State, actor: int) -> list[Step]:
         """Return the steps of one actor from a state, including the steps that change nothing."""
+        self._computed_steps += 1
         if actor == self.node_count:
             return list(self._time_steps(state))
         automaton = self.automata[actor]
         local = automaton.local_states[state.locals[actor]]
         steps = self._steps_while_up(state, automaton, local) if local.up else self._steps_while_down(state, actor, local)
+        self._computed_steps += len(steps)
         if automaton.script is not None:
             return [(action, after and self._with_history(automaton, local, after)) for action, after in steps]
         return steps
