@@ -164,6 +164,16 @@ class StatePacking:
         net = self.nets[code & self.net_mask]
         return State(local_numbers, net, self._budget.read(code), self._clocks.read(code), self._history.read(code))
 
+    def part_masks(self) -> dict[tuple[str, Any], int]:
+        """Return the bits so far of each part of a state: ("node", its number), ("slot", the slot), and ("clocks", None).
+
+        The remaining bits hold the fault budget and the history. To read a part, unpack `code & mask`.
+        """
+        masks: dict[tuple[str, Any], int] = {("node", node): mask for node, mask in enumerate(self._local_masks)}
+        masks |= {("slot", slot): field.mask for slot, field in self._slot_fields.items()}
+        masks["clocks", None] = self._clocks.mask
+        return masks
+
     # -- handing out bits
 
     def _allocate(self, width: int, owners: Iterable[int]) -> int:
