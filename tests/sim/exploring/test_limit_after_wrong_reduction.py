@@ -12,9 +12,9 @@ from tests.sim.programs import Broadcast
 def test_the_second_search_gets_only_the_remaining_time(monkeypatch):
     clock = SimpleNamespace(monotonic=time.monotonic)
 
-    def is_wrong_after_an_hour(reduction):
+    def is_wrong_after_an_hour(reduction, read_sets):
         clock.monotonic = lambda: time.monotonic() + 3_600
-        return frozenset({0})
+        return frozenset({(0, "put")})
 
     model = Model()
     for address in "abcd":
@@ -22,5 +22,5 @@ def test_the_second_search_gets_only_the_remaining_time(monkeypatch):
     model.input("a", "put", ("hello",))
     monkeypatch.setattr(model_search, "time", clock)
     assert model.explore(reduce=True, limit_s=1_800, walks=0, progress=False).complete
-    monkeypatch.setattr(PartialOrderReduction, "wrongly_reduced_nodes", is_wrong_after_an_hour)
+    monkeypatch.setattr(PartialOrderReduction, "wrongly_reduced", is_wrong_after_an_hour)
     assert not model.explore(reduce=True, limit_s=1_800, walks=0, progress=False).complete

@@ -9,116 +9,120 @@ Two more conditions keep the verdicts on `always` and `sometimes` the same:
 - No property can see the effect of the step.
 - The step leads to a new state, so the other steps are not postponed forever. This is the cycle condition for breadth-first
   search (Bošnački and Holzmann, 2005).
+
+The rules alone do not show everything. So the search assumes the best, and `order_evidence.py` then looks at the ticks that it has met.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
-from itertools import chain
+from collections.abc import Iterable
+from typing import Any, NamedTuple
 
-from bloompy.analysis.dependencies import references
+from bloompy.analysis.dependencies import reads_tick, references
 from bloompy.ir.nodes import Program
+from bloompy.sim.exploring.checks.state_reader import ReadSet
 from bloompy.sim.exploring.model import Model
-from bloompy.sim.exploring.reductions.commutativity import commuting_collections
-from bloompy.sim.exploring.semantics.local_state import LocalState
+from bloompy.sim.exploring.reductions.commutativity import ArrivalEffect, commuting_collections
+from bloompy.sim.exploring.reductions.order_evidence import OrderEvidence, Source
 from bloompy.sim.exploring.semantics.node_automaton import NodeAutomaton
 from bloompy.sim.exploring.semantics.state import DUPLICATION, LOSS, State
 from bloompy.sim.exploring.semantics.state_space import StateSpace
-from bloompy.sim.exploring.semantics.stimuli import ExternalInput, Stimuli
+from bloompy.sim.exploring.semantics.stimuli import ExternalInput, Stimuli, TimerFiring
+
+
+class Delivery(NamedTuple):
+    """A message or input that can arrive now, and whose order cannot matter.
+
+    Attributes:
+        source: the node, and the collection in which the row arrives.
+        token: identifies the message in the network model. It is None for an input.
+        stimuli: the number of the message or input.
+    """
+
+    source: Source
+    token: Any
+    stimuli: Stimuli
 
 
 class PartialOrderReduction:
-    """Chooses a single step to take from a state, where this is safe.
+    """Finds the steps of which a single one is enough to take from a state.
 
-    Call `single_successor` during the search. Afterwards, call `wrongly_reduced_nodes`: if it returns a node, the search must be repeated.
+    The search adds the source of each such step that it takes to `used`. If `wrongly_reduced` then returns any, it must begin again.
 
     Args:
         space: the state space that is explored.
-        unreduced_nodes: the numbers of the nodes at which no order may be skipped.
+        unreduced: the channels and inputs whose orders may not be skipped.
+
+    Attributes:
+        nodes: the numbers of the nodes at which orders can be skipped.
+        used: the channels and inputs whose orders the search has skipped so far.
     """
 
-    def __init__(self, space: StateSpace, unreduced_nodes: frozenset[int] = frozenset()) -> None:
+    def __init__(self, space: StateSpace, unreduced: frozenset[Source] = frozenset()) -> None:
         self.space = space
-        # For each node number, the channels and inputs whose order cannot matter, each with the collections that it can change.
-        self._reducible = {
-            automaton.number: collections
+        self._effects = {
+            (automaton.number, name): effect
             for automaton in space.automata
-            if automaton.number not in unreduced_nodes and (collections := reducible_collections(automaton, space.model))
+            for name, effect in reducible_collections(automaton, space.model).items()
         }
-        # The nodes at which `single_successor` has chosen a step so far.
-        self._reduced_nodes: set[int] = set()
+        self._reducible = self._effects.keys() - unreduced
+        self.nodes = sorted({node for node, _ in self._reducible})
+        self.used: set[Source] = set()
 
-    def single_successor(self, state: State, is_new: Callable[[State], bool]) -> State | None:
-        """Choose a single step that is enough to take from a state, and return the state after it. Return None if all steps are needed.
-
-        `is_new` returns True for a state that the search has not found yet.
-        """
+    def deliveries(self, state: State, node: int) -> list[Delivery]:
+        """Return the inputs and messages that can arrive at a node, and commute with everything else. This evaluates no tick."""
         space = self.space
-        net = state.net
-        budget = state.budget
+        automaton = space.automata[node]
+        local = space.local(state, node)
         # An immediate delivery would skip the runs in which this message is lost or duplicated.
-        if budget[LOSS] or budget[DUPLICATION]:
-            return None
-        for node, reducible in self._reducible.items():
-            automaton = space.automata[node]
-            local = space.local(state, node)
-            if not local.up or local.busy or space.may_crash(node, budget):
-                continue
-            # `token` identifies a message in the network model. It is None for an input.
-            for token, stimuli in chain(self._reducible_inputs(automaton, local, reducible), space.network.arrivals(net, node)):
-                if token is not None and space.messages[stimuli[0]].channel not in reducible:
-                    continue
-                outcomes = automaton.outcomes(local, stimuli)
-                if len(outcomes) == 1 and outcomes[0].error is None:
-                    outcome = outcomes[0]
-                    net_after = net if token is None else space.network.deliver(net, token)
-                    net_after = space.network.add(net_after, outcome.sent)
-                    after = state.with_node(node, outcome.local, net_after)
-                    if is_new(after):
-                        self._reduced_nodes.add(node)
-                        return after
-        return None
-
-    @staticmethod
-    def _reducible_inputs(automaton: NodeAutomaton, local: LocalState, reducible: Collection[str]) -> list[tuple[None, Stimuli]]:
-        """Return the enabled inputs that fill a reducible collection and have no `when=`.
-
-        Each is a pair (None, stimuli), in the form of `NetworkModel.arrivals`.
-        """
-        inputs: list[tuple[None, Stimuli]] = []
+        if state.budget[LOSS] or state.budget[DUPLICATION] or not local.up or local.busy or space.may_crash(node, state.budget):
+            return []
+        deliveries = []
         for stimuli in automaton.enabled_inputs(local):
             stimulus = automaton.inputs[-1 - stimuli[0]]  # Inputs and timers have the numbers -1, -2 and so on.
-            if isinstance(stimulus, ExternalInput) and stimulus.when is None and stimulus.collection in reducible:
-                inputs.append((None, stimuli))
-        return inputs
+            if isinstance(stimulus, ExternalInput) and stimulus.when is None:
+                deliveries.append(Delivery((node, stimulus.collection), None, stimuli))
+        for token, stimuli in space.network.arrivals(state.net, node):
+            deliveries.append(Delivery((node, space.messages[stimuli[0]].channel), token, stimuli))
+        return [delivery for delivery in deliveries if delivery.source in self._reducible]
 
-    def wrongly_reduced_nodes(self) -> frozenset[int]:
-        """Return the nodes at which orders were skipped, although the search then showed that the order can matter there."""
-        return frozenset(node for node in self._reduced_nodes if self._order_matters(self.space.automata[node]))
+    def state_after(self, state: State, delivery: Delivery) -> State | None:
+        """Return the state after a delivery. Return None if its tick raises an error, or depends on chance."""
+        space = self.space
+        node, _ = delivery.source
+        outcomes = space.automata[node].outcomes(space.local(state, node), delivery.stimuli)
+        if len(outcomes) != 1 or outcomes[0].error is not None:
+            return None
+        net = state.net if delivery.token is None else space.network.deliver(state.net, delivery.token)
+        return state.with_node(node, outcomes[0].local, space.network.add(net, outcomes[0].sent))
 
-    def _order_matters(self, automaton: NodeAutomaton) -> bool:
-        """Return whether the search has found that order matters at a node. The static analysis of the rules cannot detect these cases."""
-        # A node processes a message to itself in the same tick as the next message that arrives.
-        if not self.space.model.atomic and any(local.inbox for local in automaton.local_states):
-            return True
-        # A message that arrives early can make the `when=` of an input false before this input has happened.
-        return any(affected & automaton.read_by_conditions for affected in self._reducible[automaton.number].values())
+    def wrongly_reduced(self, read_sets: Iterable[ReadSet]) -> frozenset[Source]:
+        """Return the channels and inputs whose order can matter, as the search has shown so far. `read_sets` is what properties have read.
+
+        Return none if the search has not skipped an order of any of them.
+        """
+        if not self.used:
+            return frozenset()
+        wrong = OrderEvidence(self.space, self._effects, ReadSet.union(read_sets)).ordered_sources()
+        return wrong if wrong & self.used else frozenset()
 
 
-def reducible_collections(automaton: NodeAutomaton, model: Model) -> dict[str, frozenset[str]]:
-    """Return the channels and inputs of a node whose order of arrival the search may ignore.
+def reducible_collections(automaton: NodeAutomaton, model: Model) -> dict[str, ArrivalEffect]:
+    """Return the channels and inputs of a node whose order of arrival the search may ignore, each with its effect.
 
     Their rows commute with all other events of the node, and change nothing that a property reads.
-
-    Returns:
-        for the name of each such channel or input, the collections that its rows can change.
     """
     program = automaton.program
     checked = checked_collections(model, program)
     if checked is None or model.batch > 1 or automaton.program_states.has_extra_state:
         return {}
-    commuting = commuting_collections(program, automaton.staged, model.atomic)
-    return {name: affected for name, affected in commuting.items() if not checked & (affected | {name})}
+    varying = {"rand"} if len(set(model.draws)) > 1 else set()
+    timers = [stimulus for stimulus in automaton.inputs if isinstance(stimulus, TimerFiring)]
+    if timers and all(timer.times is not None for timer in timers):
+        varying.add("now")
+    joined = _joined_by_invariants(program)
+    commuting = commuting_collections(program, automaton.staged, model.atomic, varying)
+    return {name: effect for name, effect in commuting.items() if not (checked & {name, *effect.affects} or joined & effect.arrives_in)}
 
 
 def checked_collections(model: Model, program: Program) -> frozenset[str] | None:
@@ -134,4 +138,13 @@ def checked_collections(model: Model, program: Program) -> frozenset[str] | None
         names |= {collection.name for collection in cluster.collections}
     invariants = [rule for rule in program.rules if rule.kind == "invariant"]
     names |= {reference.collection for rule in invariants for reference in references(rule, program.schemas)}
+    return frozenset(names)
+
+
+def _joined_by_invariants(program: Program) -> frozenset[str]:
+    """Return the collections that an invariant reads together with something else. A row of one tick may break it only at some times."""
+    names: set[str] = set()
+    for rule in program.rules:
+        if rule.kind == "invariant" and (len(reads := references(rule, program.schemas)) > 1 or reads_tick(rule)):
+            names |= {reference.collection for reference in reads}
     return frozenset(names)

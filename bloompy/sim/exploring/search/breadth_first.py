@@ -12,14 +12,18 @@ import sys
 from array import array
 from collections import Counter
 from collections.abc import Sequence
-from typing import Protocol, overload
+from typing import TYPE_CHECKING, Protocol, overload
 
 from bloompy.sim.exploring.checks.property_checker import PropertyChecker, Violation, failure_by_error
 from bloompy.sim.exploring.reductions.partial_order_reduction import PartialOrderReduction
 from bloompy.sim.exploring.reductions.symmetry import Symmetry
 from bloompy.sim.exploring.search.move_tables import MoveTables
+from bloompy.sim.exploring.search.single_steps import SingleSteps
 from bloompy.sim.exploring.search.state_packing import OBSERVED, SPECIAL, PackingOutgrown, StatePacking
 from bloompy.sim.exploring.semantics.state import Failure, Run, State
+
+if TYPE_CHECKING:
+    from bloompy.sim.exploring.search.numpy_search import NumpySearch
 
 NO_PARENT = -1
 """The parent of an initial state."""
@@ -54,6 +58,7 @@ class BreadthFirstSearch:
 
     Attributes:
         tables: the cached moves.
+        single_steps: the moves that partial-order reduction may choose, or None if there are none.
         codes: the code of each state. The states that are not expanded yet are at the end, and form the queue.
         parents: for each state, the index of the state from which it was discovered.
         known: every code that a step has led to. With `symmetry`, this includes the codes of states that were skipped.
@@ -64,6 +69,7 @@ class BreadthFirstSearch:
         outside: the indexes of the states outside a limit of `within`. The search does not look for their successors.
         outside_counts: the number of such states, by the name of the limit.
         failure: the failure that has stopped the search, or None.
+        numpy_search: the loop that has taken over, or None if the search is still in plain Python.
     """
 
     def __init__(
@@ -76,7 +82,7 @@ class BreadthFirstSearch:
     ) -> None:
         self.packing = packing
         self.checker = checker
-        self.reduction = reduction
+        self.single_steps = SingleSteps(packing, reduction) if reduction is not None and reduction.nodes else None
         self.symmetry = symmetry
         self.max_states = sys.maxsize if max_states is None else max_states
         self.tables = MoveTables(packing)
@@ -90,6 +96,7 @@ class BreadthFirstSearch:
         self.outside = array("i")
         self.outside_counts: Counter[str] = Counter()
         self.failure: Failure | None = None
+        self.numpy_search: NumpySearch | None = None
         self._canonical_forms: set[object] = set()
         # The keys of these three caches are codes without their unobserved bits.
         self._checked_states: set[int] = set()
@@ -122,7 +129,7 @@ class BreadthFirstSearch:
         # `_discover` handles each new state from this count on. With symmetry, it must see all of them.
         careful_from = self.max_states if self.symmetry is None else 0
         checker = self.checker
-        is_plain = not checker.has_limits and self.reduction is None
+        is_plain = not checker.has_limits and self.single_steps is None
         for index in range(self.expanded, end):
             if index == len(codes):
                 return
@@ -179,19 +186,25 @@ class BreadthFirstSearch:
 
     def _takes_single_step(self, index: int) -> bool:
         """Take the one step that partial-order reduction chooses from a state. Return False if all steps are needed."""
-        if self.reduction is None:
+        if self.single_steps is None:
             return False
-        successor = self.reduction.single_successor(self.packing.unpack(self.codes[index]), self._is_new)
-        if successor is None:
-            return False
-        self.transitions += 1
-        self._discover(self.packing.pack(successor), index)
-        return True
+        code = self.codes[index]
+        if self.single_steps.is_eager:
+            self.tables.step_count(code)  # This evaluates all steps.
+        for successor, source in self.single_steps.successors_of(code):
+            if self._is_new(successor):
+                self.single_steps.take(source)
+                self.transitions += 1
+                self._discover(successor, index)
+                return True
+        return False
 
-    def _is_new(self, state: State) -> bool:
-        if self.symmetry is None:
-            return self.packing.pack(state) not in self.known
-        return self.symmetry.canonical_form(state) not in self._canonical_forms
+    def _is_new(self, code: int) -> bool:
+        if code in self.known:
+            return False
+        if self.symmetry is None or code & self.packing.alarm_bits:
+            return True
+        return self.symmetry.canonical_form(self.packing.unpack(code)) not in self._canonical_forms
 
     def _is_outside(self, index: int) -> bool:
         """Return whether a state is outside a limit of `within`, and record it if so."""

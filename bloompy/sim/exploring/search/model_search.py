@@ -22,6 +22,7 @@ from bloompy.errors import NothingChecked, UsageError
 from bloompy.sim.exploring.checks.property_checker import PropertyChecker
 from bloompy.sim.exploring.checks.state_reader import ReadSet
 from bloompy.sim.exploring.model import Model
+from bloompy.sim.exploring.reductions.order_evidence import Source
 from bloompy.sim.exploring.reductions.partial_order_reduction import PartialOrderReduction
 from bloompy.sim.exploring.reductions.symmetry import Symmetry
 from bloompy.sim.exploring.search.breadth_first import BreadthFirstSearch, SearchStopped
@@ -41,6 +42,9 @@ NUMPY_FROM_STATES = 20_000
 
 FIRST_WALKS_AT = 10_000
 """The search first pauses for walks when it has expanded this many states. It pauses again whenever that number has doubled."""
+
+_FIRST_REVIEW_AT = 128
+"""A reduced search first asks whether it is right when it has expanded this many states, and again whenever that number has doubled."""
 
 MIN_STEPS_AT_LIMIT = 500
 """A search that reaches a limit has walked at least this many steps when it ends."""
@@ -110,22 +114,20 @@ def search_model(model: Model, options: SearchOptions) -> ModelSearch:
     if not model.members:
         raise UsageError("a model without nodes has no states", hint="model.add(Program, address)")
     started_at = time.monotonic()
-    # Only the search itself may reveal that it was wrong to skip message orders at some node. We then search again, without reduction at
-    # that node.
-    unreduced_nodes: frozenset[int] = frozenset()
+    # Only the search itself may reveal that it was wrong to skip the orders of some messages. We then search again, and keep these orders.
+    unreduced: frozenset[Source] = frozenset()
     with gc_slowed():
         while True:
-            search = ModelSearch(model, options, unreduced_nodes, started_at)
+            search = ModelSearch(model, options, unreduced, started_at)
             try:
                 search.run()
             except KeyboardInterrupt as interrupt:
                 if hasattr(search, "breadth_first"):
                     interrupt.add_note(f"The search had found no failure in {search.progress()}.")
                 raise
-            wrongly_reduced = frozenset() if search.reduction is None else search.reduction.wrongly_reduced_nodes()
-            if wrongly_reduced <= unreduced_nodes:
+            if search.wrongly_reduced <= unreduced:
                 return search
-            unreduced_nodes |= wrongly_reduced
+            unreduced |= search.wrongly_reduced
 
 
 class ModelSearch:
@@ -134,7 +136,7 @@ class ModelSearch:
     Args:
         model: the model.
         options: the limits and options of the search.
-        unreduced_nodes: the numbers of the nodes at which partial-order reduction may skip no order.
+        unreduced: the channels and inputs for which partial-order reduction may skip no order.
         started_at: the value of `time.monotonic()` from which `limit_s` counts.
 
     Attributes:
@@ -147,25 +149,28 @@ class ModelSearch:
         complete: whether the breadth-first search has visited all states.
         is_out_of_memory: whether the search has stopped because it had taken half of the machine's memory.
         unchecked: an error for each property that had nothing to check.
+        wrongly_reduced: the channels and inputs whose orders the search should not have skipped. If there are any, its result is void.
     """
 
     breadth_first: BreadthFirstSearch
 
-    def __init__(self, model: Model, options: SearchOptions, unreduced_nodes: frozenset[int], started_at: float) -> None:
+    def __init__(self, model: Model, options: SearchOptions, unreduced: frozenset[Source], started_at: float) -> None:
         self.space = space = StateSpace(model)
         self.checker = checker = PropertyChecker(space)
         # The reduction keeps the reachable local states and the final states. It does not keep runs, steps, or orders in time.
         has_clients = any(automaton.script is not None for automaton in space.automata)
         can_reduce = not (checker.goals or checker.has_step_properties or has_clients or space.timing is not None)
-        self.reduction = PartialOrderReduction(space, unreduced_nodes) if options.reduce and can_reduce else None
+        self.reduction = PartialOrderReduction(space, unreduced) if options.reduce and can_reduce else None
         self._symmetry = Symmetry(space) if model.groups else None
         if self._symmetry is not None and checker.goals:
-            raise UsageError("`eventually` and `leads_to` do not work with interchangeable nodes", hint="check them in a separate model")
+            message = "`eventually` and `leads_to` do not work with interchangeable nodes, and neither does `eventually_always`"
+            raise UsageError(message, hint="check them in a separate model")
         self.walker = RandomWalker(space, checker, options.seed)
         self.failure: Failure | None = None
         self.complete = False
         self.is_out_of_memory = False
         self.unchecked: list[NothingChecked] = []
+        self.wrongly_reduced: frozenset[Source] = frozenset()
         self._options = options
         self._started_at = started_at
         self._reported_at = time.monotonic()
@@ -190,6 +195,12 @@ class ModelSearch:
             except SearchStopped:
                 self.failure = self.breadth_first.failure
             break
+        single_steps = self.breadth_first.single_steps
+        # numpy evaluates some ticks beyond a failure or a limit, which must not change the result. Neither of the two claims a proof.
+        if single_steps is not None and (self.complete or not single_steps.is_eager):
+            self._review_reduction()
+        if self.wrongly_reduced:
+            return
         if len(self.breadth_first.outside) == len(self.breadth_first.codes) > 0:
             names = " and ".join(map(repr, self.breadth_first.outside_counts))
             raise UsageError(f"the first state is already outside {names}", hint="return True for states to explore, also for the first")
@@ -206,6 +217,7 @@ class ModelSearch:
         expand = search.expand
         slice_states = _PLAIN_SLICE_STATES if options.max_work == math.inf else _LIMITED_SLICE_STATES
         may_use_numpy = self._suits_numpy()
+        next_review_at = math.inf if search.single_steps is None else _FIRST_REVIEW_AT
         search.start()
         while not search.is_finished:
             self._report_progress()
@@ -218,18 +230,28 @@ class ModelSearch:
 
                     expand = NumpySearch(search).expand
                     slice_states = _NUMPY_SLICE_STATES
+            if search.expanded == next_review_at:
+                next_review_at *= 2
+                self._review_reduction()
+                if self.wrongly_reduced:
+                    return
             if search.expanded == self._next_walks_at:
                 self._next_walks_at *= 2
                 self._paused_walk_steps = self._fair_walk_steps()
                 self._walk_while(lambda: self.walker.step_count < self._paused_walk_steps)
                 if self.failure is not None:
                     return
-            expand(int(min(search.expanded + slice_states, self._next_walks_at)))
+            expand(int(min(search.expanded + slice_states, self._next_walks_at, next_review_at)))
         self.complete = True
+
+    def _review_reduction(self) -> None:
+        """Look for signs that an order matters which partial-order reduction has skipped."""
+        assert self.reduction is not None
+        self.wrongly_reduced = self.reduction.wrongly_reduced(self.checker.read_sets())
 
     def _suits_numpy(self) -> bool:
         """Return whether numpy can speed up this search. It cannot if Python code has to look at nearly every state anyway."""
-        needs_each_state = self.reduction or self._symmetry
+        needs_each_state = self.breadth_first.single_steps or self._symmetry
         return not needs_each_state
 
     def _report_progress(self) -> None:

@@ -59,40 +59,46 @@ class _StoredCodes:
 
 
 class NumpySearch:
-    """Takes over a search that has neither symmetry nor partial-order reduction. From then on, call `expand` of this class."""
+    """Takes over a search that has neither symmetry nor partial-order reduction. From then on, call `expand` of this class.
+
+    Attributes:
+        moves: the moves of all actors, in arrays.
+        states: the codes of all states. The number of a code in this table is the state's index plus 1.
+    """
 
     def __init__(self, search: BreadthFirstSearch) -> None:
         self._search = search
-        self._moves = NumpyMoves(search.tables)
-        self._states = CodeTable(1, _FIRST_CAPACITY)
+        self.moves = NumpyMoves(search.tables)
+        self.states = CodeTable(1, _FIRST_CAPACITY)
         # These two tables hold codes without their unobserved bits. A step is two codes, with their words interleaved.
         self._checked_states = CodeTable(1)
         self._checked_steps = CodeTable(2)
         self._word_count = 0
         self._widen()
-        self._states.add(to_words([search.codes[index] for index in range(len(search.codes))], self._word_count))
-        search.codes = _StoredCodes(self._states)
+        self.states.add(to_words([search.codes[index] for index in range(len(search.codes))], self._word_count))
+        search.codes = _StoredCodes(self.states)
         search.parents = self._parents = ParentList(search.parents)
         search.known = set()
+        search.numpy_search = self
 
     def _widen(self) -> None:
         """Give all arrays as many words as the packing needs now."""
         self._word_count = -(-self._search.packing.bit_count // WORD_BITS)
-        self._moves.widen(self._word_count)
-        self._states.widen(self._word_count)
+        self.moves.widen(self._word_count)
+        self.states.widen(self._word_count)
         self._checked_states.widen(self._word_count)
         self._checked_steps.widen(2 * self._word_count)
 
     def expand(self, end: int) -> None:
         """Expand states in the order of their indexes, until `end` states are expanded or none is left."""
         search = self._search
-        while search.expanded < min(end, len(self._states)):
-            self._expand_chunk(search.expanded, min(end, len(self._states), search.expanded + CHUNK_STATES))
+        while search.expanded < min(end, len(self.states)):
+            self._expand_chunk(search.expanded, min(end, len(self.states), search.expanded + CHUNK_STATES))
 
     def _expand_chunk(self, begin: int, end: int) -> None:
         """Expand the states with the indexes from `begin` to `end - 1`. If the codes get longer meanwhile, only widen the arrays."""
         search = self._search
-        states = [array[begin + 1 : end + 1].copy() for array in self._states.words]
+        states = [array[begin + 1 : end + 1].copy() for array in self.states.words]
         indexes = np.arange(begin, end)
         outside_counts: dict[str, int] = {}
         outside = indexes[:0]
@@ -101,7 +107,7 @@ class NumpySearch:
             outside = indexes[is_outside]
             indexes = indexes[~is_outside]
             states = [array[~is_outside] for array in states]
-        expansion = self._moves.expand(states)
+        expansion = self.moves.expand(states)
         if expansion is None:
             self._widen()
             return
@@ -109,7 +115,7 @@ class NumpySearch:
         origins = expansion.origins
         # Neighbouring states share many successors. Removing the repeats is cheaper than looking them up in the large table.
         distinct = first_occurrences(successors)
-        numbers = self._states.find(select(successors, distinct))
+        numbers = self.states.find(select(successors, distinct))
         new_positions = distinct.take(np.flatnonzero(numbers == MISSING))
         new_states = select(successors, new_positions)
         parents = indexes.take(origins.take(new_positions))
@@ -117,7 +123,7 @@ class NumpySearch:
 
         try:
             is_uneventful = (
-                len(self._states) + len(new_positions) <= search.max_states
+                len(self.states) + len(new_positions) <= search.max_states
                 and not any(array.any() for array in masked(new_states, search.packing.alarm_bits))
                 and self._final_states_pass(final)
                 and self._steps_pass(states, successors, origins)
@@ -129,10 +135,10 @@ class NumpySearch:
             is_uneventful = False
         if not is_uneventful:
             # The plain loop only needs to know which successors of this chunk are old. A state can be its own successor.
-            search.known = {*to_codes(states), *to_codes(select(self._states.words, np.unique(numbers[numbers != MISSING])))}
+            search.known = {*to_codes(states), *to_codes(select(self.states.words, np.unique(numbers[numbers != MISSING])))}
             search.expand(end)
             raise AssertionError("the plain loop did not stop in the chunk that it was handed")
-        self._states.add(new_states)
+        self.states.add(new_states)
         self._parents.extend(parents)
         search.final.frombytes(final.astype(np.intc).tobytes())
         search.outside.frombytes(outside.astype(np.intc).tobytes())
