@@ -14,6 +14,7 @@ from bloompy.sim.exploring.checks.state_reader import StateReader
 from bloompy.sim.exploring.checks.unmodeled_features import unmodeled_features
 from bloompy.sim.exploring.counterexample import Counterexample, build_counterexample
 from bloompy.sim.exploring.model import Model
+from bloompy.sim.exploring.properties import LIVENESS_KINDS
 from bloompy.sim.exploring.search.vacuity import checks_only_errors
 from bloompy.sim.exploring.semantics.state import Failure, Run, State
 from bloompy.sim.exploring.semantics.state_space import StateSpace
@@ -140,7 +141,7 @@ class Exploration:
             yield f"proved for all runs of up to {counted(self.proved_depth, 'step')}"
         if self.walks:
             yield f"only tried beyond that, in {counted(self.walks, 'random walk')} of up to {counted(self.longest_walk, 'step')}"
-        if goals := [prop.title for prop in self.model.properties if prop.kind == "leads_to"]:
+        if goals := [prop.title for prop in self.model.properties if prop.kind in LIVENESS_KINDS]:
             yield f"nothing proved about {', '.join(goals)}"
 
     def _describe_limits(self) -> Iterator[str]:

@@ -16,7 +16,7 @@ from bloompy.sim.exploring.checks.goals import Goal
 from bloompy.sim.exploring.checks.history_checker import HistoryChecker
 from bloompy.sim.exploring.checks.state_reader import CachedPredicate, ReadSet
 from bloompy.sim.exploring.checks.unmodeled_features import stopped_timers
-from bloompy.sim.exploring.properties import Property, PropertyKind
+from bloompy.sim.exploring.properties import LIVENESS_KINDS, Property, PropertyKind
 from bloompy.sim.exploring.semantics.message_numbering import Undeliverable
 from bloompy.sim.exploring.semantics.node_automaton import NodeAutomaton
 from bloompy.sim.exploring.semantics.state import Failure, Run, State
@@ -47,7 +47,7 @@ class PropertyChecker:
 
     Attributes:
         at_end: the properties that must be true in final states.
-        goals: the `eventually` and `leads_to` properties. They need the graph of all states, so `liveness.py` checks them.
+        goals: each `eventually`, `leads_to` and `eventually_always`. They need the graph of all states, so `liveness.py` checks them.
         has_limits: whether the model has a `within`.
         has_step_properties: whether the model has an `every_step`.
         histories: checks the `every_history` properties.
@@ -70,7 +70,7 @@ class PropertyChecker:
         self._limits = cached("within")
         self._every_step = cached("every_step")
         self.at_end = of_kind("at_end")
-        self.goals = [Goal(space, prop) for prop in of_kind("leads_to")]
+        self.goals = [Goal(space, prop) for prop in model.properties if prop.kind in LIVENESS_KINDS]
         self.has_limits = bool(self._limits)
         self.has_step_properties = bool(self._every_step)
         self.histories = HistoryChecker(space, of_kind("every_history"))

@@ -8,15 +8,14 @@ from contextlib import suppress
 from bloompy.base.human_readable_text import counted
 from bloompy.errors import UsageError
 from bloompy.sim.exploring.checks.checked_run import CheckedRun
-from bloompy.sim.exploring.checks.fairness import allows_fair_loop
+from bloompy.sim.exploring.checks.fairness import Fairness
 from bloompy.sim.exploring.checks.property_checker import PropertyChecker, failure_by_error
-from bloompy.sim.exploring.checks.unmodeled_features import stopped_timers
 from bloompy.sim.exploring.counterexample import build_counterexample, describe_action
 from bloompy.sim.exploring.model import Model
 from bloompy.sim.exploring.reports.replay_result import ModelReplay
 from bloompy.sim.exploring.reports.replay_token import RecordedRun, RecordedStep
 from bloompy.sim.exploring.search.time_probes import with_real_timers
-from bloompy.sim.exploring.semantics.state import Failure, Run, Step
+from bloompy.sim.exploring.semantics.state import Failure, Run, State, Step
 from bloompy.sim.exploring.semantics.state_space import StateSpace
 
 
@@ -97,13 +96,23 @@ def _impossible_step_text(space: StateSpace, number: int, step_count: int, step:
 
 
 def _endless_wait(space: StateSpace, checker: PropertyChecker, run: Run, loop: int) -> Failure | None:
-    """Return the failure of a goal whose effect never comes, if the run can fairly repeat its steps after the first `loop` ones."""
+    """Return the failure of a goal without a deadline, if the run can fairly repeat its steps after the first `loop` ones."""
     states = run.states
-    if states[loop] != states[-1] or not allows_fair_loop(space, states[loop:], space.successors):
+    if states[loop] != states[-1]:
         return None
     for goal in checker.goals:
-        unmet_from = max((index + 1 for index, state in enumerate(states) if goal.is_effect(state)), default=0)
-        has_cause = any(goal.is_cause(states[index], is_initial=index == 0) for index in range(unmet_from, len(states)))
-        if goal.max_wait is None and unmet_from <= loop and has_cause:
-            return Failure(f"{goal.prop.name}: it may never happen", run, goal.prop, loop, tuple(stopped_timers(space, states[-1])))
+        if goal.max_wait is not None:
+            continue
+        is_met = [goal.is_effect(state) for state in states]
+        if goal.must_last:
+            is_violated = not all(is_met[loop:])
+        else:
+            unmet_from = max((index + 1 for index in range(len(states)) if is_met[index]), default=0)
+            has_cause = any(goal.is_cause(states[index], is_initial=index == 0) for index in range(unmet_from, len(states)))
+            is_violated = unmet_from <= loop and has_cause
+        fairness = Fairness[State](space, lambda state: state, space.successors, goal.sees_messages)
+        if is_violated and fairness.allows_loop(dict.fromkeys(states[loop:])):
+            # A report explains the last state. In a changed model, the effect may be false only at another place of the loop.
+            unmet_at = is_met.index(False, loop)
+            return goal.never(run.then(*run.steps[loop:unmet_at]), unmet_at)
     return None

@@ -51,7 +51,10 @@ class Witnesses:
 
 
 def predicate_witnesses(space: StateSpace, prop: Property, run: Run) -> Witnesses:
-    """Return the rows behind the answer that a property gives at the end of a run. For a `leads_to`, this asks the effect."""
+    """Return the rows behind the answer that a property gives at the end of a run. For a `leads_to`, this asks the effect.
+
+    The loop of an `eventually_always` always ends in a state in which the predicate is false.
+    """
     states = run.states[-2:] if prop.kind == "every_step" else run.states[-1:]
     reader = _ExperimentReader(space)
     answer = prop.is_true(*map(reader.view, states))

@@ -14,7 +14,7 @@ from bloompy.errors import NothingChecked
 from bloompy.sim.exploring.checks.coverage_summary import count_invariants, count_properties, unused_inputs
 from bloompy.sim.exploring.checks.state_reader import StateReader
 from bloompy.sim.exploring.checks.unmodeled_features import unmodeled_features, used_timers
-from bloompy.sim.exploring.properties import Property, beginning
+from bloompy.sim.exploring.properties import LIVENESS_KINDS, Property, beginning
 from bloompy.sim.exploring.search.liveness import LivenessVerdict
 from bloompy.sim.exploring.semantics.state import State
 from bloompy.sim.exploring.semantics.state_space import StateSpace
@@ -42,7 +42,7 @@ def no_end_errors(properties: Iterable[Property], limited: bool) -> Iterator[Not
 
 
 def unchecked_goal_errors(goal: Property, verdict: LivenessVerdict) -> Iterator[NothingChecked]:
-    """Yield an error if a `leads_to` or `eventually` passed, although no run gets from its cause to its effect."""
+    """Yield an error if a goal passed, although no run gets from its cause to its effect, or no fair run stays within the limits."""
     if not verdict.has_cause:
         if "no cause" not in goal.allow:
             yield _nothing_checked(goal, "its cause is never true", "correct the cause, or add inputs that lead there", "no cause")
@@ -52,7 +52,8 @@ def unchecked_goal_errors(goal: Property, verdict: LivenessVerdict) -> Iterator[
             message, hint=f"make until_s more than {goal.within_s:g} s longer than the time at which the cause is first true"
         )
     elif not verdict.has_effect and "no effect" not in goal.allow:
-        yield _nothing_checked(goal, "every fair run leaves the limits before it comes true", "widen model.within(…)", "no effect")
+        moment = "" if goal.kind == "eventually_always" else " before it comes true"
+        yield _nothing_checked(goal, f"every fair run leaves the limits{moment}", "widen model.within(…)", "no effect")
 
 
 def _nothing_checked(prop: Property, reason: str, remedy: str, allow_name: str) -> NothingChecked:
@@ -123,7 +124,7 @@ def _message_weaknesses(space: StateSpace) -> Iterator[tuple[str, str, str]]:
     """Yield the weaknesses in how a model handles messages. Each is a tuple of its name for `allow=`, a message and a remedy."""
     model = space.model
     between_nodes = [message for message in space.messages if message.node < space.node_count]
-    progress_titles = [prop.title for prop in model.properties if prop.kind in ("at_end", "leads_to")]
+    progress_titles = [prop.title for prop in model.properties if prop.kind in ("at_end", *LIVENESS_KINDS)]
     if model.network == "set" and not model.loss and progress_titles and between_nodes:
         message = f'with network="set", every message arrives in the end, so no message is lost for {", ".join(progress_titles)}'
         yield "no loss", message, 'write Model("set", loss=1) to lose a message for good'
