@@ -219,6 +219,7 @@ def exhaustive(
     limit_s: float | None = ...,
     walks: int | None = ...,
     seed: int = ...,
+    thorough: bool = ...,
     **options: Any,
 ) -> Callable[[F], F]: ...
 def exhaustive(
@@ -230,6 +231,7 @@ def exhaustive(
     limit_s: float | None = None,
     walks: int | None = None,
     seed: int = 0,
+    thorough: bool = False,
     **options: Any,
 ) -> Any:
     """Check every state that a small cluster can reach (see `bloompy.sim.exploring`).
@@ -244,6 +246,7 @@ def exhaustive(
         reduce, max_states, limit_s: whether to use partial-order reduction, and the limits of the search in states and in seconds.
             See `Model.explore`.
         walks, seed: how many random walks follow if the search reaches a limit, and their seed.
+        thorough: let the second searches, which try what the model leaves out, visit all their states.
         **options: arguments of the `Model` that the test gets, such as `allow="no timers"`.
     """
 
@@ -263,7 +266,7 @@ def exhaustive(
                 model.allow |= {"no properties"}  # the number of states is what this test checks
             call(model, arguments, named)
             session, name = _session_and_name(function)
-            search_options = SearchOptions(reduce=reduce, max_states=max_states, limit_s=limit_s, walks=walks, seed=seed)
+            search_options = SearchOptions(reduce=reduce, max_states=max_states, limit_s=limit_s, walks=walks, seed=seed, thorough=thorough)
             ExhaustiveRun(model, session, name, *_regression_location(session)).check(search_options, states)
 
         wrapper = _wrapper_without_parameter(function, "model", run)

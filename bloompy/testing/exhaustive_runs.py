@@ -63,6 +63,7 @@ class ExhaustiveRun:
         exploration.raise_if_failed()
         if states is not None and exploration.states != states:
             raise StatesMiscounted(f"the model has {counted(exploration.states, 'state')}, not {states:,}", hint=str(exploration))
+        session.covered(exploration.assumptions)
         session.covered(exploration.coverage)
 
     def _explore(self, options: SearchOptions) -> Exploration:
@@ -74,6 +75,7 @@ class ExhaustiveRun:
             limit_s=options.limit_s,
             walks=options.walks,
             seed=options.seed if self.session.first_seed is None else self.session.first_seed,
+            thorough=options.thorough,
             progress=self.session.progress,
         )
 

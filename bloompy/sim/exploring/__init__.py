@@ -13,6 +13,7 @@ Where to begin:
 
 - `model.py` is the API with which a test describes the cluster. `properties.py` and `view.py` belong to its properties.
 - `exploration.py` starts a search. `exploration_result.py` and `counterexample.py` are what it returns.
+- `assumptions.py` says what a model leaves out of real runs.
 
 Each of these folders uses only the earlier ones:
 

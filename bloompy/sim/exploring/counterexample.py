@@ -69,8 +69,6 @@ class Counterexample:
     _before: tuple[State, ...] = field(default=(), repr=False, eq=False)
     notes: tuple[str, ...] = ()
     _failure: Failure = field(default=Failure("", Run(None)), repr=False, eq=False, kw_only=True)
-    # Whether the run comes from the second search, which adds time to a model without `until_s`.
-    _has_real_timers: bool = field(default=False, repr=False, eq=False, kw_only=True)
 
     # Most searches find no counterexample, so these methods import what they need on first use.
 
@@ -80,7 +78,7 @@ class Counterexample:
         from bloompy.sim.exploring.reports.replay_token import RecordedRun
 
         assert self._space is not None
-        return RecordedRun.of(self._space, self._failure, self._has_real_timers).encode()
+        return RecordedRun.of(self._space, self._failure).encode()
 
     def trace(self) -> Trace:
         """Return the events of this run. In a model without time, the time of an event is the number of its step.
@@ -138,7 +136,9 @@ class Counterexample:
         assert self._space is not None
         numbered = enumerate(self.steps, 1)
         faults = [f"step {number}: {step.text.partition('; ')[0]}" for number, step in numbered if step.action.kind in FAULTS]
-        return self._space, self._failure, faults, self.token
+        starts = _special_starts(self._space, self._failure.run).items()
+        at_start = [f"at the start: {text.partition('; ')[0]}" for action, text in starts if action.kind in FAULTS]
+        return self._space, self._failure, [*at_start, *faults], self.token
 
     def _run_outcome(self) -> RunOutcome:
         """Describe the run for `bloompy.ui`."""
@@ -214,8 +214,8 @@ def _no_report_text(problem: Exception) -> str:
     return f"there is no report, because repeating the run raised {type(problem).__name__}: {problem}"
 
 
-def build_counterexample(space: StateSpace, failure: Failure, *, has_real_timers: bool = False) -> Counterexample:
-    """Describe each step of a failing run. `has_real_timers` says whether `space` belongs to the second search of an untimed model."""
+def build_counterexample(space: StateSpace, failure: Failure) -> Counterexample:
+    """Describe each step of a failing run."""
     if failure.violated is not None and failure.violated.kind == "every_history":
         failure = _with_step_numbers(space, failure, failure.violated)
     reader = StateReader(space)
@@ -233,9 +233,16 @@ def build_counterexample(space: StateSpace, failure: Failure, *, has_real_timers
         steps.append(StepTaken(action, text, reader.view(after or before or space.before_start)))
         before = after
     states_before = tuple(failure.run.states[: len(steps)])
-    return Counterexample(
-        failure.what, tuple(steps), failure.loop, space, states_before, failure.notes, failure=failure, has_real_timers=has_real_timers
-    )
+    notes = (*(f"before step 1, {text}" for text in _special_starts(space, failure.run).values()), *failure.notes)
+    return Counterexample(failure.what, tuple(steps), failure.loop, space, states_before, notes, failure=failure)
+
+
+def _special_starts(space: StateSpace, run: Run) -> dict[Action, str]:
+    """Describe those first ticks before the first state of a run that take messages or inputs, or that end in a crash."""
+    if run.start is None:
+        return {}
+    actions = space.beginnings()[run.start]
+    return {action: _describe_step(space, action, None, None) for action in actions if action.kind != "start" or action.stimuli}
 
 
 def _with_step_numbers(space: StateSpace, failure: Failure, prop: Property) -> Failure:
@@ -253,16 +260,20 @@ def _describe_step(space: StateSpace, action: Action, before: State | None, afte
     """
     address = space.automata[action.node].address
     stimuli = [*(_describe_stimulus(space, action.node, no) for no in action.stimuli), *_describe_due(space, action, before)]
-    text = describe_action(action.kind, address, " and ".join(stimuli), has_tick=action.outcome is not None)
+    is_start = before is None or not space.local(before, action.node).up
+    text = describe_action(action.kind, address, action.elapsed or " and ".join(stimuli), action.outcome is not None, is_start)
+    copies = " and ".join(_describe_message(space, no) for no in action.copies)
+    if copies and action.kind != "duplicate":
+        text += f", and another copy of {copies} is still in flight"
+    elif copies and len(action.stimuli) > 1:
+        text += f": {copies}"
     if after is not None and before is not None:
         text += "".join(f"; {change}" for change in _describe_changes(space, action, before, after))
-    if action.outcome is not None and action.outcome.messages:
-        messages = ", ".join(_describe_message(space, no) for no in action.outcome.messages)
-        if action.kind == "crash":
-            verb = "is" if len(action.outcome.messages) == 1 else "are"
-            text += f"; {messages} {verb} not sent"
-        else:
-            text += f"; sends {messages}"
+    messages = () if action.outcome is None else action.outcome.messages
+    if sent := [_describe_message(space, no) for no in messages if space.messages[no].node not in action.unreached]:
+        text += f"; sends {', '.join(sent)}"
+    if unsent := [_describe_message(space, no) for no in messages if space.messages[no].node in action.unreached]:
+        text += f"; {', '.join(unsent)} {'is' if len(unsent) == 1 else 'are'} not sent"
     return text
 
 
@@ -276,11 +287,19 @@ def _describe_due(space: StateSpace, action: Action, before: State | None) -> li
     return [*(f"timer {name}" for name in timers.due_timers(time)), *expiries]
 
 
-def describe_action(kind: str, address: str, stimuli: str, has_tick: bool) -> str:
-    """Return the first part of a line, such as "ann gets enter (True,)". `stimuli` names all that the action takes or loses."""
+def describe_action(kind: str, address: str, stimuli: str, has_tick: bool, is_start: bool = False) -> str:
+    """Return the first part of a line, such as "ann gets enter (True,)".
+
+    `stimuli` names all that the action takes or loses, or what becomes due. `is_start` says whether the node is down before the action.
+    """
+    tick = _describe_tick(stimuli, is_start or kind == "start")
     match kind:
-        case "start":
-            return f"{address} starts"
+        case "elapse":
+            return f"{stimuli} is due at {address}"
+        case "halt":
+            return f"{address} crashes"
+        case "withhold":
+            return f"{address} {tick} and will crash before all its messages have left"
         case "timeout":
             return f"{address} gives up its operation"
         case "drop":
@@ -292,11 +311,13 @@ def describe_action(kind: str, address: str, stimuli: str, has_tick: bool) -> st
         case "crash" if not has_tick:
             return f"{address} crashes"
         case "crash":
-            return f"{address} {_describe_tick(stimuli)} and crashes after the commit"
-    return f"{address} {_describe_tick(stimuli)}"
+            return f"{address} {tick} and crashes after the commit"
+    return f"{address} {tick}"
 
 
-def _describe_tick(stimuli: str) -> str:
+def _describe_tick(stimuli: str, is_start: bool) -> str:
+    if is_start:
+        return f"starts with {stimuli}" if stimuli else "starts"
     return f"gets {stimuli}" if stimuli else "continues with pending work"
 
 

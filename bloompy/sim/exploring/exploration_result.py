@@ -9,7 +9,8 @@ from attrs import define, field
 from bloompy.base.human_readable_text import counted, did_you_mean
 from bloompy.errors import IncompleteExploration, NeverReached, NothingChecked, UsageError
 from bloompy.pictures import result_cards
-from bloompy.sim.exploring.checks.coverage_summary import coverage_sentence, time_phrases
+from bloompy.sim.exploring.checks.assumption_summary import assumption_sentence
+from bloompy.sim.exploring.checks.coverage_summary import coverage_sentence, unexpired_phrases
 from bloompy.sim.exploring.checks.state_reader import StateReader
 from bloompy.sim.exploring.checks.unmodeled_features import unmodeled_features
 from bloompy.sim.exploring.counterexample import Counterexample, build_counterexample
@@ -79,6 +80,12 @@ class Exploration:
         assert self._space is not None
         return coverage_sentence(self._space, self.complete)
 
+    @property
+    def assumptions(self) -> str:
+        """One sentence that says for which runs the result holds: the network, the faults, `atomic`, `batch` and the step of time."""
+        assert self._space is not None
+        return assumption_sentence(self._space)
+
     def raise_if_failed(self) -> None:
         """Raise an error if something is wrong. Warn if the model has no property and no invariant.
 
@@ -145,11 +152,9 @@ class Exploration:
             yield f"nothing proved about {', '.join(goals)}"
 
     def _describe_limits(self) -> Iterator[str]:
-        """Yield a phrase for each limit that kept the search from trying something: `batch`, and the limits of `within`."""
-        batch = self.model.batch
-        yield "one message or input a tick" if batch == 1 else f"at most {batch} messages or inputs a tick"
+        """Yield a phrase for each limit that kept the search from trying something: the end of time, and the limits of `within`."""
         if self._space is not None:
-            yield from time_phrases(self._space)
+            yield from unexpired_phrases(self._space)
         for name, states in self.outside.items():
             if states:
                 yield f"{counted(states, 'state')} outside {name!r} not explored further"
@@ -180,13 +185,13 @@ class Exploration:
             headline = "\n".join([f"no failure in {states}, but the model checked too little", *gaps])
         else:
             headline = f"no failure in {'a reduced search of' if self.reduced else 'all'} {states}"
-        coverage = "" if self._space is None else self.coverage
-        return result_cards.card("passed" if self.ok else "undecided", headline, result_cards.remarks(summary, coverage))
+        sentences = [] if self._space is None else [self.assumptions, self.coverage]
+        return result_cards.card("passed" if self.ok else "undecided", headline, result_cards.remarks(summary, *sentences))
 
     def __str__(self) -> str:
         if self.counterexample is not None:
             return f"{self._summary()}\n{self.counterexample}"
-        return self._summary() if self._space is None else f"{self._summary()}\n{self.coverage}"
+        return self._summary() if self._space is None else f"{self._summary()}\n{self.assumptions}\n{self.coverage}"
 
     def _summary(self) -> str:
         """Return the counts and limits of the search, in one line."""

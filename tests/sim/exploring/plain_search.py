@@ -47,12 +47,13 @@ def every_renaming(space, state):
     return state.budget, frozenset(renamed(frozenset(facts), dict(zip(group, order, strict=True))) for order in permutations(group))
 
 
-def plain_search(model, max_states):
+def plain_search(model, max_states, skips_partial_sends=True):
     """Search a model, but leave out `eventually` and `leads_to`."""
-    space = StateSpace(model)
+    space = StateSpace(model, skips_partial_sends=skips_partial_sends)
     for automaton in space.automata:
         automaton.program_states._can_move = False
-    view = StateReader(space).view
+    reader = StateReader(space)
+    view = reader.view
     by_kind = {kind: [prop for prop in model.properties if prop.kind == kind] for kind in ("always", "sometimes", "at_end", "within", "every_step")}
     result = Judgement(outside={prop.name: 0 for prop in by_kind["within"]}, missed=[prop.name for prop in by_kind["sometimes"]])
     known = set()
@@ -96,4 +97,6 @@ def plain_search(model, max_states):
         result.complete = True
     except Stop:
         pass
+    if reader.reads.channels and space.skips_partial_sends:
+        return plain_search(model, max_states, skips_partial_sends=False)
     return result

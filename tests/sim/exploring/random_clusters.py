@@ -9,6 +9,7 @@ from random import Random
 from bloompy import exec_source
 from bloompy.errors import RuleError
 from bloompy.sim.exploring import Model
+from bloompy.sim.exploring.assumptions import ASSUMPTIONS
 from tests.sim.exploring.random_models import FIRST, HEAD, RULES, SECOND, THIRD
 
 MODELS_PER_PROGRAM = 10
@@ -100,7 +101,7 @@ def random_cluster(seed: int, *, timed: bool = False, extras: bool = False, eval
         "draws": random.choice([(0.5,), (0.1, 0.9)]),
         "dead_letters": random.choice(["fail", "drop"]),
         "observe": random.choice([(), (), (), ("stage",)]),
-        "allow": ("no timers", "no expiry", "no clock"),  # The search with real timers has tests of its own.
+        "allow": ("no expiry", "no clock", *ASSUMPTIONS),  # The second searches have tests of their own.
     }
     if timed:
         skew_s = random.choice([0, 0, 1, None])

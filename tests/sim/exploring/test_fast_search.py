@@ -14,6 +14,7 @@ import pytest
 
 from bloompy.errors import UsageError
 from bloompy.sim.exploring import Model
+from bloompy.sim.exploring.assumptions import ASSUMPTIONS
 from bloompy.sim.exploring.search import model_search
 from tests.sim.exploring import random_models
 from tests.sim.exploring.models.paxos import Forgetful, paxos
@@ -171,7 +172,7 @@ print(sorted({"asyncio", "hashlib", "ssl"} & set(sys.modules) - before))
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("seed", "states", "transitions"), [(1592, 415, 1182), (1745, 408, 1314), (1901, 600, 1943)])
+@pytest.mark.parametrize(("seed", "states", "transitions"), [(1592, 415, 1182), (1745, 408, 1314), (3641, 600, 1563)])
 def test_the_messages_of_one_tick_keep_the_order_that_earlier_releases_gave_them(seed, states, transitions):
     """These "fifo" clusters send several rows in one tick. Their counts come from the search that replayed every machine."""
     result = random_cluster(seed).explore(max_states=600, walks=0)
@@ -194,7 +195,7 @@ print(model.explore().counterexample)
 
 
 def test_a_property_is_asked_once_for_each_content_of_what_it_reads():
-    model = two_phase(4)
+    model = two_phase(4, allow=ASSUMPTIONS)  # Each second search asks again.
     answers = []
     model.always("counts", lambda view: answers.append(view["rm1"].state.rows()) is None)
     assert model.explore().states == 1568

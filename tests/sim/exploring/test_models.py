@@ -244,7 +244,7 @@ class Dice(Bloom):
 def test_every_draw_is_tried() -> None:
     found = alone(Dice, 1, 2, name="roll", atomic=True, draws=[0.1, 0.6], allow="no timers").explore()
     assert (found.states, found.ends) == (9, 4)
-    assert str(found).splitlines()[0].endswith("; timers that never fire: a.beat; self.rand is 0.1 or 0.6")
+    assert "; timers that never fire: a.beat; self.rand is 0.1 or 0.6; " in str(found).splitlines()[0]
 
 
 @pytest.mark.parametrize(("times", "shown"), [(2, [set(), {(1, 1.0)}, {(1, 1.0), (2, 2.0)}]), (None, [set(), {(1, 0.0)}])])
@@ -442,7 +442,7 @@ def test_a_bound_keeps_a_model_finite_and_states_outside_are_checked_and_not_lef
     found = model.explore(max_states=100)
     found.raise_if_failed()
     assert found.outside["few"] == sum(row.n == 3 for view in found.views() for row in view["a"].most) > 0
-    assert f"; one message or input a tick; {found.outside['few']} state" in str(found)
+    assert f" s; {found.outside['few']} state" in str(found)
     assert "outside 'few' not explored further" in str(found)
     model.always("below 3", lambda view: all(row.n < 3 for row in view["a"].most))
     assert "below 3: it does not hold" in str(model.explore())

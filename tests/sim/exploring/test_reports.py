@@ -24,6 +24,7 @@ from bloompy.sim.schedule import decode_token, encode_token
 from bloompy.sim.search.running import plan_of
 from bloompy.ui.showing import site_of
 from tests.sim.exploring.models import failover
+from tests.sim.exploring.models.small_races import Divider
 from tests.sim.exploring.models.two_phase import Hasty, two_phase
 from tests.sim.exploring.random_clusters import random_cluster
 from tests.sim.exploring.test_clients import READ, WRITE, asking, register
@@ -114,8 +115,9 @@ CASES = {
     "every_step": (forgetting, ["  step 2: a crashes", "  lost(1), tick 2 of a (step 1)", "  a (down): kept(1)"]),
     "error": (lambda: alone(Failing, 0), ["  put(0), tick 2 of a (step 1)"]),
     "error in a first tick": (lambda: alone(Unlucky, draws=(0.75, 0.25)), ["ZeroDivisionError"]),
-    "dropped error": (lambda: requiring(alone(Fragile, 0, 2, atomic=True, dead_letters="drop"), "at_end", lambda view: not len(view["a"].half)),
-                      ["  half(0.5), "]),
+    "dropped error": (lambda: requiring(alone(Divider, 0, 2, atomic=True, dead_letters="drop"), "at_end", lambda view: not len(view["a"].inverse)),
+                      ["  inverse(0.5), "]),
+    "error in a later tick": (lambda: alone(Fragile, 0, atomic=True, dead_letters="drop"), ["ZeroDivisionError"]),
     "loop": (lambda: requiring(switch(True), "eventually", lambda view: len(view["a"].ready)), ["the steps repeat forever", "  ready(_) is missing"]),
     "deadline": (lambda: arriving(Retry, 2, until_s=8, delay_s=1, loss=2), ["it may take more than 2 s", "is missing", "at 1 s"]),
     "history": (stale_read, ["read -> 0", "  done('bob', 2, 0), tick 3 of bob (step 6)"]),
@@ -323,10 +325,10 @@ GOOD = {"model": 1, "start": 0, "loop": None, "timers": False, "steps": [["tick"
     ("abc", "is not a replay token"),
     (encode_token(GOOD)[:-9], "it is incomplete, or was changed"),
     (Schedule().encode(), "of a simulation, not of a model"),
-    (encode_token({**GOOD, "model": 2}), "newer version"),
+    (encode_token({**GOOD, "model": 3}), "newer version"),
     (encode_token(7), "its content was changed"),
     *((encode_token({**GOOD, **change}), "its content was changed") for change in (
-        {"start": -1}, {"loop": 2}, {"timers": 0}, {"steps": [[]]}, {"steps": [["jump", "a", [], None]]}, {"steps": [["tick", "a", [1], 0.5]]},
+        {"start": -1}, {"loop": 2}, {"timers": 0}, {"model": 2}, {"steps": [[]]}, {"steps": [["jump", "a", [], None]]}, {"steps": [["tick", "a", [1], 0.5]]},
     )),
 ])
 def test_a_damaged_token_is_named(token, words):

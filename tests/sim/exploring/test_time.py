@@ -14,7 +14,7 @@ from bloompy import Bloom, channel, interface, invariant, periodic, rule, table
 from bloompy.errors import DoubtfulTest, NothingChecked, UsageError
 from bloompy.program import machine_of
 from bloompy.sim.exploring import Model
-from bloompy.sim.exploring.search import time_probes
+from bloompy.sim.exploring.search import second_search
 from tests.sim.exploring.models.failover import ByClock, ByLifetime, pair
 from tests.sim.exploring.random_clusters import random_program
 from tests.sim.exploring.test_what_was_checked import Once, Retry, Soft
@@ -109,7 +109,8 @@ def test_a_failover_holds_exactly_if_heartbeats_come_in_time(program, options, h
 def test_a_model_without_a_horizon_is_finite_if_no_rule_reads_the_time():
     result = pair(Model(atomic=True, until_s=math.inf, delay_s=0.5), ByLifetime).explore()
     assert (result.ok, result.states, result.ticks) == (True, 276, 28)
-    assert "time in steps of 0.25 s without end; one clock; messages take at most 0.5 s; no row expired in a.heard, b.heard" in str(result)
+    assert result.assumptions.endswith("time in steps of 0.25 s without end, with one clock and messages that take at most 0.5 s.")
+    assert "; no row expired in a.heard, b.heard" in str(result)
 
 
 def test_a_trace_has_the_real_clocks_although_the_states_have_none():
@@ -285,13 +286,13 @@ def test_the_result_says_how_much_the_search_with_real_timers_has_tried(monkeypa
     warnings.simplefilter("ignore", DoubtfulTest)
 
     def explored(program, **options):
-        model = Model()
+        model = Model(allow=["batch", "whole steps"])
         model.add(program, "a")
         return model.explore(**options)
 
     assert "also searched with real timers" in str(soft().explore())
     assert "not tried with real timers, because a sends call ('nobody',)" in str(explored(Lonely))
-    monkeypatch.setattr(time_probes, "REAL_TIMER_STATES", 20)
+    monkeypatch.setattr(second_search, "REAL_TIMER_STATES", 20)
     assert "with real timers, only 20 states tried" in str(explored(Patient, walks=0))
     assert "Patient.never" in explored(Patient).counterexample.what  # The walks go further.
 

@@ -17,6 +17,7 @@ from bloompy.sim.exploring.reports.counterexample_trace import trace_run
 from bloompy.sim.exploring.semantics.state import Failure, Run
 from bloompy.sim.exploring.semantics.state_space import StateSpace
 from bloompy.testing import exhaustive
+from tests.sim.exploring.models import small_races as races
 from tests.sim.exploring.random_models import program
 from tests.sim.exploring.test_models import Dice, Endless, Keeper, Switch
 
@@ -209,6 +210,12 @@ DOUBTFUL = {
     "short horizon": (lambda **options: checked(keeping(Soft, until_s=0.5, step_s=0.5, **options)), "time ends at 0.5 s, before a row of a.heard"),
     "coarse steps": (lambda **options: checked(keeping(Waiting, until_s=2, delay_s=1, **options)), "steps of 1 s, but the rules may compare the clock with term=1.5"),
     "no properties": (talking, "the model has no property and no invariant"),
+    "no dead letters": (lambda **options: checked(keeping(races.WatchingDivider, dead_letters="drop", **options)), "dead_letter stays empty: a"),
+    "batch": (races.desk, "With larger batches, it fails: one seat"),
+    "atomic": (races.slow_lock, "With atomic=False, it fails: one holder"),
+    "whole steps": (races.offers, "With events between the steps of time, it fails: never accepted"),
+    "row order": (races.flusher, "With other orders of a tick's rows, it fails: the expected row is first"),
+    "no group commit": (races.journal, "With ticks that share an fsync, it fails: at most one is lost"),
 }
 
 
@@ -433,7 +440,7 @@ def without_lines(text):
 def test_the_result_says_what_was_covered(evaluator):
     found = checked(then(talking(loss=1, duplication=1, evaluator=evaluator), "crash")).explore()
     assert found.coverage == "The search covered 2 nodes, 1 property, 1 of 1 channel, 3 of 3 rules, lost messages, duplicates and crashes."
-    assert str(found).splitlines()[1:] == [found.coverage]
+    assert str(found).splitlines()[1:] == [found.assumptions, found.coverage]
 
 
 def test_the_result_says_what_never_happened():

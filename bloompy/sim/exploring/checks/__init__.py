@@ -5,5 +5,5 @@ Begin with `property_checker.py`.
 - `state_reader.py` lets predicates read states, and asks each predicate only once for what it reads.
 - `cluster_invariants.py`, `history_checker.py`, `goals.py` and `fairness.py` handle one kind of property each.
 - `checked_run.py` checks one run step by step, for walks and replays.
-- `unmodeled_features.py` and `coverage_summary.py` say what never happens in a model.
+- `unmodeled_features.py`, `assumption_summary.py` and `coverage_summary.py` say what never happens in a model.
 """

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Hashable
+from itertools import chain
 
 from bloompy.sim.exploring.checks.property_checker import PropertyChecker, failure_by_error
 from bloompy.sim.exploring.semantics.state import FAULTS, Action, Failure, Run, State, Step
@@ -87,7 +88,11 @@ class CheckedRun:
             self._check_deadlines()
 
     def _is_final(self) -> bool:
-        return all(action.kind in FAULTS or after == self.state for action, after in self._space.successors(self.state))
+        """Return whether nothing can happen, except a fault. A step with a single stimulus mostly shows the opposite, and costs least."""
+        actors = range(self._space.actor_count)
+        single_steps = (step for actor in actors for step in self._space.steps_of(self.state, actor, choose=lambda batches: []))
+        steps = chain(single_steps, (step for actor in actors for step in self._space.steps_of(self.state, actor)))
+        return all(action.kind in FAULTS or after == self.state for action, after in steps)
 
     def _check_deadlines(self) -> None:
         for goal in self._deadlines:
@@ -108,4 +113,4 @@ class CheckedRun:
 
 def _identity(action: Action) -> tuple[object, ...]:
     """Return the parts of an action that do not depend on the state in which it happens."""
-    return action.kind, action.node, action.stimuli, action.outcome is None
+    return action.kind, action.node, action.stimuli, action.outcome is None, action.copies, action.unreached, action.elapsed

@@ -112,18 +112,10 @@ def _fault_usage(space: StateSpace) -> dict[str, bool]:
     }
 
 
-def time_phrases(space: StateSpace) -> Iterator[str]:
-    """Yield the phrases that say how time passes in a model, and in which soft tables no row expired. An untimed model has none."""
-    timing = space.timing
-    if timing is None:
+def unexpired_phrases(space: StateSpace) -> Iterator[str]:
+    """Yield a phrase with the soft tables of a timed model in which no row expired, if there are any."""
+    if space.timing is None:
         return
-    end = "without end" if timing.until is None else f"until {timing.seconds(timing.until):g} s"
-    yield f"time in steps of {timing.seconds(1):g} s {end}"
-    if timing.skew is None:
-        yield "clocks any time apart"
-    else:
-        yield f"clocks at most {timing.seconds(timing.skew):g} s apart" if timing.skew else "one clock"
-    yield "messages take any time" if timing.delay is None else f"messages take at most {timing.seconds(timing.delay):g} s"
     unexpired = []
     for automaton in space.automata:
         # A local state without ticks may never have been reached, because its step of time had to wait for a message.

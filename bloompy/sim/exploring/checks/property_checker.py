@@ -95,7 +95,11 @@ class PropertyChecker:
 
         If nothing fails, also look for examples of the `sometimes` properties. `run_to_state` is called only for a new example.
         """
-        for prop, is_true in self._always:
+        space = self._space
+        is_within_step = space.model.relaxed and any(
+            space.is_within_atomic_step(space.local(state, node)) for node in range(space.node_count)
+        )
+        for prop, is_true in [] if is_within_step else self._always:
             if not is_true(state):
                 return Violation(f"{prop.name}: it does not hold", prop)
         for checker in self._invariant_checkers:

@@ -1,6 +1,6 @@
 """Finds the features that the programs use, but that a model leaves out.
 
-These features are timers, the expiry of rows, the clock, random numbers and lost writes.
+These features are timers, the expiry of rows, the clock, random numbers, lost writes and dead letters.
 
 The search cannot find a bug that needs such a feature, so its result lists them.
 A correct protocol can also look stuck because the model has stopped a timer. `stopped_timers` adds a note to such a counterexample.
@@ -53,6 +53,8 @@ def unmodeled_features(space: StateSpace) -> Iterator[UnmodeledFeature]:
     if may_lose_writes := [automaton.address for automaton in automata if automaton.number in crashing and automaton.program.forgets]:
         summary = f"crashes that lose no write, in spite of delayed tables or early channels: {', '.join(may_lose_writes)}"
         yield UnmodeledFeature("no lost writes", summary, "test these crashes in a simulation")
+    if space.model.drops_letters and (readers := [automaton.address for automaton in automata if "dead_letter" in _read_names(automaton)]):
+        yield UnmodeledFeature("no dead letters", f"dead_letter stays empty: {', '.join(readers)}", "test these rules in a simulation")
     if any(reads(automaton.program, "rand") for automaton in automata):
         summary = f"self.rand is {' or '.join(map(str, space.model.draws))}"
         remedy = "name the values to try, as in Model(draws=[0.1, 0.9])"
@@ -97,9 +99,14 @@ def stopped_timers(space: StateSpace, state: State) -> Iterator[str]:
 
 def used_timers(automaton: NodeAutomaton) -> list[str]:
     """Return the names of the timers that rules read. Leave out the timers that a param switches off."""
-    program = automaton.program
-    read_names = {reference.collection for rule in program.rules for reference in references(rule, program.schemas)}
+    read_names = _read_names(automaton)
     return [timer for timer in automaton.instance.periods() if timer in read_names]
+
+
+def _read_names(automaton: NodeAutomaton) -> set[str]:
+    """Return the names of the collections that the rules of a node read."""
+    program = automaton.program
+    return {reference.collection for rule in program.rules for reference in references(rule, program.schemas)}
 
 
 def _firings(automaton: NodeAutomaton, timer: str) -> list[TimerFiring]:

@@ -16,10 +16,8 @@ from bloompy.channel_column_matching import reordered
 from bloompy.engine.machine import Machine
 from bloompy.engine.tick_types import PlainRow, TickBatch
 from bloompy.errors import InvariantViolation, NotDeterministic
-from bloompy.program import machine_of
 from bloompy.sim.events import Event, EventKind, shown
 from bloompy.sim.exploring.reports.run_operations import history_events
-from bloompy.sim.exploring.semantics.local_state import TickTransition
 from bloompy.sim.exploring.semantics.message_numbering import Undeliverable
 from bloompy.sim.exploring.semantics.node_automaton import NodeAutomaton
 from bloompy.sim.exploring.semantics.state import Action, Failure, Run, State, Step
@@ -96,7 +94,6 @@ class _TraceBuilder:
         step_number: the number of the current step, from 1. The start of the cluster has the number 0.
         now: the time that new events get.
         machines: the current machine of each node that has started, by node number.
-        batches: the input of each tick that these machines have run, by node number.
         clocks, start_clocks: the clock of each node now, and at its last start, in steps of time.
         incarnations: how often each node has started.
         in_flight: for each message number, the transmissions that may still arrive, oldest first.
@@ -110,7 +107,6 @@ class _TraceBuilder:
         self.trace = self.traced.trace
         self.step_number = 0
         self.now = 0.0
-        self.batches: dict[int, list[TickBatch]] = {}
         self.machines: dict[int, Machine] = {}
         self.clocks = [0] * space.node_count
         self.start_clocks = [0] * space.node_count
@@ -130,33 +126,26 @@ class _TraceBuilder:
     def start_cluster(self, run: Run) -> None:
         """Run the first tick of every node, except the nodes that the model marks as `late`.
 
-        A first tick can have several outcomes, one for each value of `self.rand`. This method picks those that lead to the start of `run`.
+        `StateSpace.beginnings` says which outcomes of these ticks, and which crashes, lead to the start of `run`.
         """
         self.begin_step(0)
-        automata = [automaton for automaton in self.space.automata if not self.space.model.members[automaton.number].late]
-        if run.start is None:  # The only step of the run is the first tick that raised an error.
-            [(failed, _)] = run.steps
-            assert failed.outcome is not None
-            self.start_node(self.space.automata[failed.node], self.space.before_start.locals[failed.node], failed.outcome, is_last=True)
-            return
-        in_flight = set(self.space.network.in_flight(run.start.net))
-        for automaton in automata:
-            outcomes = automaton.outcomes(automaton.local_states[automaton.unstarted], ())
-            fitting = [outcome for outcome in outcomes if outcome.local == run.start.locals[automaton.number]]
-            best = max(fitting, key=lambda outcome: (in_flight.issuperset(outcome.messages), len(outcome.messages)))
-            self.start_node(automaton, automaton.unstarted, best)
+        actions = self.space.beginnings()[run.start]
+        for action in actions:
+            self.start_node(self.space.before_start.locals[action.node], action, is_last=run.start is None and action is actions[-1])
 
-    def start_node(self, automaton: NodeAutomaton, local_no: int, outcome: TickTransition, is_last: bool = False) -> None:
+    def start_node(self, local_no: int, action: Action, is_last: bool) -> None:
         """Start or restart a node with the durable tables of a local state, and run its first tick. `is_last` is as for `run_ticks`."""
-        node = automaton.number
+        node = action.node
+        automaton = self.space.automata[node]
         program_state = automaton.local_states[local_no].program_state
         self.incarnations[node] += 1
         self.start_clocks[node] = self.clocks[node]
         self.machines[node] = automaton.program_states.new_machine(program_state)
-        self.batches[node] = []
         self.traced.restored[automaton.address, self.incarnations[node]] = program_state.durable
         self.add_event("start" if self.incarnations[node] == 1 else "restart", node)
-        self.run_ticks(automaton, local_no, outcome, is_last=is_last)
+        self.record_arrivals(action, "deliver")
+        self.run_ticks(automaton, local_no, action, is_last)
+        self.record_crash(action)
 
     def run_step(self, before: State, step: Step) -> None:
         """Run one step, which begins in the state `before`, and record its events."""
@@ -168,9 +157,8 @@ class _TraceBuilder:
             return
         automaton = self.space.automata[node]
         local_no = before.locals[node]
-        if action.kind == "start":
-            assert action.outcome is not None
-            self.start_node(automaton, local_no, action.outcome, is_last=after is None)
+        if action.outcome is not None and not automaton.local_states[local_no].up:
+            self.start_node(local_no, action, is_last=after is None)
         elif action.kind in ("drop", "lost"):
             self.record_arrivals(action, "drop", "" if action.kind == "drop" else f"{automaton.address} is down")
         else:
@@ -189,14 +177,18 @@ class _TraceBuilder:
             self.add_event("operation", node, text=_operation_text(operation))
         self.record_arrivals(action, "deliver")
         if action.outcome is not None:
-            self.run_ticks(automaton, before.locals[node], action.outcome, sends=action.kind != "crash", is_last=after is None)
+            self.run_ticks(automaton, before.locals[node], action, is_last=after is None)
         if operation is not None and events[-1].kind != "invoke":
             self.record_reply(operation, self.trace.events[first_event:])
             ending = {"ok": shown(events[-1].value), "fail": "refused", "info": "unknown"}[events[-1].kind]
             self.add_event("operation", node, text=f"{_operation_text(operation)} -> {ending}")
-        if action.kind == "crash":
+        self.record_crash(action)
+
+    def record_crash(self, action: Action) -> None:
+        """Record the crash of a node, if an action ends with one."""
+        if action.kind in ("crash", "halt"):
             # A model loses no committed tick in a crash.
-            self.add_event("crash", node).stored = self.machines[node].step
+            self.add_event("crash", action.node).stored = self.machines[action.node].step
 
     def record_reply(self, operation: ClientOperation, events: Sequence[Event]) -> None:
         """Note the row that answers an operation, if one of the ticks among these events has inserted it."""
@@ -205,15 +197,12 @@ class _TraceBuilder:
                 if all(row[column] == value for column, value in operation.reply_key):
                     self.traced.replies.setdefault(self.step_number, (event.node, operation.reply, tuple(row)))
 
-    def run_ticks(
-        self, automaton: NodeAutomaton, local_no: int, outcome: TickTransition, sends: bool = True, is_last: bool = False
-    ) -> None:
+    def run_ticks(self, automaton: NodeAutomaton, local_no: int, action: Action, is_last: bool) -> None:
         """Run and record the ticks of one step.
 
         Args:
             automaton, local_no: the node, and its local state before the step.
-            outcome: the result that the search has found for these ticks.
-            sends: False if the node crashes before it can send their messages.
+            action: the step. Its `outcome` is the result that the search has found for these ticks.
             is_last: whether an error in these ticks ends the run. Otherwise the model drops their stimuli, and goes on.
 
         Raises:
@@ -221,6 +210,8 @@ class _TraceBuilder:
         """
         node = automaton.number
         machine = self.machines[node]
+        outcome = action.outcome
+        assert outcome is not None
         if isinstance(outcome.error, Undeliverable):  # The node rejects such a message without a tick.
             self.add_event("fault", node, text=outcome.error.message)
             return
@@ -233,10 +224,9 @@ class _TraceBuilder:
             # A violated invariant would roll its tick back. We let that tick finish, so that a report can explain the tick's rows.
             machine.evaluator.on_violation = violations.append
         try:
-            for batch, tick, _ in automaton.run_ticks(machine, first_batch, time):
+            for batch, tick, _ in automaton.repeat_ticks(machine, local, outcome, first_batch, time):
                 if outcome.error is None or is_last:
                     self.add_event("tick", node, batch=batch).tick = tick
-                    self.batches[node].append(batch)
                 if violations:
                     self.traced.error = violations[0]
                     return
@@ -248,8 +238,8 @@ class _TraceBuilder:
         if outcome.error is not None:
             message = f"{automaton.address}: a tick raised an error, but not when it was repeated"
             raise NotDeterministic(message, hint="look for a function that keeps state")
-        if sends:
-            for no in outcome.messages:
+        for no in outcome.messages:
+            if self.space.messages[no].node not in action.unreached:
                 self.record_send(node, no)
 
     def record_error(self, automaton: NodeAutomaton, error: Exception, batch: TickBatch, stimuli: Stimuli, is_last: bool) -> None:
@@ -261,12 +251,6 @@ class _TraceBuilder:
             self.traced.error = error
             if stimuli and not has_committed_ticks:
                 self.traced.failed_input = self.first_row(automaton, stimuli[-1], batch)
-        elif has_committed_ticks:
-            # With `atomic=True`, the model undoes the whole step. A machine cannot do that, so we build one without the step.
-            machine = self.machines[node] = machine_of(self.space.model.members[node].make())
-            machine.restore({name: list(rows) for name, rows in self.traced.restored[automaton.address, self.incarnations[node]].items()})
-            for earlier_batch in self.batches[node]:
-                machine.run(earlier_batch)
 
     def first_row(self, automaton: NodeAutomaton, no: int, batch: TickBatch) -> AddressedRow | None:
         """Return the first row that a stimulus has put into a batch, or None if it has only deleted rows."""
@@ -292,10 +276,12 @@ class _TraceBuilder:
 
     def record_arrivals(self, step: Action, kind: EventKind, text: str = "") -> None:
         """Record that the messages of a step are delivered or dropped, as `kind` says."""
-        for no in step.stimuli:
+        # Of several equal messages, the copy of the last one stays.
+        for position, no in enumerate(step.stimuli):
             if no >= 0:  # Negative numbers are inputs and timers.
                 sendings = self.in_flight[no]
-                stays_in_flight = step.kind == "duplicate" or (self.space.network.keeps_delivered and step.kind != "drop")
+                is_copied = step.stimuli[position:].count(no) <= step.copies.count(no)
+                stays_in_flight = is_copied or (self.space.network.keeps_delivered and step.kind != "drop")
                 sending = sendings[0] if stays_in_flight else sendings.pop(0)
                 if sending.arrived:
                     self.add_message_event("duplicate", no, sending)

@@ -7,6 +7,7 @@ from contextlib import suppress
 
 from bloompy.base.human_readable_text import counted
 from bloompy.errors import UsageError
+from bloompy.sim.exploring.assumptions import relaxed, with_only_limits
 from bloompy.sim.exploring.checks.checked_run import CheckedRun
 from bloompy.sim.exploring.checks.fairness import Fairness
 from bloompy.sim.exploring.checks.property_checker import PropertyChecker, failure_by_error
@@ -14,7 +15,6 @@ from bloompy.sim.exploring.counterexample import build_counterexample, describe_
 from bloompy.sim.exploring.model import Model
 from bloompy.sim.exploring.reports.replay_result import ModelReplay
 from bloompy.sim.exploring.reports.replay_token import RecordedRun, RecordedStep
-from bloompy.sim.exploring.search.time_probes import with_real_timers
 from bloompy.sim.exploring.semantics.state import Failure, Run, State, Step
 from bloompy.sim.exploring.semantics.state_space import StateSpace
 
@@ -25,17 +25,15 @@ def replay_model(model: Model, token: str) -> ModelReplay:
     if not model.members:
         raise UsageError("a model without nodes has no runs", hint="build the model as for the search, and then call replay")
     space = StateSpace(model)
-    has_real_timers = recorded.has_real_timers and model.until_s is None
-    if has_real_timers:
-        timed = with_real_timers(space)
-        timed.properties = [prop for prop in model.properties if prop.kind == "within"]  # Other properties cannot fail the second search.
+    if recorded.relaxed:
         # The model may no longer depend on time. The first step of time is then the one that is not possible.
         with suppress(UsageError):
-            space = StateSpace(timed)
+            wider = relaxed(model, recorded.relaxed)
+            space = StateSpace(wider if recorded.checks_properties else with_only_limits(wider))
     ending = _repeat(space, recorded)
     if isinstance(ending, ModelReplay):
         return ending
-    counterexample = build_counterexample(space, ending, has_real_timers=has_real_timers)
+    counterexample = build_counterexample(space, ending)
     step_count = len(ending.run.steps)
     is_early = step_count < len(recorded.steps)
     summary = f"the run fails already after {step_count:,} of its {len(recorded.steps):,} steps" if is_early else "the run still fails"
@@ -89,7 +87,8 @@ def _impossible_step_text(space: StateSpace, number: int, step_count: int, step:
     if step.kind == "time":
         text = f"the clock of {step.address} advances" if step.address else "time passes"
     else:
-        text = describe_action(step.kind, step.address, " and ".join(step.stimuli), has_tick=step.draw is not None)
+        stimuli = step.details if step.kind == "elapse" else step.stimuli
+        text = describe_action(step.kind, step.address, " and ".join(stimuli), has_tick=step.draw is not None)
     if step.address and step.address not in space.addresses:
         text += f", but the model has no node {step.address!r}"
     return f"step {number} of {step_count} is no longer possible: {text}" + (". Nothing fails before it" if number > 1 else "")

@@ -31,6 +31,7 @@ from bloompy.sim.exploring.search.random_walks import RandomWalker
 from bloompy.sim.exploring.search.state_packing import FIRST_COUNTER_BITS, PackingOutgrown, StatePacking
 from bloompy.sim.exploring.search.time_stops import require_time_passes
 from bloompy.sim.exploring.search.vacuity import no_end_errors, unchecked_goal_errors
+from bloompy.sim.exploring.semantics.node_automaton import RowOrderMatters
 from bloompy.sim.exploring.semantics.state import Failure
 from bloompy.sim.exploring.semantics.state_space import StateSpace
 
@@ -102,7 +103,12 @@ class SearchOptions:
     walks: int | None = None
     seed: int = 0
     progress: Callable[[Progress], object] | None = None
+    thorough: bool = False
     max_work: float = math.inf
+
+
+class _MessagesRead(Exception):
+    """A property has read the messages in flight, although the state space skips partial sends."""
 
 
 def search_model(model: Model, options: SearchOptions) -> ModelSearch:
@@ -116,25 +122,43 @@ def search_model(model: Model, options: SearchOptions) -> ModelSearch:
     started_at = time.monotonic()
     # Only the search itself may reveal that it was wrong to skip the orders of some messages. We then search again, and keep these orders.
     unreduced: frozenset[Source] = frozenset()
+    # Likewise, only a tick reveals that the order of a node's rows matters, and only a property that it reads messages in flight.
+    hasty_nodes = set(range(len(model.members)))
+    skips_partial_sends = True
     with gc_slowed():
         while True:
-            search = ModelSearch(model, options, unreduced, started_at)
             try:
-                search.run()
-            except KeyboardInterrupt as interrupt:
-                if hasattr(search, "breadth_first"):
-                    interrupt.add_note(f"The search had found no failure in {search.progress()}.")
-                raise
+                search = _finished_search(StateSpace(model, hasty_nodes, skips_partial_sends), options, unreduced, started_at)
+            except RowOrderMatters as matters:
+                hasty_nodes.remove(matters.node)
+                continue
+            except _MessagesRead:
+                skips_partial_sends = False
+                continue
             if search.wrongly_reduced <= unreduced:
                 return search
             unreduced |= search.wrongly_reduced
+
+
+def _finished_search(space: StateSpace, options: SearchOptions, unreduced: frozenset[Source], started_at: float) -> ModelSearch:
+    """Run one search. The arguments are those of `ModelSearch`."""
+    search = ModelSearch(space, options, unreduced, started_at)
+    try:
+        search.run()
+    except KeyboardInterrupt as interrupt:
+        if hasattr(search, "breadth_first"):
+            interrupt.add_note(f"The search had found no failure in {search.progress()}.")
+        raise
+    for automaton in space.automata:
+        automaton.is_hasty = False  # A report may evaluate a few more ticks, and cannot begin again.
+    return search
 
 
 class ModelSearch:
     """One search of a model. Call `run` once, and then read the attributes.
 
     Args:
-        model: the model.
+        space: the states and steps of the model. No search may have used it yet.
         options: the limits and options of the search.
         unreduced: the channels and inputs for which partial-order reduction may skip no order.
         started_at: the value of `time.monotonic()` from which `limit_s` counts.
@@ -154,14 +178,14 @@ class ModelSearch:
 
     breadth_first: BreadthFirstSearch
 
-    def __init__(self, model: Model, options: SearchOptions, unreduced: frozenset[Source], started_at: float) -> None:
-        self.space = space = StateSpace(model)
+    def __init__(self, space: StateSpace, options: SearchOptions, unreduced: frozenset[Source], started_at: float) -> None:
+        self.space = space
         self.checker = checker = PropertyChecker(space)
         # The reduction keeps the reachable local states and the final states. It does not keep runs, steps, or orders in time.
         has_clients = any(automaton.script is not None for automaton in space.automata)
         can_reduce = not (checker.goals or checker.has_step_properties or has_clients or space.timing is not None)
         self.reduction = PartialOrderReduction(space, unreduced) if options.reduce and can_reduce else None
-        self._symmetry = Symmetry(space) if model.groups else None
+        self._symmetry = Symmetry(space) if space.model.groups else None
         if self._symmetry is not None and checker.goals:
             message = "`eventually` and `leads_to` do not work with interchangeable nodes, and neither does `eventually_always`"
             raise UsageError(message, hint="check them in a separate model")
@@ -185,7 +209,10 @@ class ModelSearch:
             self._symmetry.check_initial_states([state for _, state in self.space.initial() if state is not None])
         counter_bits = FIRST_COUNTER_BITS
         while True:
-            packing = StatePacking(self.space, ReadSet.union(self.checker.read_sets()), counter_bits)
+            reads = ReadSet.union(self.checker.read_sets())
+            if reads.channels and self.space.skips_partial_sends:
+                raise _MessagesRead
+            packing = StatePacking(self.space, reads, counter_bits)
             self.breadth_first = BreadthFirstSearch(packing, self.checker, self.reduction, self._symmetry, self._options.max_states)
             try:
                 self._expand_all()

@@ -16,6 +16,8 @@ from bloompy.base.memo_dict import Memo
 from bloompy.sim.events import shown
 from bloompy.sim.exploring.checks.checked_run import CheckedRun
 from bloompy.sim.exploring.checks.property_checker import PropertyChecker
+from bloompy.sim.exploring.model import BATCH
+from bloompy.sim.exploring.semantics.intakes import Intake
 from bloompy.sim.exploring.semantics.state import FAULTS, Action, Failure, State, Step
 from bloompy.sim.exploring.semantics.state_space import StateSpace
 
@@ -27,6 +29,8 @@ _QUIET_SHARES = (0.0, 0.5, 0.9, 0.98)
 
 Timeouts need runs in which time passes while messages wait, and equal chances for all steps would rarely give such a run.
 """
+
+_BATCHES_PER_STEP = 2
 
 _MAX_SHORTENING_STEPS = 100_000
 """Shortening a walk gives up after it has repeated this many steps."""
@@ -85,9 +89,10 @@ class RandomWalker:
         actors = list(range(self._space.actor_count))
         wants_quiet = bool(quiet_share) and self._random.random() < quiet_share
         fallback: list[Step] = []
+        choose = self._some_batches if BATCH in self._space.model.relaxed else None
         while actors:
             actor = actors.pop(self._random.randrange(len(actors)))
-            steps = [step for step in self._space.steps_of(state, actor) if step[1] != state]
+            steps = [step for step in self._space.steps_of(state, actor, choose) if step[1] != state]
             steps.sort(key=self._order_of)
             if errors := [step for step in steps if step[1] is None]:
                 return self._random.choice(errors)
@@ -95,6 +100,10 @@ class RandomWalker:
                 return self._random.choice(wanted)
             fallback = fallback or steps
         return self._random.choice(fallback) if fallback else None
+
+    def _some_batches(self, intakes: list[Intake]) -> list[Intake]:
+        """Choose a few of the batches that a node can take. Evaluating all of them would leave a second search no time to walk far."""
+        return self._random.sample(intakes, min(len(intakes), _BATCHES_PER_STEP))
 
     def _order_of(self, step: Step) -> tuple[str, list[str]]:
         """Return a key that sorts steps by their content. Message numbers would not do, because they depend on earlier searching."""

@@ -30,6 +30,9 @@ class TickTransition:
         messages: the numbers of these messages.
         error: the error that the tick raised, or None. A tick that raises changes nothing and sends nothing.
         draw: the value of `self.rand`. If several values have the same result, this is the first of them.
+        later_draws: with `atomic=True`, the values of `self.rand` in the further ticks. It is empty if they all equal `draw`.
+        blames_stimuli: whether the error came from the stimuli, so that a real node would go on without them. That is not so for a broken
+            invariant, or for the error of a later tick.
     """
 
     node: int
@@ -39,9 +42,14 @@ class TickTransition:
     messages: tuple[int, ...] = ()
     error: Exception | None = None
     draw: float = field(default=0.5, eq=False)
+    later_draws: tuple[float, ...] = field(default=(), eq=False)
+    blames_stimuli: bool = False
 
     kind: ClassVar[str] = "tick"
     moves_slowest: ClassVar[bool] = False
+    copies: ClassVar[Stimuli] = ()
+    unreached: ClassVar[tuple[int, ...]] = ()
+    elapsed: ClassVar[str] = ""
 
     @property
     def outcome(self) -> TickTransition:
@@ -61,6 +69,7 @@ class LocalState:
         left: how often each input and timer with a limit may still happen.
         time: the timers and soft rows, in a model in which time passes.
         progress: how far the node is with its operations, if it is a client.
+        unheard: the addresses that get no more messages from the node, because it will crash before these leave. See `NonTickStep`.
         up: whether the node is running.
         busy: whether the node will tick without a stimulus: for its inbox, its pending changes, a due timer or an expiring row.
         rows: the rows of every collection that is visible between ticks.
@@ -76,6 +85,7 @@ class LocalState:
     left: tuple[int, ...]
     time: NodeTime
     progress: ClientProgress
+    unheard: frozenset[str]
     up: bool
     busy: bool
     rows: Mapping[str, frozenset[PlainRow]]
@@ -85,4 +95,4 @@ class LocalState:
 
     def beside_tables(self) -> Hashable:
         """Return everything that identifies this state, except the rows of its tables."""
-        return self.program_state.beside_tables, self.accepts, frozenset(self.inbox), self.left, self.time, self.progress
+        return self.program_state.beside_tables, self.accepts, frozenset(self.inbox), self.left, self.time, self.progress, self.unheard

@@ -15,28 +15,38 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator, Sequence
 from itertools import compress
 
+from attrs import evolve
+
 from bloompy.analysis.transient_collections import reads
 from bloompy.engine.machine import Machine
-from bloompy.engine.tick_types import PlainRow, Tick, TickBatch
+from bloompy.engine.tick_types import PlainRow, TickBatch
+from bloompy.errors import InvariantViolation
 from bloompy.ir.nodes import Program
 from bloompy.program import machine_of
-from bloompy.sim.exploring.model import Model
+from bloompy.runtime.batch_bisection import split_into_units
+from bloompy.sim.exploring.model import REAL_TIMERS, ROW_ORDER, WHOLE_STEPS, Model
 from bloompy.sim.exploring.semantics.client_operations import ClientProgress, ClientScript
+from bloompy.sim.exploring.semantics.dense_timers import DenseTimers
 from bloompy.sim.exploring.semantics.local_state import Event, LocalState, TickTransition
 from bloompy.sim.exploring.semantics.message_numbering import Undeliverable
 from bloompy.sim.exploring.semantics.message_routing import AddressBook, MessageRouter, Misuse
 from bloompy.sim.exploring.semantics.network_models import NetworkModel
 from bloompy.sim.exploring.semantics.node_timers import NodeTime, NodeTimers
 from bloompy.sim.exploring.semantics.program_states import ProgramState, ProgramStates
+from bloompy.sim.exploring.semantics.step_ticks import MAX_TICKS_PER_STEP, StepTicks, TickRun
 from bloompy.sim.exploring.semantics.stimuli import ClientOperation, ExternalInput, Stimuli, TimerFiring
-from bloompy.sim.exploring.semantics.timing import Timing
+from bloompy.sim.exploring.semantics.timing import NUMBER_COLUMN, Timing, timer_columns
 from bloompy.sim.exploring.view import NodeView, ReadTrackingRows, is_true_answer
 
-MAX_TICKS_PER_STEP = 1_000
-"""With `atomic=True`, a node may run at most this many consecutive ticks.
 
-If it still has pending work then, we assume that it never finishes.
-"""
+class RowOrderMatters(Exception):
+    """A node has sent several rows of one channel over one "fifo" link, in an order that moving its machine may have changed.
+
+    The search must begin again without moving the machines of this node.
+    """
+
+    def __init__(self, node: int) -> None:
+        self.node = node
 
 
 class NodeAutomaton:
@@ -50,6 +60,8 @@ class NodeAutomaton:
         address_book: the receivers and channels of all nodes.
         network: the network model, which encodes the messages that a tick sends.
         timing: the durations of the model, or None if no time passes.
+        is_hasty: in a "fifo" network, move machines although the order of their rows might matter. If it does, a tick raises
+            `RowOrderMatters`.
 
     Attributes:
         address: the address of the node.
@@ -66,9 +78,13 @@ class NodeAutomaton:
         read_by_conditions: the collections that the `when=` conditions of the inputs have read so far.
         fired_rules: the positions in `program.rules` of the rules that have derived a new row so far.
         tick_count: for how many pairs of a local state and stimuli the ticks have been evaluated so far.
+        has_follow_up_ticks: whether an atomic step has had more than one tick so far.
+        sends_in_order: whether a tick has sent several rows of one channel over one "fifo" link so far.
     """
 
-    def __init__(self, model: Model, number: int, address_book: AddressBook, network: NetworkModel, timing: Timing | None) -> None:
+    def __init__(
+        self, model: Model, number: int, address_book: AddressBook, network: NetworkModel, timing: Timing | None, is_hasty: bool = False
+    ) -> None:
         member = model.members[number]
         self.number = number
         self.address = member.address
@@ -77,15 +93,26 @@ class NodeAutomaton:
         self.program: Program = self.instance.program
         self.staged = frozenset(stimulus.collection for stimulus in self.inputs)
         self._keeps_order = model.network == "fifo"
-        self.program_states = ProgramStates(member.make, self.program, self.staged, model.observe, may_move=not self._keeps_order)
+        self._keeps_row_order = self._keeps_order and ROW_ORDER in model.relaxed
+        self.is_hasty = is_hasty and self._keeps_order and not self._keeps_row_order
+        may_move = self.is_hasty or not self._keeps_order
+        self.program_states = ProgramStates(member.make, self.program, self.staged, model.observe, may_move, self._keeps_row_order)
         self.router = MessageRouter(self.address, self.program, address_book)
-        timers = None if timing is None else NodeTimers(timing, self.instance)
+        # A second search must not raise a false alarm, so it splits every tick that a real node would split.
+        always_splits = model.drops_letters or bool(model.relaxed - {REAL_TIMERS, ROW_ORDER})
+        self._step_ticks = StepTicks(self.address, self.router, model.drops_letters, always_splits)
+        timers_class = DenseTimers if WHOLE_STEPS in model.relaxed else NodeTimers
+        timers = None if timing is None else timers_class(timing, self.instance)
         self.timers = timers if timers is not None and timers.has_clock else None
         operations = [stimulus for stimulus in self.inputs if isinstance(stimulus, ClientOperation)]
         self.script = ClientScript(self.address, self.program, operations) if operations else None
         self.read_by_conditions: set[str] = set()
         self.fired_rules: set[int] = set()
         self.tick_count = 0
+        self.has_follow_up_ticks = False
+        self.sends_in_order = False
+        self._is_late = member.late
+        self._receiver_numbers = address_book.numbers
         self._messages = address_book.messages
         self._network = network
         self._is_atomic = model.atomic
@@ -98,6 +125,9 @@ class NodeAutomaton:
         self._limits = tuple(stimulus.times for stimulus in self.inputs if stimulus.times is not None)
         firings = [stimulus for stimulus in self.inputs if isinstance(stimulus, TimerFiring)]
         self._timer_numbers = [timer.no for timer in firings]
+        self._counted_timers = [
+            timer for timer in firings if timer.times is not None and NUMBER_COLUMN in timer_columns(self.program, timer.collection)
+        ]
         self._counts_seconds = bool(firings) and all(timer.times is not None for timer in firings)
 
         self.local_states: list[LocalState] = []
@@ -112,15 +142,16 @@ class NodeAutomaton:
         time: NodeTime,
         progress: ClientProgress,
         accepts: bool = True,
+        unheard: frozenset[str] = frozenset(),
     ) -> int:
         """Return the number of the local state with these attributes. Add the state if it is new."""
-        key = program_state, frozenset(inbox), left, time, progress, accepts
+        key = program_state, frozenset(inbox), left, time, progress, accepts, unheard
         local_no = self._numbers_by_key.setdefault(key, len(self.local_states))
         if local_no == len(self.local_states):
             up = program_state.origin is not None
             busy = bool(inbox) or program_state.has_pending or time.is_due
             self.local_states.append(
-                LocalState(local_no, program_state, accepts, inbox, left, time, progress, up, busy, program_state.rows)
+                LocalState(local_no, program_state, accepts, inbox, left, time, progress, unheard, up, busy, program_state.rows)
             )
         return local_no
 
@@ -134,20 +165,41 @@ class NodeAutomaton:
 
     def is_first_start(self, outcome: TickTransition | None) -> bool:
         """Return whether a tick is the first of the node's life. A restart can have an equal result, so this compares identities."""
-        return any(outcome is first for first in self.local_states[self.unstarted].outcomes.get((), ()))
+        return any(outcome is first for firsts in self.local_states[self.unstarted].outcomes.values() for first in firsts)
 
     # -- steps without a tick
 
     def crashed(self, local: LocalState) -> int:
         """Return the number of the local state after the running node crashes. Only its durable tables and its clock survive."""
         on_disk = self.program_states.down(local.program_state.durable, self._variant((), local.left))
-        return self._intern(on_disk, (), local.left, NodeTime(local.time.clock), local.progress.given_up())
+        time = NodeTime(local.time.clock)
+        # After the restart, the timers of `Model.timer` count from 1 again. So the state must know how often they have fired before.
+        firings = tuple([self._firing_count(local.left, timer) for timer in self._counted_timers])
+        return self._intern(on_disk, (), local.left, time._replace(firings=firings) if any(firings) else time, local.progress.given_up())
+
+    def without_inputs(self, local: LocalState, stimuli: Stimuli) -> int:
+        """Return the number of the local state after the inputs among some stimuli have been dropped."""
+        left = self._remaining_after(local.left, stimuli)
+        return self._intern(local.program_state, local.inbox, left, local.time, local.progress, unheard=local.unheard)
 
     def timed_out(self, local: LocalState) -> int | None:
         """Return the number of the local state after a client gives up its running operation, or None if it cannot do that now."""
         if self.script is None or not local.progress.is_waiting or not self.script.operations[len(local.progress.endings)].may_time_out:
             return None
-        return self._intern(local.program_state, local.inbox, local.left, local.time, local.progress.given_up())
+        return self._intern(local.program_state, local.inbox, local.left, local.time, local.progress.given_up(), unheard=local.unheard)
+
+    def withholding(self, local: LocalState, addresses: frozenset[str]) -> int:
+        """Return the number of the local state in which these addresses, too, get no more messages before the node crashes."""
+        return self._intern(local.program_state, local.inbox, local.left, local.time, local.progress, unheard=local.unheard | addresses)
+
+    def elapses(self, local: LocalState) -> list[tuple[str, int]]:
+        """Return what may become due between two steps of time, each as a text with the number of the local state after that."""
+        if self.timers is None:
+            return []
+        return [
+            (text, self._intern(local.program_state, local.inbox, local.left, time, local.progress, unheard=local.unheard))
+            for text, time in self.timers.elapses(local.time)
+        ]
 
     def later(self, local: LocalState) -> int:
         """Return the number of the local state after one step of time. The node must have a clock, and must not be busy."""
@@ -168,6 +220,20 @@ class NodeAutomaton:
             )
         return local.enabled_inputs
 
+    def inputs_beside(self, local: LocalState, taken: Stimuli) -> list[int]:
+        """Return the inputs and timers that may come in the same tick as the stimuli in `taken`."""
+        remaining = dict(zip(self._limited_inputs, self._remaining_after(local.left, taken), strict=True))
+        # An input that may happen twice can do so in one tick. That matters only if it has a limit, which it then uses up.
+        return [no for (no,) in self.enabled_inputs(local) if no not in taken or (remaining.get(no) and no not in self._timer_numbers)]
+
+    def order_dependent(self, stimuli: Stimuli) -> Stimuli:
+        """Return those stimuli of a tick whose order can make a difference: they change the same table, in the order of the calls."""
+        names = [self._messages[no].channel if no >= 0 else self.inputs[-1 - no].collection for no in stimuli]
+        shared = {name for name in names if names.count(name) > 1}
+        if not self._keeps_row_order:
+            shared = {name for name in shared if name in self.staged and self.program.by_name[name].kind == "table"}
+        return tuple([no for no, name in zip(stimuli, names, strict=True) if name in shared])
+
     def _meets_condition(self, stimulus: ExternalInput | TimerFiring, local: LocalState) -> bool:
         """Return whether the `when=` of an input is true in a local state, and record which collections the condition reads."""
         if isinstance(stimulus, ClientOperation):
@@ -185,10 +251,9 @@ class NodeAutomaton:
 
     def _remaining_after(self, remaining: tuple[int, ...], stimuli: Stimuli) -> tuple[int, ...]:
         """Return how often each input and timer with a limit may still happen after a tick has taken the stimuli."""
-        # Stimuli are sorted, and inputs have negative numbers. If the first stimulus is a message, there is no input among them.
-        if not self._limited_inputs or not stimuli or stimuli[0] >= 0:
+        if not self._limited_inputs or not stimuli or min(stimuli) >= 0:
             return remaining
-        return tuple(count - (no in stimuli) for no, count in zip(self._limited_inputs, remaining, strict=True))
+        return tuple(count - stimuli.count(no) for no, count in zip(self._limited_inputs, remaining, strict=True))
 
     def _seconds_by_firings(self, remaining: tuple[int, ...]) -> float:
         """Return the node's clock in a model without `until_s`: one second for each firing so far. It is 0 if a timer has no limit."""
@@ -217,7 +282,9 @@ class NodeAutomaton:
         for no in stimuli:
             if no < 0 and isinstance(timer := self.inputs[-1 - no], TimerFiring):
                 # The state does not count the firings of a timer without a limit, so every such firing has the number 1.
-                firing_number = 1 if timer.times is None else timer.times - local.left[self._limited_inputs.index(no)] + 1
+                firing_number = 1 if timer.times is None else self._firing_count(local.left, timer) + 1
+                if local.time.firings and timer in self._counted_timers:
+                    firing_number -= local.time.firings[self._counted_timers.index(timer)]
                 events[timer.collection] = ((firing_number, now),)
         return TickBatch(step, now, draw, without_timers.changes, events)
 
@@ -248,40 +315,78 @@ class NodeAutomaton:
 
         If the node is down, this is its first tick, and there must be no stimuli.
 
-        If a tick with several stimuli raises an error, the result leaves that tick out. A real node would then split the batch,
-        and the search tries each stimulus alone anyway.
+        If several stimuli together make a tick fail, the result leaves that tick out. A real node would then split the batch, and the
+        search tries each part anyway. A broken invariant is never left out.
         """
         outcomes = local.outcomes.get(stimuli)
         if outcomes is None:
-            outcomes = tuple([self._run_step(local, stimuli, draw) for draw in self._draws])
-            if len(outcomes) > 1:
-                outcomes = tuple(dict.fromkeys(outcomes))
+            if len(self._draws) == 1:
+                outcomes = (self._run_step(local, stimuli, self._draws[0], self._is_atomic),)
+            elif self._is_atomic:
+                outcomes = tuple(self._atomic_steps_with_draws(local, stimuli))
+            else:
+                outcomes = tuple(dict.fromkeys([self._run_step(local, stimuli, draw, is_atomic=False) for draw in self._draws]))
             if len(stimuli) > 1:
-                outcomes = tuple(outcome for outcome in outcomes if outcome.error is None)
+                outcomes = tuple([outcome for outcome in outcomes if not outcome.blames_stimuli])
             local.outcomes[stimuli] = outcomes
             self.tick_count += 1
         return outcomes
 
-    def _run_step(self, before: LocalState, stimuli: Stimuli, draw: float) -> TickTransition:
+    def _atomic_steps_with_draws(self, before: LocalState, stimuli: Stimuli) -> Iterator[TickTransition]:
+        """Yield the different results of an atomic step in which each tick draws its own `self.rand`.
+
+        This is a depth-first search, tick by tick. Each entry of its stack has the ticks so far as one transition, and the results that
+        these ticks have had on their way.
+        """
+        stack: list[tuple[TickTransition, tuple[TickTransition, ...]]] = []
+        stack += [(self._run_step(before, stimuli, draw, is_atomic=False), ()) for draw in self._draws]
+        stack.reverse()
+        seen: set[TickTransition] = set()
+        while stack:
+            so_far, on_the_way = stack.pop()
+            if so_far in on_the_way or len(on_the_way) == MAX_TICKS_PER_STEP:
+                raise self._step_ticks.endless_work()
+            if so_far in seen:
+                continue
+            seen.add(so_far)
+            local = self.local_states[so_far.local]
+            if so_far.error is not None or not (local.inbox or local.program_state.has_pending):
+                yield so_far if set(so_far.later_draws) - {so_far.draw} else evolve(so_far, later_draws=())
+                continue
+            self.has_follow_up_ticks = True
+            # The draw of the first tick comes off the stack first.
+            for draw in [*(other for other in reversed(self._draws) if other != so_far.draw), so_far.draw]:
+                follow_up = self._run_step(local, (), draw, is_atomic=False)
+                if follow_up.error is None:
+                    longer = self._transition(stimuli, follow_up.local, [*so_far.messages, *follow_up.messages], so_far.draw)
+                else:
+                    longer = TickTransition(self.number, stimuli, before.no, None, (), follow_up.error, so_far.draw)
+                stack.append((evolve(longer, later_draws=(*so_far.later_draws, draw)), (*on_the_way, so_far)))
+
+    def _run_step(self, before: LocalState, stimuli: Stimuli, draw: float, is_atomic: bool) -> TickTransition:
         """Run the ticks of one step, with `draw` as the value of `self.rand`. If a tick raises an error, the transition holds this error.
 
         Raises:
             Misuse: the node does something that the model cannot represent.
+            RowOrderMatters: the node is hasty, and should not have been.
         """
         if (undeliverable := self._undeliverable_error(stimuli)) is not None:
-            return TickTransition(self.number, stimuli, before.no, None, (), undeliverable, draw)
+            return TickTransition(self.number, stimuli, before.no, None, (), undeliverable, draw, blames_stimuli=True)
         progress, messages = self._begin_operation(before.progress, stimuli)
         machine = self.program_states.machine_in(before.program_state)
         first_batch = self.batch(before, stimuli, machine.step + 1, draw, before.time)
         batches: list[TickBatch] = []
         inbox: tuple[Event, ...] = ()
+        sends_in_order = False
         try:
             tally = machine.tally()
-            for batch, tick, sent_to_self in self.run_ticks(machine, first_batch, before.time):
+            for batch, tick, sent_to_self in self._run_ticks(machine, before, stimuli, first_batch, before.time, is_atomic):
                 batches.append(batch)
                 inbox = sent_to_self
                 if tick.sent:
-                    messages += self.router.sent_to_others(tick.sent)
+                    sent = self.router.sent_to_others(tick.sent)
+                    sends_in_order |= self._keeps_order and self._share_link_and_channel(sent)
+                    messages += sent
                 if self.script is not None:
                     progress = self.script.after_tick(progress, tick)
         except Misuse:
@@ -290,16 +395,35 @@ class NodeAutomaton:
             # A failed tick is rolled back. If it was the first tick, the machine is still in the state `before`, and can be reused.
             if not batches and before.up:
                 self.program_states.take_back(machine, before.program_state)
-            return TickTransition(self.number, stimuli, before.no, None, (), error, draw)
+            blames_stimuli = bool(stimuli) and not batches and not isinstance(error, InvariantViolation)
+            blames_stimuli = blames_stimuli and not self._splits(before, stimuli, first_batch)
+            return TickTransition(self.number, stimuli, before.no, None, (), error, draw, blames_stimuli=blames_stimuli)
+        if sends_in_order and self.is_hasty:
+            raise RowOrderMatters(self.number)
+        self.sends_in_order |= sends_in_order
+        self.has_follow_up_ticks |= is_atomic and len(batches) > 1
         # The evaluator's program begins with the rules of the node's program. The extra rules for soft tables come after them.
         self.fired_rules.update(compress(range(len(self.program.rules)), tally.totals))
-        time = before.time if self.timers is None else self.timers.after_ticks(before.time, machine)
+        time = before.time
+        if self.timers is not None:
+            time = self.timers.after_ticks(time, machine, is_later_start=not before.up and (before.accepts or self._is_late))
         left = self._remaining_after(before.left, stimuli)
-        program_state = self.program_states.state_after(machine, before.program_state, batches, self._variant(inbox, left))
-        local_no = self._intern(program_state, inbox, left, time, progress)
+        program_state = self.program_states.state_after(machine, before.program_state, batches, inbox, self._variant(inbox, left))
+        local_no = self._intern(program_state, inbox, left, time, progress, unheard=before.unheard)
+        if before.unheard:
+            unreached = {self._receiver_numbers[address] for address in before.unheard}
+            messages = [no for no in messages if self._messages[no].node not in unreached]
+        return self._transition(stimuli, local_no, messages, draw)
+
+    def _transition(self, stimuli: Stimuli, local_no: int, messages: Sequence[int], draw: float) -> TickTransition:
+        """Return the transition of a step that has not failed."""
         # A "set" network does not count copies, so duplicates are removed.
         sent = tuple(dict.fromkeys(messages)) if self._network.keeps_delivered else tuple(messages)
         return TickTransition(self.number, stimuli, local_no, self._network.encode(self.number, sent), sent, None, draw)
+
+    def _share_link_and_channel(self, messages: Sequence[int]) -> bool:
+        """Return whether two of these messages have the same receiver and the same channel."""
+        return len(messages) > 1 and len({(self._messages[no].node, self._messages[no].channel) for no in messages}) < len(messages)
 
     def _undeliverable_error(self, stimuli: Stimuli) -> Undeliverable | None:
         """Return an error if the node lacks the channel of a message among the stimuli, and otherwise None."""
@@ -317,31 +441,33 @@ class NodeAutomaton:
                 return progress._replace(is_waiting=True), self.router.sent_to_others(requests)
         return progress, []
 
-    def run_ticks(self, machine: Machine, batch: TickBatch, time: NodeTime) -> Iterator[tuple[TickBatch, Tick, tuple[Event, ...]]]:
-        """Run one tick. With `atomic=True`, keep ticking until the node has no pending changes and no messages to itself.
+    def repeat_ticks(
+        self, machine: Machine, before: LocalState, outcome: TickTransition, batch: TickBatch, time: NodeTime
+    ) -> Iterator[TickRun]:
+        """Run the ticks of a known transition again, on another machine. `batch` is the result of `self.batch` for this `time`."""
+        return self._run_ticks(machine, before, outcome.stimuli, batch, time, self._is_atomic, outcome.later_draws)
 
-        `time` says which soft rows expire in these ticks.
-
-        Yields:
-            for each tick: its input, its result, and the rows that the node sent to itself.
-
-        Raises:
-            Misuse: the node never finishes its pending work.
-        """
+    def _run_ticks(
+        self,
+        machine: Machine,
+        before: LocalState,
+        stimuli: Stimuli,
+        batch: TickBatch,
+        time: NodeTime,
+        is_atomic: bool,
+        later_draws: Sequence[float] = (),
+    ) -> Iterator[TickRun]:
         if self.timers is not None:
             self.timers.load_lifetimes(machine, time)
-        for _ in range(MAX_TICKS_PER_STEP):
-            batch = machine.with_expiries(batch)
-            tick = machine.run(batch)
-            inbox = self.router.sent_to_self(tick.sent) if tick.sent else ()
-            yield batch, tick, inbox
-            if not self._is_atomic or not (inbox or machine.pending()):
-                return
-            batch = TickBatch(machine.step + 1, batch.now, batch.rand, {}, _by_collection(inbox))
-        raise Misuse(
-            f"{self.address} has pending changes, or messages to itself, after {MAX_TICKS_PER_STEP:,} ticks in a row",
-            hint="explore it with atomic=False",
-        )
+        splits_first = self._splits(before, stimuli, batch)
+        return self._step_ticks.run(machine, batch, splits_first=splits_first, is_atomic=is_atomic, later_draws=later_draws)
+
+    def _splits(self, before: LocalState, stimuli: Stimuli, batch: TickBatch) -> bool:
+        """Return whether the first tick of a step is split if it fails. It need not be if its parts are steps of the model anyway."""
+        has_own_rows = bool(before.inbox) or before.time.is_due
+        if len(stimuli) > 1:
+            return has_own_rows
+        return self._step_ticks.always_splits and (has_own_rows or len(split_into_units(batch)) > 1)
 
     def has_endless_pending_work(self) -> bool:
         """Return whether the ticks so far contain a cycle of busy local states that needs no stimulus."""
@@ -357,6 +483,11 @@ class NodeAutomaton:
         return False
 
     # -- timers that `Model.timer` has limited
+
+    def _firing_count(self, left: tuple[int, ...], timer: TimerFiring) -> int:
+        """Return how often a timer with a limit has fired, in all lives of the node. `left` is as in `LocalState`."""
+        assert timer.times is not None
+        return timer.times - left[self._limited_inputs.index(timer.no)]
 
     def is_timer_used_up(self, local: LocalState, timer: TimerFiring) -> bool:
         """Return whether a timer has fired as often as the model allows."""
@@ -380,11 +511,3 @@ class NodeAutomaton:
         except Exception:  # An error in the program's rules also counts as a reaction.
             return True
         return not self.program_states.has_same_tables(machine, local.program_state) or machine.pending() or any(tick.sent.values())
-
-
-def _by_collection(events: Sequence[Event]) -> dict[str, tuple[PlainRow, ...]]:
-    """Group the rows of some events by their collection."""
-    rows: dict[str, tuple[PlainRow, ...]] = {}
-    for name, row in events:
-        rows[name] = (*rows.get(name, ()), row)
-    return rows

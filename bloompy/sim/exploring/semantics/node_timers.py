@@ -7,14 +7,14 @@ even if time never stops.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any, NamedTuple, cast
 
-from bloompy.analysis.transient_collections import reads
 from bloompy.engine.evaluator_protocols import LookaheadEvaluator
 from bloompy.engine.machine import Machine
 from bloompy.engine.tick_types import PlainRow
 from bloompy.schema import Key
-from bloompy.sim.exploring.semantics.timing import NUMBER_COLUMN, TIME_COLUMN, Timing, lifetimes_s, timer_columns
+from bloompy.sim.exploring.semantics.timing import NUMBER_COLUMN, Timing, lifetimes_s, reads_clock, timer_columns
 
 
 class NodeTime(NamedTuple):
@@ -23,14 +23,19 @@ class NodeTime(NamedTuple):
     Attributes:
         clock: the node's clock. It stays 0 if no rule reads the time.
         waits: for each timer, the time until it fires. The tuple is empty while the node is down.
-        firings: for each timer, how often it has fired. The count stays 0 if no rule reads it.
+        firings: for each timer, how often it has fired. The count stays 0 if no rule reads it. In a model without time, these are
+            the firings before the last crash.
         lifetimes: the table, the key and the remaining lifetime of each soft row.
+        ranks: with `DenseTimers`, the table and the key of each row that must wait for older rows, and from how many ticks those came.
+        is_offset: with `DenseTimers`, whether the timers fire between two steps of time.
     """
 
     clock: int = 0
     waits: tuple[int, ...] = ()
     firings: tuple[int, ...] = ()
     lifetimes: frozenset[tuple[str, Any, int]] = frozenset()
+    ranks: frozenset[tuple[str, Any, int]] = frozenset()
+    is_offset: bool = False
 
     @property
     def is_due(self) -> bool:
@@ -61,7 +66,7 @@ class NodeTimers:
         self.periods = {name: timing.nearest_steps(seconds) for name, seconds in instance.periods().items()}
         self.soft_tables = list(lifetimes_s(instance))
         columns_read = [timer_columns(instance.program, timer) for timer in self.periods]
-        self.reads_clock = reads(instance.program, "now") or any(TIME_COLUMN in columns for columns in columns_read)
+        self.reads_clock = reads_clock(instance)
         self.has_clock = self.reads_clock or bool(self.periods) or bool(self.soft_tables)
         self._counts_firings = [NUMBER_COLUMN in columns for columns in columns_read]
 
@@ -72,7 +77,13 @@ class NodeTimers:
             tuple([wait - 1 for wait in time.waits]),
             time.firings,
             frozenset([(table, key, remaining - 1) for table, key, remaining in time.lifetimes]),
+            time.ranks,
+            time.is_offset,
         )
+
+    def elapses(self, time: NodeTime) -> Iterator[tuple[str, NodeTime]]:
+        """Yield nothing. Timers and rows become due with a step of time, and not in steps of their own as with `DenseTimers`."""
+        return iter(())
 
     def with_real_clock(self, time: NodeTime, clock: int, started_at: int) -> NodeTime:
         """Add the clock and the counts of firings, which a local state leaves out if no rule reads them.
@@ -93,11 +104,23 @@ class NodeTimers:
         if self.soft_tables:
             dues: dict[str, dict[Key, float]] = {}
             for table, key, remaining in time.lifetimes:
-                dues.setdefault(table, {})[key] = self.timing.seconds(time.clock + remaining)
+                dues.setdefault(table, {})[key] = self._due_s(time.clock, remaining)
             machine.restore_lifetimes(dues, self.timing.seconds(time.clock))
 
-    def after_ticks(self, time: NodeTime, machine: Machine) -> NodeTime:
-        """Return the node's time after the ticks of one step. The due timers have fired, and the ticks may have refreshed soft rows."""
+    def _due_s(self, clock: int, remaining: int) -> float:
+        """Return the time at which a machine must let a row expire."""
+        return self.timing.seconds(clock + remaining)
+
+    def after_ticks(self, time: NodeTime, machine: Machine, is_later_start: bool) -> NodeTime:
+        """Return the node's time after the ticks of one step. The due timers have fired, and the ticks may have refreshed soft rows.
+
+        `is_later_start` says whether the node has started in this step, and not together with the cluster.
+        """
+        lifetimes = [(table, key, self.timing.nearest_steps(due_s) - time.clock) for table, key, due_s in self._dues(machine)]
+        return self._after_firings(time)._replace(lifetimes=frozenset(lifetimes))
+
+    def _after_firings(self, time: NodeTime) -> NodeTime:
+        """Return the clock and the timers after the due timers have fired, without any soft rows."""
         if time.waits:
             has_fired = [not wait for wait in time.waits]
             waits = tuple([wait or period for wait, period in zip(time.waits, self.periods.values(), strict=True)])
@@ -106,16 +129,14 @@ class NodeTimers:
         else:  # The node has just started, or has no timers.
             waits = tuple(self.periods.values())
             firings = (0,) * len(waits)
-        return NodeTime(time.clock, waits, firings, self._lifetimes(machine, time.clock))
+        return NodeTime(time.clock, waits, firings)
 
-    def _lifetimes(self, machine: Machine, clock: int) -> frozenset[tuple[str, Any, int]]:
-        """Return the remaining lifetime of each soft row of a machine."""
+    def _dues(self, machine: Machine) -> Iterator[tuple[str, Key, float]]:
+        """Yield the table, the key and the time of expiry of each soft row of a machine."""
         evaluator = cast(LookaheadEvaluator, machine.evaluator)
-        lifetimes = []
         for table, dues in machine.dues().items():
             rows = evaluator.read(table)
-            for key, due in dues.items():
+            for key, due_s in dues.items():
                 # A machine remembers the expiry time of a deleted row. Leaving it out lets equal states be recognized as equal.
                 if key in rows or key in evaluator.waiting().get(table, ()):
-                    lifetimes.append((table, key, self.timing.nearest_steps(due) - clock))
-        return frozenset(lifetimes)
+                    yield table, key, due_s

@@ -9,7 +9,7 @@ instance of the program. To try a tick in a program state, the search needs a ma
   It is the fallback.
 
 A moved machine has the right rows, but may list them in another order. That changes only the order of the messages that one tick sends.
-A "fifo" network keeps this order, so there we never move a machine.
+A "fifo" network keeps this order, so there we move machines only as long as no tick sends several rows of a channel to one receiver.
 """
 
 from __future__ import annotations
@@ -82,6 +82,7 @@ class ProgramStates:
         staged: the collections that inputs and timers fill from outside.
         observe: the collections whose rows last only for one tick, but still count as a part of the state.
         may_move: whether machines may be moved. It must be False if the order of a tick's messages matters.
+        keeps_row_order: whether two states differ if they have the same rows in another order.
 
     Attributes:
         visible: the collections whose rows can be read between ticks.
@@ -89,9 +90,16 @@ class ProgramStates:
     """
 
     def __init__(
-        self, make: Callable[[], Bloom], program: Program, staged: frozenset[str], observe: Collection[str], may_move: bool
+        self,
+        make: Callable[[], Bloom],
+        program: Program,
+        staged: frozenset[str],
+        observe: Collection[str],
+        may_move: bool,
+        keeps_row_order: bool,
     ) -> None:
         self._make = make
+        self._keeps_row_order = keeps_row_order
         collections = program.collections
         self._tables = [collection.name for collection in collections if collection.kind == "table"]
         self._key_functions = [program.by_name[name].schema.key_of for name in self._tables]
@@ -108,7 +116,7 @@ class ProgramStates:
             if collection.kind != "temporary" and (collection.name not in transient_names or collection.name in observe)
         ]
         self._observed = [name for name in self.visible if name in observe]
-        self.has_extra_state = self._reads_step or bool(self._mixed_scratches) or bool(self._observed)
+        self.has_extra_state = self._reads_step or bool(self._mixed_scratches) or bool(self._observed) or keeps_row_order
         # An evaluator compiles the program again when an input first fills a mixed scratch, and moving cannot undo that.
         # The stage `traced` keeps its counts outside the evaluator.
         self._can_move = may_move and not self._mixed_scratches and not any(collection.counts for collection in collections)
@@ -121,12 +129,16 @@ class ProgramStates:
         """Return the state of a node that is down, and has these rows on disk. States with different variants are never merged."""
         rows = {name: frozenset(table_rows) for name, table_rows in durable.items()}
         tables = tuple(rows.values())
-        return self._states.setdefault((tables, "down", variant), ProgramState(tables, "down", rows, durable))
+        beside_tables = ("down", tuple(durable.values())) if self._keeps_row_order else "down"
+        return self._states.setdefault((tables, beside_tables, variant), ProgramState(tables, beside_tables, rows, durable))
 
-    def state_after(self, machine: Machine, before: ProgramState, batches: Sequence[TickBatch], variant: Hashable) -> ProgramState:
+    def state_after(
+        self, machine: Machine, before: ProgramState, batches: Sequence[TickBatch], inbox: Hashable, variant: Hashable
+    ) -> ProgramState:
         """Return the state of a machine that has run some ticks since the state `before`. The machine becomes a spare one.
 
         States with different variants are never merged, so each keeps the ticks that first led to it.
+        `inbox` has the rows that the node has sent to itself. It counts only if the order of rows does.
         """
         evaluator = cast(LookaheadEvaluator, machine.evaluator)
         tables = self._read_tables(evaluator)
@@ -137,7 +149,10 @@ class ProgramStates:
             filled = filled.union(name for batch in batches for name in batch.events if name in self._mixed_scratches)
         observed = tuple([frozenset(evaluator.read(name).values()) for name in self._observed])
         # If no rule reads the tick number, it stays out of the state. Otherwise every tick would lead to a new state.
-        beside_tables = pending, filled, machine.step if self._reads_step else 0, observed
+        beside_tables: tuple[Hashable, ...] = pending, filled, machine.step if self._reads_step else 0, observed
+        if self._keeps_row_order:
+            row_order = tuple([tuple(evaluator.read(name).values()) for name in self.visible])
+            beside_tables += row_order, tuple([(name, tuple(changes)) for name, changes in changes_by_name.items()]), inbox
         state = self._states.get((tables, beside_tables, variant))
         if state is None:
             if before.origin is not None:

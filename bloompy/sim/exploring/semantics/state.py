@@ -54,15 +54,25 @@ class NonTickStep:
     - "duplicate": a tick takes a message, and a copy of the message stays in flight.
     - "drop": the network loses a message.
     - "lost": a message is lost because its receiver is down.
-    - "crash": the node crashes after a tick, before it sends the tick's messages. If `outcome` is None, it crashes between two ticks.
+    - "crash": the node crashes after a tick, before its messages have left for all receivers. If `outcome` is None, it crashes between
+      two ticks. If the node was down, the tick is its first.
     - "timeout": a client stops waiting for the reply to its operation.
     - "time": the node's clock advances by one step of time.
+
+    A model that `assumptions.relaxed` has made can have three more:
+
+    - "withhold": like a "crash" after a tick, but the node runs further ticks first. Their messages do not reach these receivers either.
+    - "halt": the crash that follows. It is no further fault.
+    - "elapse": a timer or a soft row becomes due between two steps of time.
 
     Attributes:
         node: the number of the node. It is -1 when the whole cluster starts, and when all clocks advance together.
         stimuli: the stimuli that the tick takes, or the message that is lost.
         outcome: the tick that is a part of this step, or None if there is no tick.
         moves_slowest: whether this step advances the slowest clock. Delays and deadlines are measured by that clock.
+        copies: those messages among the stimuli of which a copy stays in flight.
+        unreached: the numbers of the receivers that get none of the tick's messages.
+        elapsed: for an "elapse", a text that says what becomes due.
     """
 
     kind: str
@@ -70,6 +80,9 @@ class NonTickStep:
     stimuli: Stimuli = ()
     outcome: TickTransition | None = None
     moves_slowest: bool = False
+    copies: Stimuli = ()
+    unreached: tuple[int, ...] = ()
+    elapsed: str = ""
 
 
 Action: TypeAlias = NonTickStep | TickTransition
@@ -78,7 +91,7 @@ Action: TypeAlias = NonTickStep | TickTransition
 Step: TypeAlias = tuple[Action, State | None]
 """An action and the state after it. The state is None if the tick raised an error."""
 
-FAULTS = frozenset({"drop", "duplicate", "crash", "timeout"})
+FAULTS = frozenset({"drop", "duplicate", "crash", "withhold", "timeout"})
 """The kinds of steps that are faults, and so need not happen. A state is final even if such a step is still possible."""
 
 

@@ -9,20 +9,23 @@ The *stimuli* of a tick are the numbers of the messages, inputs and timers that 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import combinations
-from typing import Any
+
+from attrs import evolve
 
 from bloompy.errors import UsageError
-from bloompy.sim.exploring.model import Model
+from bloompy.sim.exploring.model import ATOMIC, BATCH, NO_GROUP_COMMIT, Model
+from bloompy.sim.exploring.properties import LIVENESS_KINDS
 from bloompy.sim.exploring.semantics.client_operations import HistoryTable
+from bloompy.sim.exploring.semantics.intakes import Intake, first_tick_intakes, further_intakes, single_intakes
 from bloompy.sim.exploring.semantics.local_state import LocalState, TickTransition
 from bloompy.sim.exploring.semantics.message_delays import DelayedNetwork, DelayedSetNetwork
 from bloompy.sim.exploring.semantics.message_numbering import MessageTable, Undeliverable
 from bloompy.sim.exploring.semantics.message_routing import DISCARDED, AddressBook
 from bloompy.sim.exploring.semantics.network_models import Net, NetworkModel, network_of
 from bloompy.sim.exploring.semantics.node_automaton import NodeAutomaton
-from bloompy.sim.exploring.semantics.state import CRASHES, DUPLICATION, LOSS, NonTickStep, Run, State, Step
+from bloompy.sim.exploring.semantics.state import CRASHES, DUPLICATION, LOSS, Action, NonTickStep, Run, State, Step
 from bloompy.sim.exploring.semantics.stimuli import Stimuli
 from bloompy.sim.exploring.semantics.timing import timing_of
 
@@ -33,7 +36,15 @@ _WORK_PER_TICK = 20
 class StateSpace:
     """Computes the initial states of a model, and the steps from each state.
 
+    Args:
+        model: the model.
+        hasty_nodes: the numbers of the nodes that may raise `RowOrderMatters`. In a "fifo" network, their ticks are many times quicker.
+        skips_partial_sends: leave out the crashes after which only some receivers get a tick's messages, if the model allows that.
+            A message that never left is like one that is still in flight, unless something forces it to arrive or looks at it.
+            The caller must check that no property reads the messages in flight.
+
     Attributes:
+        skips_partial_sends: whether the space leaves these crashes out.
         timing: the durations of the model, or None if no time passes.
         messages: all messages so far, with their numbers.
         histories: all histories of the clients so far, with their numbers.
@@ -54,7 +65,7 @@ class StateSpace:
         UsageError: the model names a collection that no node has, or has an `until_s` that does not fit its nodes.
     """
 
-    def __init__(self, model: Model) -> None:
+    def __init__(self, model: Model, hasty_nodes: Collection[int] = (), skips_partial_sends: bool = False) -> None:
         self.model = model
         self.timing = timing_of(model)
         self.messages = MessageTable()
@@ -68,7 +79,9 @@ class StateSpace:
         # The addresses outside the model are numbered after the nodes.
         outside = {address: self.node_count + i if seen else DISCARDED for i, (address, seen) in enumerate(model.addresses_outside.items())}
         self.address_book = AddressBook({**outside, **self.addresses}, self.messages, drops_undeliverable="undeliverable" in model.allow)
-        self.automata = [NodeAutomaton(model, node, self.address_book, self.network, self.timing) for node in range(self.node_count)]
+        self.automata = [
+            NodeAutomaton(model, node, self.address_book, self.network, self.timing, node in hasty_nodes) for node in range(self.node_count)
+        ]
         self.clocked_nodes = [automaton.number for automaton in self.automata if automaton.timers is not None]
         if self.timing is not None and not self.clocked_nodes:
             raise UsageError(
@@ -91,6 +104,25 @@ class StateSpace:
         self._crash_indexes = [
             [CRASHES + i for i, crashes in enumerate(model.crashes) if node in crashes.nodes] for node in range(self.node_count)
         ]
+        # A test without properties may look at the final states itself.
+        kinds = {prop.kind for prop in model.properties}
+        self._checks_progress = not kinds.isdisjoint(("at_end", *LIVENESS_KINDS)) or not (kinds or self._has_invariants())
+        # A "fifo" link forces a message to arrive before those that its sender sends after a restart.
+        forces_arrivals = model.delay_s is not None or (model.network == "fifo" and any(member.restarts for member in model.members))
+        self.skips_partial_sends = skips_partial_sends and bool(model.crashes) and not self._checks_progress and not forces_arrivals
+        # These nodes may lose the messages of several ticks in one crash, because those ticks wait for the same fsync.
+        self._group_committers = {
+            automaton.number for automaton in self.automata if NO_GROUP_COMMIT in model.relaxed and self.may_commit_in_groups(automaton)
+        }
+
+    def _has_invariants(self) -> bool:
+        rules = (rule for automaton in self.automata for rule in automaton.program.rules)
+        return any(rule.kind == "invariant" for rule in rules) or bool(self.model.clusters())
+
+    def may_commit_in_groups(self, automaton: NodeAutomaton) -> bool:
+        """Return whether it can matter that several ticks of a node share an fsync: the node may crash, and has a durable table."""
+        may_lose_messages = bool(self._crash_indexes[automaton.number]) and not self.skips_partial_sends
+        return may_lose_messages and any(collection.durable for collection in automaton.program.collections)
 
     def _check_names(self, where: str, names: Iterable[str]) -> None:
         """Raise UsageError unless each name is a collection of some node. The message begins with `where`."""
@@ -102,6 +134,10 @@ class StateSpace:
     def local(self, state: State, node: int) -> LocalState:
         """Return the local state of one node."""
         return self.automata[node].local_states[state.locals[node]]
+
+    def is_within_atomic_step(self, local: LocalState) -> bool:
+        """Return whether a local state exists only because a second search has left out `atomic=True`. An `always` need not hold there."""
+        return ATOMIC in self.model.relaxed and (bool(local.inbox) or local.program_state.has_pending)
 
     def address_of(self, number: int) -> str:
         """Return the address with this number. It belongs to a node, or is outside the model."""
@@ -121,16 +157,30 @@ class StateSpace:
     def initial(self) -> list[Step]:
         """Return a step to each initial state. In these states, every node has run its first tick, except the nodes that start late.
 
-        There can be several initial states if a first tick reads `self.rand`. If a first tick raises an error, return only that step.
+        There can be several initial states if a first tick reads `self.rand`, or if a node may crash while it sends the messages of its
+        first tick. Those without a crash come first. If a first tick raises an error, return only that step.
         """
-        states = [self.before_start]
+        beginnings = self.beginnings()
+        if None in beginnings:
+            return [(beginnings[None][-1], None)]
+        return [(NonTickStep("start", -1), state) for state in beginnings]
+
+    def beginnings(self) -> dict[State | None, tuple[Action, ...]]:
+        """Return the actions that lead to each initial state: a start, or a crash after the first tick, for each node that is not late."""
+        beginnings: dict[State | None, tuple[Action, ...]] = {self.before_start: ()}
         for node, member in enumerate(self.model.members):
             if not member.late:
-                starts = [step for state in states for step in self._starts(state, node)]
-                if failed := [(action, None) for action, after in starts if after is None]:
-                    return [failed[0]]
-                states = list(dict.fromkeys(after for _, after in starts if after is not None))
-        return [(NonTickStep("start", -1), state) for state in states]
+                longer: dict[State | None, tuple[Action, ...]] = {}
+                for state, actions in beginnings.items():
+                    assert state is not None
+                    for action, after in self._starts(state, node):
+                        if after is None:
+                            return {None: (*actions, action) if action.stimuli else (action,)}
+                        longer.setdefault(after, (*actions, action))
+                beginnings = longer
+        return dict(
+            sorted(beginnings.items(), key=lambda beginning: any(action.kind != "start" or action.stimuli for action in beginning[1]))
+        )
 
     def run_through(self, states: Sequence[State]) -> Run:
         """Return a run that visits these states in order. A search stores only states, so this looks for the steps between them."""
@@ -148,46 +198,47 @@ class StateSpace:
         """Return every step from a state, including the steps that change nothing."""
         return [step for actor in range(self.actor_count) for step in self.steps_of(state, actor)]
 
-    def steps_of(self, state: State, actor: int) -> list[Step]:
-        """Return the steps of one actor from a state, including the steps that change nothing."""
+    def steps_of(self, state: State, actor: int, choose: Callable[[list[Intake]], list[Intake]] | None = None) -> list[Step]:
+        """Return the steps of one actor from a state, including the steps that change nothing.
+
+        A node can have very many ways to fill a batch, and each costs a tick. `choose` may select some, and the others are left out.
+        """
         self._computed_steps += 1
         if actor == self.node_count:
             return list(self._time_steps(state))
         automaton = self.automata[actor]
         local = automaton.local_states[state.locals[actor]]
-        steps = self._steps_while_up(state, automaton, local) if local.up else self._steps_while_down(state, actor, local)
+        steps = self._steps_while_up(state, automaton, local, choose) if local.up else self._steps_while_down(state, actor, local)
         self._computed_steps += len(steps)
         if automaton.script is not None:
             return [(action, after and self._with_history(automaton, local, after)) for action, after in steps]
         return steps
 
-    def _steps_while_up(self, state: State, automaton: NodeAutomaton, local: LocalState) -> list[Step]:
+    def _steps_while_up(
+        self, state: State, automaton: NodeAutomaton, local: LocalState, choose: Callable[[list[Intake]], list[Intake]] | None
+    ) -> list[Step]:
         """Return the steps of a running node: its ticks, and the faults that the budget still allows."""
         node = automaton.number
         net = state.net
-        arrivals = self.network.arrivals(net, node)
-        inputs = automaton.enabled_inputs(local)
+        intakes = single_intakes(self.network, net, automaton, local)
+        if self.model.batch > 1 or state.budget[DUPLICATION]:
+            further = further_intakes(self.network, net, automaton, local, self.model.batch, state.budget[DUPLICATION])
+            self._computed_steps += len(further)
+            intakes += further if choose is None else choose(further)
         steps: list[Step] = []
-        if local.busy:
-            self._add_ticks(steps, state, automaton, local, (), net)
-        for stimuli in inputs:
-            self._add_ticks(steps, state, automaton, local, stimuli, net)
-        deliver = self.network.deliver
-        for token, stimuli in arrivals:
-            self._add_ticks(steps, state, automaton, local, stimuli, deliver(net, token))
-        if self.model.batch > 1:
-            for stimuli, remaining_net in self._batches(net, inputs, arrivals):
-                self._add_ticks(steps, state, automaton, local, stimuli, remaining_net)
+        for intake in intakes:
+            if not intake.copies:
+                self._add_ticks(steps, state, automaton, local, intake.stimuli, intake.net)
         if state.budget[LOSS]:
-            for token, stimuli in arrivals:
-                steps.append((NonTickStep("drop", node, stimuli), self._spend(state._replace(net=self.network.lose(net, token)), LOSS)))
+            steps += self._losses(state, node)
         if state.budget[DUPLICATION]:
-            steps += self._duplicates(state, automaton, local)
-        for budget_index in self._crash_indexes[node]:
-            if state.budget[budget_index]:
-                steps += self._crashes(state, automaton, local, budget_index)
+            steps += self._duplicates(state, automaton, local, intakes)
+        if local.unheard or self._crash_indexes[node]:
+            steps += self._crashes(state, automaton, local, intakes)
         if (given_up := automaton.timed_out(local)) is not None:
             steps.append((NonTickStep("timeout", node), state.with_node(node, given_up, net)))
+        for text, local_no in automaton.elapses(local):
+            steps.append((NonTickStep("elapse", node, elapsed=text), state.with_node(node, local_no, net)))
         return steps
 
     def _add_ticks(self, steps: list[Step], state: State, automaton: NodeAutomaton, local: LocalState, stimuli: Stimuli, net: Net) -> None:
@@ -197,33 +248,18 @@ class StateSpace:
         """
         for outcome in local.outcomes.get(stimuli) or automaton.outcomes(local, stimuli):
             if outcome.error is not None:
-                steps.append((outcome, state._replace(net=net) if self._drops_stimuli(outcome) else None))
+                # A dropped input is used up. That only keeps it from happening later, which only a check of progress can notice.
+                local_no = automaton.without_inputs(local, stimuli) if self._checks_progress else local.no
+                steps.append((outcome, state.with_node(outcome.node, local_no, net) if self._drops_stimuli(outcome) else None))
             elif outcome.local == local.no and not outcome.messages and net is state.net:
                 steps.append((outcome, state))  # This is the most common case in a "set" network, and it needs no new state.
             else:
                 steps.append((outcome, state.with_node(outcome.node, outcome.local, self.network.add(net, outcome.sent))))
 
     def _drops_stimuli(self, failed: TickTransition) -> bool:
-        """Return whether the model drops the stimuli of a tick that raised an error. Otherwise the error is a failure.
-
-        A tick without stimuli has nothing to drop, so its error is always a failure.
-        """
+        """Return whether the model drops the stimuli of a tick that raised an error. Otherwise the error is a failure."""
         is_allowed = self.model.drops_letters or (self.address_book.drops_undeliverable and isinstance(failed.error, Undeliverable))
-        return is_allowed and bool(failed.stimuli)
-
-    def _batches(self, net: Net, inputs: Iterable[Stimuli], arrivals: Iterable[tuple[Any, Stimuli]]) -> Iterator[tuple[Stimuli, Net]]:
-        """Yield each combination of 2 to `model.batch` stimuli, with the messages that stay in flight when a tick takes it."""
-        # Each candidate is (token, stimuli). The token identifies a message in the network model. It is None for an input or a timer.
-        candidates = [*((None, stimuli) for stimuli in inputs), *arrivals]
-        for size in range(2, self.model.batch + 1):
-            for chosen in combinations(candidates, size):
-                remaining_net = net
-                for token, _ in chosen:
-                    remaining_net = remaining_net if token is None else self.network.deliver(remaining_net, token)
-                stimuli = tuple(sorted({no for _, numbers in chosen for no in numbers}))
-                # In a "fifo" network, two links can offer the same message. We skip a batch that has a message twice.
-                if len(stimuli) == size:
-                    yield stimuli, remaining_net
+        return is_allowed and failed.blames_stimuli
 
     def _steps_while_down(self, state: State, node: int, local: LocalState) -> list[Step]:
         """Return the steps of a node that is down: the node may start, and a message that arrives after a crash is lost."""
@@ -236,10 +272,22 @@ class StateSpace:
         return steps
 
     def _starts(self, state: State, node: int) -> Iterator[Step]:
-        """Yield a step for each outcome of the first tick of a node that is down."""
-        for outcome in self.automata[node].outcomes(self.local(state, node), ()):
-            after = state.with_node(node, outcome.local, self.network.add(state.net, outcome.sent)) if outcome.error is None else None
-            yield NonTickStep("start", node, (), outcome), after
+        """Yield a step for each outcome of the first tick of a node that is down, and for each crash while the node sends its messages."""
+        automaton = self.automata[node]
+        local = self.local(state, node)
+        intakes = [Intake((), state.net)]
+        if BATCH in self.model.relaxed:
+            intakes += first_tick_intakes(self.network, state.net, automaton, local, self.model.batch)
+        for intake in intakes:
+            for outcome in automaton.outcomes(local, intake.stimuli):
+                action = NonTickStep("start", node, intake.stimuli, outcome)
+                if outcome.error is None:
+                    yield action, state.with_node(node, outcome.local, self.network.add(intake.net, outcome.sent))
+                elif not outcome.blames_stimuli:
+                    yield action, None
+        for spent in [] if self.skips_partial_sends else self._with_crash_spent(state, node):
+            for intake in intakes:
+                yield from self._crashes_while_sending(spent, automaton, local, intake)
 
     def _with_history(self, client: NodeAutomaton, before: LocalState, after: State) -> State:
         """Return the state after a client's step, with the operation that began or ended in this step added to the history."""
@@ -254,49 +302,95 @@ class StateSpace:
 
     # -- faults
 
-    def _duplicates(self, state: State, automaton: NodeAutomaton, local: LocalState) -> Iterator[Step]:
+    def _losses(self, state: State, node: int) -> Iterator[Step]:
+        """Yield the steps in which the network loses a message to a running node."""
+        network = self.network
+        losses = {network.lose(state.net, token): stimuli for token, stimuli in network.arrivals(state.net, node)}
+        # It is mostly enough to lose a message when it is first on its "fifo" link. But those before and after it may share a tick.
+        if self.model.network == "fifo" and self.model.batch > 1:
+            queues = dict(network.slots(state.net))
+            for slot, queue in queues.items():
+                if network.slot_info(slot).receiver == node:
+                    for position, no in enumerate(queue[: self.model.batch]):
+                        shorter = queues | {slot: (*queue[:position], *queue[position + 1 :])}
+                        losses.setdefault(network.from_slots([item for item in shorter.items() if item[1]]), (no,))
+        for net, stimuli in losses.items():
+            yield NonTickStep("drop", node, stimuli), self._spend(state._replace(net=net), LOSS)
+
+    def _duplicates(self, state: State, automaton: NodeAutomaton, local: LocalState, intakes: Iterable[Intake]) -> Iterator[Step]:
         """Yield the steps in which a message arrives at the node, and also stays in flight."""
         node = automaton.number
-        for _, stimuli in self.network.arrivals(state.net, node):
-            for outcome in automaton.outcomes(local, stimuli):
-                if outcome.error is None:
-                    after = state.with_node(node, outcome.local, self.network.add(state.net, outcome.sent))
-                    yield NonTickStep("duplicate", node, stimuli, outcome), self._spend(after, DUPLICATION)
+        for intake in intakes:
+            if intake.copies:
+                for outcome in automaton.outcomes(local, intake.stimuli):
+                    # If the tick fails, it also does so without the copy.
+                    if outcome.error is None:
+                        after = state.with_node(node, outcome.local, self.network.add(intake.net, outcome.sent))
+                        action = NonTickStep("duplicate", node, intake.stimuli, outcome, copies=intake.copies)
+                        yield action, self._spend(after, DUPLICATION, len(intake.copies))
 
-    def _crashes(self, state: State, automaton: NodeAutomaton, local: LocalState, budget_index: int) -> Iterator[Step]:
-        """Yield the crashes of a node: one between two ticks, and one after each possible tick, before its messages are sent.
+    def _crashes(self, state: State, automaton: NodeAutomaton, local: LocalState, intakes: Sequence[Intake]) -> Iterator[Step]:
+        """Yield the crashes of a running node: one between two ticks, and those after each possible tick."""
+        node = automaton.number
+        # A node that withholds messages has paid for its crash already.
+        for spent in [state] if local.unheard else self._with_crash_spent(state, node):
+            yield NonTickStep("halt" if local.unheard else "crash", node), spent.with_node(node, automaton.crashed(local), state.net)
+            # Inputs come first. The order of the steps decides how many states a search has found when it stops, and tests assert that.
+            for intake in sorted(intakes, key=lambda intake: len(intake.stimuli) != 1 or intake.stimuli[0] >= 0):
+                if not self.skips_partial_sends or (len(intake.stimuli) < 2 and not intake.copies):
+                    yield from self._crashes_while_sending(spent, automaton, local, intake)
 
-        `budget_index` says which crash counter of the budget to decrease.
+    def _with_crash_spent(self, state: State, node: int) -> list[State]:
+        """Return a copy of a state for each counter of its budget that allows a crash of the node. That counter is then one less."""
+        return [self._spend(state, index) for index in self._crash_indexes[node] if state.budget[index]]
+
+    def _crashes_while_sending(self, state: State, automaton: NodeAutomaton, local: LocalState, intake: Intake) -> Iterator[Step]:
+        """Yield the steps in which a node commits a tick, and crashes before some of the tick's receivers have got their messages.
+
+        A node sends one frame to each receiver, so each gets all its messages or none. The frames leave through separate connections, so
+        any of them can be lost. If all have left, an ordinary tick and then a crash between two ticks reach the same state.
+        `state` has the budget after the crash.
         """
         node = automaton.number
-        yield NonTickStep("crash", node), self._spend(state.with_node(node, automaton.crashed(local), state.net), budget_index)
-        # A tick for an input, a timer or pending work takes no message, so its network token is None.
-        local_ticks: list[tuple[Any, Stimuli]] = [(None, stimuli) for stimuli in automaton.enabled_inputs(local)]
-        if local.busy:
-            local_ticks.append((None, ()))
-        for token, stimuli in [*local_ticks, *self.network.arrivals(state.net, node)]:
-            for outcome in automaton.outcomes(local, stimuli):
-                # If the tick sends nothing, an ordinary tick and then a crash between two ticks reach the same state.
-                if outcome.error is None and outcome.messages:
-                    net = state.net if token is None else self.network.deliver(state.net, token)
-                    after = state.with_node(node, automaton.crashed(automaton.local_states[outcome.local]), net)
-                    yield NonTickStep("crash", node, stimuli, outcome), self._spend(after, budget_index)
+        for outcome in automaton.outcomes(local, intake.stimuli):
+            receivers = sorted({self.messages[no].node for no in outcome.messages})
+            if not receivers:
+                continue
+            spent = self._spend(state, DUPLICATION, len(intake.copies)) if intake.copies else state
+            committed = automaton.local_states[outcome.local]
+            crashed = automaton.crashed(committed)
+            sizes = [len(receivers)] if self.skips_partial_sends else range(len(receivers), 0, -1)
+            for unreached in (chosen for size in sizes for chosen in combinations(receivers, size)):
+                sent = self.network.encode(node, [no for no in outcome.messages if self.messages[no].node not in unreached])
+                net = self.network.add(intake.net, sent)
+                action = NonTickStep("crash", node, intake.stimuli, outcome, copies=intake.copies, unreached=unreached)
+                if not local.unheard:
+                    yield action, spent.with_node(node, crashed, net)
+                if node in self._group_committers:
+                    withholding = automaton.withholding(committed, frozenset(map(self.address_of, unreached)))
+                    yield evolve(action, kind="withhold"), spent.with_node(node, withholding, net)
 
-    def _spend(self, state: State, index: int) -> State:
-        """Return a copy of a state in which the counter at `index` of the fault budget is one less."""
+    def _spend(self, state: State, index: int, count: int = 1) -> State:
+        """Return a copy of a state in which the counter at `index` of the fault budget is less by `count`."""
         self.spent_counters.add(index)
         budget = state.budget
-        return state._replace(budget=(*budget[:index], budget[index] - 1, *budget[index + 1 :]))
+        return state._replace(budget=(*budget[:index], budget[index] - count, *budget[index + 1 :]))
 
     def may_crash(self, node: int, budget: tuple[int, ...]) -> bool:
-        """Return whether a fault budget still allows a crash of the node."""
-        return any(budget[index] for index in self._crash_indexes[node])
+        """Return whether a fault budget still allows a crash of the node. A node that withholds messages crashes without the budget."""
+        return node in self._group_committers or any(budget[index] for index in self._crash_indexes[node])
 
     # -- time
 
     def slowest_clock(self, state: State) -> int:
         """Return the time on the slowest clock, in steps."""
         return min([state.clocks[node] for node in self.clocked_nodes])
+
+    def holds_time(self, node: int, local_no: int) -> bool:
+        """Return whether a node must do something before time can pass."""
+        automaton = self.automata[node]
+        local = automaton.local_states[local_no]
+        return local.busy or bool(local.unheard) or bool(automaton.elapses(local))
 
     def _time_steps(self, state: State) -> Iterator[Step]:
         """Yield the steps in which a clock advances. With `skew_s=0`, there is at most one step, which advances all clocks.
@@ -309,7 +403,7 @@ class StateSpace:
         for nodes in [self.clocked_nodes] if timing.skew == 0 else [[node] for node in self.clocked_nodes]:
             clock = state.clocks[nodes[0]]
             is_too_far_ahead = bool(timing.skew) and clock - slowest == timing.skew
-            if clock == timing.until or is_too_far_ahead or any(self.local(state, node).busy for node in nodes):
+            if clock == timing.until or is_too_far_ahead or any(self.holds_time(node, state.locals[node]) for node in nodes):
                 continue
             local_numbers = list(state.locals)
             clocks = list(state.clocks)
@@ -332,7 +426,9 @@ class StateSpace:
     def _net_after_waiting(self, state: State) -> Net | None:
         """Return the messages in flight after the slowest clock has advanced. Return None if something else must happen first."""
         # A node without a clock must also finish its pending work in time. Otherwise it could delay a reply beyond every bound.
-        if any(automaton.timers is None and self.local(state, automaton.number).busy for automaton in self.automata):
+        if any(
+            automaton.timers is None and self.holds_time(automaton.number, state.locals[automaton.number]) for automaton in self.automata
+        ):
             return None
         return self.network.aged(state.net, self.receivers(state)) if isinstance(self.network, DelayedNetwork) else state.net
 

@@ -15,7 +15,10 @@ from bloompy.sim.events import shown
 from bloompy.sim.exploring.view import NodeView
 
 Stimuli: TypeAlias = tuple[int, ...]
-"""The numbers of the stimuli that one tick takes, in ascending order. The tuple is empty if the tick only does pending work."""
+"""The numbers of the stimuli that one tick takes. The tuple is empty if the tick only does pending work.
+
+They are in ascending order, unless another order can make a difference.
+"""
 
 
 @frozen

@@ -12,6 +12,7 @@ from fractions import Fraction
 from attrs import frozen
 
 from bloompy.analysis.dependencies import expressions
+from bloompy.analysis.transient_collections import reads
 from bloompy.engine.machine import Machine
 from bloompy.engine.soft_row_expiry import lifetime_of
 from bloompy.errors import UsageError
@@ -143,6 +144,11 @@ def numbers_beside_clock(machine: Machine) -> dict[str, float]:
                 values |= {leaf.name: parameters.get(leaf.name) for leaf in leaves if isinstance(leaf, Parameter)}
                 values |= {f"the constant {leaf.value!r:.20} in {rule.label}": leaf.value for leaf in leaves if isinstance(leaf, Const)}
     return {name: value for name, value in values.items() if type(value) in (int, float) and 0 < value < math.inf}
+
+
+def reads_clock(machine: Machine) -> bool:
+    """Return whether a rule of a node reads `self.now`, or the time of a timer."""
+    return reads(machine.program, "now") or any(TIME_COLUMN in timer_columns(machine.program, timer) for timer in machine.periods())
 
 
 def timer_columns(program: Program, timer: str) -> set[int]:
