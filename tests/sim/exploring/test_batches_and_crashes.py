@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import pytest
 
-from bloompy import Bloom, channel, interface, invariant, periodic, rule, table
+from bloompy import Bloom, channel, interface, invariant, loopback, periodic, rule, table
 from tests.sim.exploring.models import small_races as races
 from tests.sim.exploring.test_reports import Fragile, assert_replays
 
@@ -101,6 +101,30 @@ def test_changes_of_one_table_come_in_any_order_within_a_tick():
     for n in (1, 2):
         model.input("a", "value", (n,), operation="upsert")
     assert {view["a"].was.rows() for view in model.explore().ended()} == {frozenset(rows) for rows in ([(1,)], [(2,)], [(1,), (2,)])}
+
+
+class Echo(Bloom):
+    """Cannot take two numbers in one tick, and notes a number that comes before the echo of the last one."""
+
+    put = interface.input("n")
+    last = table("-> n")
+    echo = loopback("n")
+    echoed = table("n")
+    overtook = table("n")
+
+    @rule
+    def note(self):
+        self.last <+- self.put
+        self.echo <~ self.put
+        self.echoed <= self.echo
+        self.overtook <= (p.n for p in self.put if self.last and not self.echoed)
+
+
+def test_the_parts_of_a_failed_batch_run_before_what_they_send_to_their_node():
+    def overtakers(batch):
+        return set().union(*contents(races.cluster(Echo, "a", ("a", "put", (1,)), ("a", "put", (2,)), batch=batch), "a", "overtook"))
+
+    assert (overtakers(1), overtakers(2)) == (set(), {(1,), (2,)})
 
 
 # -- crashes

@@ -33,6 +33,7 @@ class TickTransition:
         later_draws: with `atomic=True`, the values of `self.rand` in the further ticks. It is empty if they all equal `draw`.
         blames_stimuli: whether the error came from the stimuli, so that a real node would go on without them. That is not so for a broken
             invariant, or for the error of a later tick.
+        is_split: whether the first tick failed, so that the node ran its rows in several ticks.
     """
 
     node: int
@@ -44,6 +45,7 @@ class TickTransition:
     draw: float = field(default=0.5, eq=False)
     later_draws: tuple[float, ...] = field(default=(), eq=False)
     blames_stimuli: bool = False
+    is_split: bool = field(default=False, eq=False)
 
     kind: ClassVar[str] = "tick"
     moves_slowest: ClassVar[bool] = False

@@ -13,7 +13,7 @@ timers of the node count from -1 downwards. So stimulus -1 is `inputs[0]`, stimu
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterator, Sequence
-from itertools import compress
+from itertools import compress, permutations
 
 from attrs import evolve
 
@@ -315,22 +315,28 @@ class NodeAutomaton:
 
         If the node is down, this is its first tick, and there must be no stimuli.
 
-        If several stimuli together make a tick fail, the result leaves that tick out. A real node would then split the batch, and the
-        search tries each part anyway. A broken invariant is never left out.
+        If several stimuli together make a tick fail, the node splits them, as a real node does. Their order then matters, so the result
+        has a transition for each order.
         """
         outcomes = local.outcomes.get(stimuli)
         if outcomes is None:
-            if len(self._draws) == 1:
-                outcomes = (self._run_step(local, stimuli, self._draws[0], self._is_atomic),)
-            elif self._is_atomic:
-                outcomes = tuple(self._atomic_steps_with_draws(local, stimuli))
-            else:
-                outcomes = tuple(dict.fromkeys([self._run_step(local, stimuli, draw, is_atomic=False) for draw in self._draws]))
+            outcomes = self._steps_for_all_draws(local, stimuli)
             if len(stimuli) > 1:
+                if any(outcome.is_split for outcome in outcomes):
+                    other_orders = list(dict.fromkeys(permutations(stimuli)))[1:]
+                    outcomes += tuple([outcome for order in other_orders for outcome in self._steps_for_all_draws(local, order)])
+                # The node rejects an undeliverable message before any tick, so the search tries that message alone.
                 outcomes = tuple([outcome for outcome in outcomes if not outcome.blames_stimuli])
             local.outcomes[stimuli] = outcomes
-            self.tick_count += 1
         return outcomes
+
+    def _steps_for_all_draws(self, local: LocalState, stimuli: Stimuli) -> tuple[TickTransition, ...]:
+        self.tick_count += 1
+        if len(self._draws) == 1:
+            return (self._run_step(local, stimuli, self._draws[0], self._is_atomic),)
+        if self._is_atomic:
+            return tuple(self._atomic_steps_with_draws(local, stimuli))
+        return tuple(dict.fromkeys([self._run_step(local, stimuli, draw, is_atomic=False) for draw in self._draws]))
 
     def _atomic_steps_with_draws(self, before: LocalState, stimuli: Stimuli) -> Iterator[TickTransition]:
         """Yield the different results of an atomic step in which each tick draws its own `self.rand`.
@@ -358,7 +364,9 @@ class NodeAutomaton:
             for draw in [*(other for other in reversed(self._draws) if other != so_far.draw), so_far.draw]:
                 follow_up = self._run_step(local, (), draw, is_atomic=False)
                 if follow_up.error is None:
-                    longer = self._transition(stimuli, follow_up.local, [*so_far.messages, *follow_up.messages], so_far.draw)
+                    longer = self._transition(
+                        stimuli, follow_up.local, [*so_far.messages, *follow_up.messages], so_far.draw, so_far.is_split
+                    )
                 else:
                     longer = TickTransition(self.number, stimuli, before.no, None, (), follow_up.error, so_far.draw)
                 stack.append((evolve(longer, later_draws=(*so_far.later_draws, draw)), (*on_the_way, so_far)))
@@ -377,10 +385,11 @@ class NodeAutomaton:
         first_batch = self.batch(before, stimuli, machine.step + 1, draw, before.time)
         batches: list[TickBatch] = []
         inbox: tuple[Event, ...] = ()
-        sends_in_order = False
+        sends_in_order = is_split = False
         try:
             tally = machine.tally()
-            for batch, tick, sent_to_self in self._run_ticks(machine, before, stimuli, first_batch, before.time, is_atomic):
+            for batch, tick, sent_to_self, is_part in self._run_ticks(machine, before, stimuli, first_batch, before.time, is_atomic):
+                is_split |= is_part and not batches
                 batches.append(batch)
                 inbox = sent_to_self
                 if tick.sent:
@@ -413,13 +422,13 @@ class NodeAutomaton:
         if before.unheard:
             unreached = {self._receiver_numbers[address] for address in before.unheard}
             messages = [no for no in messages if self._messages[no].node not in unreached]
-        return self._transition(stimuli, local_no, messages, draw)
+        return self._transition(stimuli, local_no, messages, draw, is_split)
 
-    def _transition(self, stimuli: Stimuli, local_no: int, messages: Sequence[int], draw: float) -> TickTransition:
+    def _transition(self, stimuli: Stimuli, local_no: int, messages: Sequence[int], draw: float, is_split: bool) -> TickTransition:
         """Return the transition of a step that has not failed."""
         # A "set" network does not count copies, so duplicates are removed.
         sent = tuple(dict.fromkeys(messages)) if self._network.keeps_delivered else tuple(messages)
-        return TickTransition(self.number, stimuli, local_no, self._network.encode(self.number, sent), sent, None, draw)
+        return TickTransition(self.number, stimuli, local_no, self._network.encode(self.number, sent), sent, None, draw, is_split=is_split)
 
     def _share_link_and_channel(self, messages: Sequence[int]) -> bool:
         """Return whether two of these messages have the same receiver and the same channel."""
@@ -463,11 +472,10 @@ class NodeAutomaton:
         return self._step_ticks.run(machine, batch, splits_first=splits_first, is_atomic=is_atomic, later_draws=later_draws)
 
     def _splits(self, before: LocalState, stimuli: Stimuli, batch: TickBatch) -> bool:
-        """Return whether the first tick of a step is split if it fails. It need not be if its parts are steps of the model anyway."""
-        has_own_rows = bool(before.inbox) or before.time.is_due
+        """Return whether the first tick of a step is split if it fails."""
         if len(stimuli) > 1:
-            return has_own_rows
-        return self._step_ticks.always_splits and (has_own_rows or len(split_into_units(batch)) > 1)
+            return True
+        return self._step_ticks.always_splits and (bool(before.inbox) or before.time.is_due or len(split_into_units(batch)) > 1)
 
     def has_endless_pending_work(self) -> bool:
         """Return whether the ticks so far contain a cycle of busy local states that needs no stimulus."""

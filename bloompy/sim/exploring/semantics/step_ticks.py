@@ -26,11 +26,15 @@ If it still has pending work then, we assume that it never finishes.
 
 
 class TickRun(NamedTuple):
-    """A committed tick: its input, its result, and the rows that the node has sent to itself and has not read yet."""
+    """A committed tick: its input, its result, and the rows that the node has sent to itself and has not read yet.
+
+    `is_part` says whether the input is a part of a tick that has failed.
+    """
 
     batch: TickBatch
     tick: Tick
     inbox: tuple[Event, ...]
+    is_part: bool
 
 
 @frozen
@@ -71,7 +75,7 @@ class StepTicks:
             for part, tick in self._ticks_for(machine, batch, splits):
                 if tick.sent:
                     inbox = tuple(dict.fromkeys((*inbox, *self.router.sent_to_self(tick.sent))))
-                yield TickRun(part, tick, inbox)
+                yield TickRun(part, tick, inbox, is_part=part is not batch)
             if not is_atomic or not (inbox or machine.pending()):
                 return
             draw = later_draws[count] if count < len(later_draws) else batch.rand
