@@ -91,10 +91,10 @@ class History:
                 began, invocation = in_flight.pop(event.process)
                 if event.function != invocation.function:
                     raise HistoryError(f"{event.process!r} began {invocation.function!r}, but ended {event.function!r}")
-                operations.append(_operation_of_events(began, invocation, position, event))
+                operations.append(operation_of_events(began, invocation, position, event))
             elif event.kind != "info":
                 raise HistoryError(f"{event.process!r} ended {event.function!r} without having begun it")
-        operations.extend(_operation_of_events(began, invocation, None, None) for began, invocation in in_flight.values())
+        operations.extend(operation_of_events(began, invocation, None, None) for began, invocation in in_flight.values())
         return cls(operations)
 
     @property
@@ -196,7 +196,7 @@ def cut(operation: Operation, position: int) -> Operation:
     return evolve(operation, status="info", result=None, end_s=None, completed=None, error="")
 
 
-def _operation_of_events(began: int, invocation: Event, ended: int | None, end: Event | None) -> Operation:
+def operation_of_events(began: int, invocation: Event, ended: int | None, end: Event | None) -> Operation:
     """Combine an invocation and its end, at the positions `began` and `ended`, into an operation. Without an end, it is `info`."""
     result: Any = end.value if end is not None and end.kind == "ok" else None
     return Operation(

@@ -14,7 +14,7 @@ from __future__ import annotations
 import bisect
 import time
 from collections.abc import Hashable, Mapping, Sequence
-from typing import Any
+from typing import Any, cast
 
 from attrs import define, evolve, field, frozen
 
@@ -26,6 +26,7 @@ from bloompy.testing.histories.model_vacuity import gap_of
 from bloompy.testing.histories.models import Model
 from bloompy.testing.histories.operation import Operation, end_of, literal, seconds, with_answer
 from bloompy.testing.histories.result import Result, Violation
+from bloompy.testing.histories.sealed_history import LinearizabilityQuestion, SealedHistory
 from bloompy.testing.histories.weak_history_detection import coverage_of
 
 CONFIGURATIONS = 1_000_000
@@ -84,6 +85,8 @@ def linearizable(
         limit_s: how many seconds the search may take.
         partition: whether to check each key separately, which is much faster. The verdict is the same either way.
     """
+    if isinstance(history, SealedHistory) and configurations >= CONFIGURATIONS and limit_s is None:
+        return cast("Linearizability", history.assume_linearizable(LinearizabilityQuestion(model, partition)))
     deadline = None if limit_s is None else time.monotonic() + limit_s
     budget = LinearizationBudget(configurations, deadline)
     with budget.progress:

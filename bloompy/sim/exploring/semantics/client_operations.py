@@ -6,16 +6,16 @@ A history is a part of the state, because the verdict of a checker depends on th
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from itertools import groupby
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from bloompy.base.memo_dict import Memo
 from bloompy.engine.tick_types import Tick
 from bloompy.ir.nodes import Program
 from bloompy.sim.exploring.semantics.stimuli import ClientOperation
 
 if TYPE_CHECKING:
     from bloompy.testing.histories import History
-    from bloompy.testing.histories.operation import Kind
+    from bloompy.testing.histories.operation import Kind, Operation
 
 
 class ClientProgress(NamedTuple):
@@ -88,39 +88,72 @@ class ClientScript:
             status, result = after.endings[-1]
             yield HistoryEvent(status, self._address, operation.function, result)
 
-    def has_all_replies(self, progress: ClientProgress) -> bool:
-        """Return whether every operation has ended with a reply."""
-        return len(progress.endings) == len(self.operations) and all(status != "info" for status, _ in progress.endings)
-
 
 class HistoryTable:
-    """All different histories so far, numbered in the order of discovery. The empty history has the number 0."""
+    """All different histories so far, numbered in the order of discovery. The empty history has the number 0.
+
+    Checkers only ask whether one operation ended before another began. So the order among consecutive beginnings does not matter, and
+    neither does the order among consecutive ends. Such a stretch of events is a *block*. Sorting each block by client merges many states.
+
+    Attributes:
+        blocks: the events of each different block, by its number. Block 0 is empty.
+        splits: for each history, the number of the history before its last block, and the number of that block.
+    """
 
     def __init__(self) -> None:
-        self._histories: list[tuple[HistoryEvent, ...]] = [()]
-        self._numbers: dict[tuple[HistoryEvent, ...], int] = {(): 0}
-        self._extensions: dict[tuple[int, HistoryEvent], int] = {}  # The cached results of `extended`.
+        self.blocks: list[tuple[HistoryEvent, ...]] = [()]
+        self.splits: list[tuple[int, int]] = [(0, 0)]
+        self._block_numbers: dict[tuple[HistoryEvent, ...], int] = {(): 0}
+        self._history_numbers: dict[tuple[int, int], int] = {}
+        self._next_blocks: Memo[tuple[int, HistoryEvent], tuple[bool, int]] = Memo(lambda key: self._next_block(*key))
+        self._operations: Memo[tuple[int, HistoryEvent, int | None, HistoryEvent | None], Operation] = Memo(lambda key: _operation(*key))
 
     def __len__(self) -> int:
-        return len(self._histories)
+        return len(self.splits)
 
     def extended(self, history_no: int, event: HistoryEvent) -> int:
         """Return the number of a history with one more event at its end."""
-        extended_no = self._extensions.get((history_no, event))
-        if extended_no is None:
-            # Checkers only ask whether one operation ended before another began. So the order among consecutive beginnings does not
-            # matter, and neither does the order among consecutive ends. Sorting them by client merges many states.
-            blocks = groupby((*self._histories[history_no], event), lambda earlier: earlier.kind == "invoke")
-            events = tuple(member for _, block in blocks for member in sorted(block, key=lambda member: member.client))
-            extended_no = self._numbers.setdefault(events, len(self._histories))
-            if extended_no == len(self._histories):
-                self._histories.append(events)
-            self._extensions[history_no, event] = extended_no
+        before_block, last_block = self.splits[history_no]
+        joins_block, block = self._next_blocks[last_block, event]
+        split = before_block if joins_block else history_no, block
+        extended_no = self._history_numbers.setdefault(split, len(self.splits))
+        if extended_no == len(self.splits):
+            self.splits.append(split)
         return extended_no
+
+    def _next_block(self, block_no: int, event: HistoryEvent) -> tuple[bool, int]:
+        """Return whether an event joins the block before it, and the number of the block that it then belongs to."""
+        block = self.blocks[block_no]
+        joins_block = bool(block) and (block[0].kind == "invoke") == (event.kind == "invoke")
+        events = tuple(sorted((*block, event), key=lambda member: member.client)) if joins_block else (event,)
+        number = self._block_numbers.setdefault(events, len(self.blocks))
+        if number == len(self.blocks):
+            self.blocks.append(events)
+        return joins_block, number
 
     def history(self, history_no: int) -> History:
         """Return a history in the form that checkers take. The time of each event is its position in the history."""
         from bloompy.testing.histories import History
-        from bloompy.testing.histories.operation import Event
 
-        return History.of_events(Event(*event, float(position)) for position, event in enumerate(self._histories[history_no]))
+        events: tuple[HistoryEvent, ...] = ()
+        while history_no:
+            history_no, block = self.splits[history_no]
+            events = self.blocks[block] + events
+        # Histories share their operations, because creating one takes much longer than finding it.
+        operations = []
+        running: dict[str, tuple[int, HistoryEvent]] = {}
+        for position, event in enumerate(events):
+            if event.kind == "invoke":
+                running[event.client] = position, event
+            else:
+                operations.append(self._operations[*running.pop(event.client), position, event])
+        return History([*operations, *(self._operations[began, beginning, None, None] for began, beginning in running.values())])
+
+
+def _operation(began: int, beginning: HistoryEvent, ended: int | None, end: HistoryEvent | None) -> Operation:
+    """Return the operation whose events are at these positions. An operation that is still running has no end."""
+    from bloompy.testing.histories.history import operation_of_events
+    from bloompy.testing.histories.operation import Event
+
+    ending = None if end is None or ended is None else Event(*end, float(ended))
+    return operation_of_events(began, Event(*beginning, float(began)), ended, ending)
