@@ -60,6 +60,8 @@ class PlainGraph:
                 duties |= {("timer", node, no) for (no,) in automaton.enabled_inputs(local) if isinstance(automaton.inputs[-1 - no], TimerFiring)}
             if local.up or (local.accepts and space.model.network != "set"):
                 duties |= {("mail", *key) for key in self.mail(state) if key[0] == node}
+            if local.unheard:
+                duties.add(("go down", node))
             if automaton.timers is not None:
                 duties.add(("clock", node))
         return duties

@@ -13,6 +13,7 @@ import pytest
 from bloompy import Bloom, agg, bootstrap, channel, interface, param, periodic, rule, scratch, table
 from bloompy.errors import CounterexampleFound, DoubtfulTest, NothingChecked, UsageError
 from bloompy.sim.exploring import Model
+from bloompy.sim.exploring.assumptions import relaxed
 from bloompy.sim.exploring.counterexample import build_counterexample
 from bloompy.sim.exploring.search import liveness
 from bloompy.sim.exploring.search.model_search import SearchOptions, search_model
@@ -29,8 +30,10 @@ class Machine(Bloom):
     """A finite automaton. A move says: in this mode and on this event, go to that mode, and send a word to that address."""
 
     moves = param(())
+    remembers = param(False)
     move = table("mode, event, next, to, word")
     mode = table("-> n: int", default=0)
+    visited = table("n: int", durable=True)
     beat = periodic(1)
     poke = interface.input("now: bool")
     say = channel("@to, word")
@@ -52,13 +55,14 @@ class Machine(Bloom):
         self.chosen <= ((m.next, m.to, m.word) for e in self.event for m in self.move if m.event == e.name and m.mode == self.mode.n)
         self.highest <= (agg.max(c.next) for c in self.chosen)
         self.mode <+- (h.n for h in self.highest if h.n != self.mode.n)
+        self.visited <= (h.n for h in self.highest if h.n == 2 and self.remembers)
         self.say <~ ((c.to, c.word) for c in self.chosen if c.to)
 
 
-def machines(model, **moves):
+def machines(model, remembers=False, **moves):
     """Add a machine for each address. A move that sends nothing may leave out its last two items."""
     for address, own_moves in moves.items():
-        model.add(Machine, address, moves=tuple((*move, "", "")[:5] for move in own_moves))
+        model.add(Machine, address, remembers=remembers, moves=tuple((*move, "", "")[:5] for move in own_moves))
     return model
 
 
@@ -89,7 +93,7 @@ class Candidate(Bloom):
     @rule
     def elect(self):
         self.claim <~ ((self.peer, self.me) for _ in self.beat if not self.beaten)
-        self.leader <+ (self.me for _ in self.beat if not self.beaten and not self.claim)
+        self.leader <+ (self.me for _ in self.beat if not self.beaten)
         self.leader <- (row for c in self.claim for row in self.leader if self.polite or c.who < self.me)
         self.beaten <= (c.who for c in self.claim if not self.polite and c.who < self.me)
 
@@ -205,6 +209,32 @@ def test_the_error_has_the_loop():
         blinker(lambda view: mode(view, "a") != 1).explore().raise_if_failed()
 
 
+class Mirror(Bloom):
+    """Flips a bit at each beat, and copies it one tick later."""
+
+    beat = periodic(1)
+    bit = table("-> n: int", default=0)
+    copy = table("-> n: int", default=0)
+
+    @rule
+    def flip(self):
+        self.bit <+- (1 - self.bit.n for _ in self.beat)
+        self.copy <+- (b.n for b in self.bit if b.n != self.copy.n)
+
+
+def is_mirrored(view):
+    return view["a"].bit.rows() == view["a"].copy.rows() or not view["a"].copy
+
+
+def test_a_second_search_does_not_ask_a_goal_within_an_atomic_step():
+    for atomic in (True, False):
+        model = Model(atomic=atomic)
+        model.add(Mirror, "a")
+        model.timer("a", "beat", times=None)
+        model.eventually_always("mirrored", is_mirrored)
+        assert (first_failure(relaxed(model, ["atomic"])) is None) == atomic
+
+
 # -- fairness
 
 
@@ -283,7 +313,7 @@ def random_machines(seed):
     for address in addresses:
         events = [(now, event) for now in range(3) for event in ("start", "x", "y", "beat", "poke", "both") if random.random() < 0.55]
         moves = [(now, event, random.randrange(3), random.choice(["", *addresses.replace(address, "")]), random.choice("xy")) for now, event in events]
-        machines(model, **{address: moves})
+        machines(model, random.random() < 0.2, **{address: moves})
         if random.random() < 0.4:
             model.input(address, "poke", (True,), times=random.choice([1, None, None]))
         if not is_timed and random.random() < 0.6:
@@ -314,7 +344,7 @@ def random_machines(seed):
         model.leads_to("goal", predicate(), predicate(), within_s=within_s)
     else:
         model.eventually_always("goal", predicate())
-    return model
+    return relaxed(model, random.choice([[], [], [], [], ["no group commit", "whole steps"], ["no group commit", "whole steps"], ["batch"]]))
 
 
 def judge(monkeypatch, seed):

@@ -64,7 +64,7 @@ class PropertyChecker:
         def cached(kind: PropertyKind) -> list[tuple[Property, CachedPredicate[bool]]]:
             return [(prop, CachedPredicate(space, prop.is_true, prop.reads)) for prop in of_kind(kind)]
 
-        self._always = cached("always")
+        self._always = [(prop, CachedPredicate(space, prop.is_true, prop.reads, within_atomic_step=True)) for prop in of_kind("always")]
         self._unmet_sometimes = cached("sometimes")
         self._at_end = cached("at_end")
         self._limits = cached("within")
@@ -95,11 +95,7 @@ class PropertyChecker:
 
         If nothing fails, also look for examples of the `sometimes` properties. `run_to_state` is called only for a new example.
         """
-        space = self._space
-        is_within_step = space.model.relaxed and any(
-            space.is_within_atomic_step(space.local(state, node)) for node in range(space.node_count)
-        )
-        for prop, is_true in [] if is_within_step else self._always:
+        for prop, is_true in self._always:
             if not is_true(state):
                 return Violation(f"{prop.name}: it does not hold", prop)
         for checker in self._invariant_checkers:

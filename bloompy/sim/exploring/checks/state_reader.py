@@ -6,16 +6,20 @@ to ask a predicate once for all states that agree in those parts. Nobody has to 
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator
+from functools import partial
+from operator import getitem
 from typing import Any, Generic, TypeVar
 
 from attrs import define, field
 
 from bloompy.base.human_readable_text import did_you_mean
+from bloompy.base.memo_dict import Memo
 from bloompy.errors import UsageError
+from bloompy.sim.exploring.model import ATOMIC
 from bloompy.sim.exploring.semantics.local_state import LocalState
 from bloompy.sim.exploring.semantics.message_numbering import ModelMessage
+from bloompy.sim.exploring.semantics.network_models import Net
 from bloompy.sim.exploring.semantics.state import State
 from bloompy.sim.exploring.semantics.state_space import StateSpace
 from bloompy.sim.exploring.view import NodeView, ReadTrackingRows, View
@@ -34,17 +38,20 @@ class ReadSet:
         collections: the number of the node and the name of each collection that was read.
         channels: the channels whose messages in flight were read.
         clocks: the numbers of the nodes whose clocks were read.
+        pending_work: whether it counts as read whether a node has pending work.
     """
 
     collections: set[tuple[int, str]] = field(factory=set)
     channels: set[str] = field(factory=set)
     clocks: set[int] = field(factory=set)
+    pending_work: bool = False
 
     def __len__(self) -> int:
         return len(self.collections) + len(self.channels) + len(self.clocks)
 
     def __le__(self, other: ReadSet) -> bool:
-        return self.collections <= other.collections and self.channels <= other.channels and self.clocks <= other.clocks
+        has_fewer_parts = self.collections <= other.collections and self.channels <= other.channels and self.clocks <= other.clocks
+        return has_fewer_parts and self.pending_work <= other.pending_work
 
     @staticmethod
     def union(read_sets: Iterable[ReadSet]) -> ReadSet:
@@ -54,12 +61,14 @@ class ReadSet:
             union.collections |= reads.collections
             union.channels |= reads.channels
             union.clocks |= reads.clocks
+            union.pending_work |= reads.pending_work
         return union
 
     def appearance(self, node: int, local: LocalState) -> Hashable:
         """Return the parts of a local state that were read. Predicates cannot tell local states with the same appearance apart."""
         names = sorted(name for reader, name in self.collections if reader == node)
-        return local.up, local.time.clock if node in self.clocks else None, *map(local.rows.get, names)
+        has_pending_work = self.pending_work and (bool(local.inbox) or local.program_state.has_pending)
+        return local.up, has_pending_work, local.time.clock if node in self.clocks else None, *map(local.rows.get, names)
 
 
 class StateReader:
@@ -139,17 +148,22 @@ class CachedPredicate(Generic[T]):
         space: the state space.
         function: takes a `View` of each state.
         allowed: the collections that the views may read, or None if they may read all.
+        within_atomic_step: the answer for a state that `StateSpace.is_within_atomic_step` excuses, or None to ask the function there too.
 
     Attributes:
         reads: everything that the function has read so far.
     """
 
-    def __init__(self, space: StateSpace, function: Callable[..., T], allowed: frozenset[str] | None) -> None:
+    def __init__(
+        self, space: StateSpace, function: Callable[..., T], allowed: frozenset[str] | None, within_atomic_step: T | None = None
+    ) -> None:
         self._space = space
         self._function = function
         self._allowed = allowed
         self._reader = StateReader(space)
+        self._excuse = within_atomic_step if ATOMIC in space.model.relaxed else None
         self.reads = self._reader.reads
+        self.reads.pending_work = self._excuse is not None
         self._forget()
 
     def _forget(self) -> None:
@@ -158,13 +172,16 @@ class CachedPredicate(Generic[T]):
         self._answers: dict[Hashable, T] = {}
         # Each different appearance of a local state has a number. These numbers are cached by node and by local state.
         self._appearance_numbers: dict[Hashable, int] = {}
-        self._appearances: defaultdict[int, dict[int, int]] = defaultdict(dict)
+        self._appearances = [Memo[int, int](partial(self._appearance_number, node)) for node in range(self._space.node_count)]
+        self._visible_messages: Memo[Net, tuple[int, ...]] = Memo(self._read_messages, _MAX_CACHED_ANSWERS)
 
     def __call__(self, *states: State) -> T:
         """Return the function's answer. It is called only if these states differ from all earlier ones in something that it has read."""
         key = tuple(map(self._visible_parts, states))
         if key in self._answers:
             return self._answers[key]
+        if self._excuse is not None and self._is_within_atomic_step(states[-1]):
+            return self._excuse
         answer = self._function(*[self._reader.view(state, self._allowed) for state in states])
         if len(self.reads) != self._read_count or len(self._answers) >= _MAX_CACHED_ANSWERS:
             self._forget()
@@ -174,17 +191,20 @@ class CachedPredicate(Generic[T]):
 
     def _visible_parts(self, state: State) -> Hashable:
         """Return those parts of a state that the function has read in any state so far."""
-        parts: list[Hashable] = []
-        for node, local_no in enumerate(state.locals):
-            number = self._appearances[node].get(local_no)
-            if number is None:
-                appearance = self.reads.appearance(node, self._space.local(state, node))
-                number = self._appearance_numbers.setdefault(appearance, len(self._appearance_numbers))
-                self._appearances[node][local_no] = number
-            parts.append(number)
-        if self.reads.clocks:
-            parts.append(state.clocks)
-        if self.reads.channels:
-            messages = self._space.messages
-            parts += [no for no in self._space.network.in_flight(state.net) if messages[no].channel in self.reads.channels]
-        return tuple(parts)
+        reads = self.reads
+        nodes = tuple(map(getitem, self._appearances, state.locals))
+        if not reads.clocks and not reads.channels:
+            return nodes
+        return nodes, state.clocks if reads.clocks else (), self._visible_messages[state.net] if reads.channels else ()
+
+    def _appearance_number(self, node: int, local_no: int) -> int:
+        appearance = self.reads.appearance(node, self._space.automata[node].local_states[local_no])
+        return self._appearance_numbers.setdefault(appearance, len(self._appearance_numbers))
+
+    def _read_messages(self, net: Net) -> tuple[int, ...]:
+        messages = self._space.messages
+        return tuple([no for no in self._space.network.in_flight(net) if messages[no].channel in self.reads.channels])
+
+    def _is_within_atomic_step(self, state: State) -> bool:
+        space = self._space
+        return any(space.is_within_atomic_step(space.local(state, node)) for node in range(space.node_count))
