@@ -16,7 +16,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from benchmarks.measure import WrongResult
 
@@ -32,20 +32,46 @@ class Unavailable(Exception):
 
 
 @frozen
+class SpinSettings:
+    """What Spin needs to know about a model, beside its size.
+
+    Attributes:
+        file: the name of the Promela file without its ending, if that is not the name of the model.
+        defines: the macros that select a variant of that file.
+        depth: a limit above the depth of the search. Spin clears a stack of that size, so a much higher limit costs time.
+        has_claim: whether the file has a formula of temporal logic, for which Spin must search for cycles.
+    """
+
+    file: str | None = None
+    defines: tuple[str, ...] = ()
+    depth: int = 10_000
+    has_claim: bool = False
+
+
+@frozen
 class Problem:
     """A model that the contestants search.
 
     Attributes:
         title: the model's name in the figures.
         model: the model's name in `explore_once.py`, and the name of its files in `checker_models`.
-        size: the number of resource managers or ballots. The models of Raft have none.
+        size: the argument of the model, such as the number of resource managers or ballots. The models of Raft have none.
         states: how many states a complete search must count, if that is known.
+        spin: how Spin searches the model.
+        reduced: the same problem with a reduction that only bloompy has, or None.
     """
 
     title: str
     model: str
     size: int | None = None
     states: int | None = None
+    spin: SpinSettings = SpinSettings()
+    reduced: Problem | None = None
+
+    @property
+    def promela_file(self) -> str:
+        """The name of Spin's model in `checker_models`."""
+        return f"{self.spin.file or self.model}.pml"
 
 
 @frozen
@@ -151,18 +177,32 @@ def require_spin() -> None:
 
 
 def run_spin(problem: Problem, build: str = "usual", models: Path = PEER_MODELS) -> Search:
-    """Let Spin generate its verifier from a Promela file in `models`, compile it as one of `SPIN_BUILDS`, and run it."""
+    """Let Spin generate its verifier from a Promela file in `models`, compile it as one of `SPIN_BUILDS`, and run it.
+
+    A search for cycles counts pairs of a state and a state of the claim. So a further search counts the states, and its costs are left out.
+    """
+    if not problem.spin.has_claim:
+        return _run_verifier(problem, models, [*SPIN_BUILDS[build], "-DSAFETY"], [])
+    # Spin cannot search for cycles with -DNOCOMP. The builds then differ only in how much the compiler optimizes.
+    cycle_search = _run_verifier(problem, models, [option for option in SPIN_BUILDS[build] if option != "-DNOCOMP"], ["-a"])
+    count = _run_verifier(problem, models, [*SPIN_BUILDS["uncompressed"], "-DSAFETY", "-DNOCLAIM"], [])
+    return evolve(cycle_search, states=count.states, proved=cycle_search.proved and count.proved)
+
+
+def _run_verifier(problem: Problem, models: Path, compiler_options: Sequence[str], verifier_options: Sequence[str]) -> Search:
+    """Generate, compile and run one verifier of Spin."""
     assert problem.states is not None
+    defines = [f"-D{macro}" for macro in (f"N={problem.size}", *problem.spin.defines)]
     # -o2 keeps variables that no step reads. Spin would otherwise leave them out, and could count fewer states.
-    generate = ["spin", f"-DN={problem.size}", "-o2", "-a", f"{problem.model}.pml"]
-    # These options remove work that the models do not need: cycles, fairness, checks of array bounds, and partial-order reduction.
+    generate = ["spin", *defines, "-o2", "-a", problem.promela_file]
+    # These options remove work that the models do not need: fairness, checks of array bounds, and partial-order reduction.
     # The reduction has nothing to skip in a model with one process.
-    compile_verifier = ["gcc", *SPIN_BUILDS[build], "-w", "-DSAFETY", "-DNOFAIR", "-DNOBOUNDCHECK", "-DNOREDUCE", "-o", "pan", "pan.c"]
+    compile_verifier = ["gcc", *compiler_options, "-w", "-DNOFAIR", "-DNOBOUNDCHECK", "-DNOREDUCE", "-o", "pan", "pan.c"]
     # -w gives the hash table the lowest power of two of slots that is above the number of states. Fewer cost time, and more cost memory.
-    verify = ["./pan", "-n", f"-w{problem.states.bit_length()}"]
+    verify = ["./pan", *verifier_options, "-n", f"-w{problem.states.bit_length()}", f"-m{problem.spin.depth}"]
     with tempfile.TemporaryDirectory() as name:
         directory = Path(name)
-        shutil.copy(models / f"{problem.model}.pml", directory)
+        shutil.copy(models / problem.promela_file, directory)
         generator = run_process(generate, directory)
         compiler = run_process(compile_verifier, directory)
         verifier = run_process(verify, directory)

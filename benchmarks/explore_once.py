@@ -9,18 +9,27 @@ It also runs with the bloompy of commit 681e0285.
 import json
 import sys
 import time
+from importlib import import_module
+
+SIZED_MODELS = {
+    "two_phase": ("two_phase", "two_phase", {}),
+    "paxos": ("paxos", "paxos", {}),
+    "lamport_mutex": ("lamport_mutex", "mutex", {}),
+    "lamport_mutex_with_crash": ("lamport_mutex", "mutex_with_crash", {}),
+    "token_ring": ("token_ring", "token_ring", {}),
+    "failure_detector": ("failure_detector", "failure_detector", {}),
+    "cache_coherence": ("cache_coherence", "cache_coherence", {"interchangeable": False}),
+    "interchangeable_caches": ("cache_coherence", "cache_coherence", {"interchangeable": True}),
+    "replicated_register": ("replicated_register", "register", {}),
+}
+"""For each model that has a size: its module, the function that builds it, and the further arguments of that function."""
 
 
 def build_model(name: str, size: int | None):
-    """Import and return one of the models in `tests/sim/exploring/models`. Only Paxos and two-phase commit have a size."""
-    if name == "two_phase":
-        from tests.sim.exploring.models.two_phase import two_phase
-
-        return two_phase(size)
-    if name == "paxos":
-        from tests.sim.exploring.models.paxos import paxos
-
-        return paxos(size)
+    """Import and return one of the models in `tests/sim/exploring/models`. The models of Raft have no size."""
+    if name in SIZED_MODELS:
+        module, function, arguments = SIZED_MODELS[name]
+        return getattr(import_module(f"tests.sim.exploring.models.{module}"), function)(size, **arguments)
 
     from docs.bugs.raft_members import Repaired, Server
     from tests.sim.exploring.models.raft import raft, raft_open
@@ -31,7 +40,7 @@ def build_model(name: str, size: int | None):
         return raft(Server)
     if name == "broken_raft_open":
         return raft_open(Server)
-    raise SystemExit(f"There is no model {name!r}. Choose two_phase, paxos, repaired_raft, broken_raft or broken_raft_open.")
+    raise SystemExit(f"There is no model {name!r}. Choose {', '.join(SIZED_MODELS)}, repaired_raft, broken_raft or broken_raft_open.")
 
 
 def main() -> None:

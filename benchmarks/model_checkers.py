@@ -5,13 +5,15 @@ Each contestant runs as a whole process, one after the other. All must count the
 parts:
   plain     two-phase commit with 7 managers, and Paxos with 3 ballots: the search alone, without numpy, against commit 681e0285
   spin      two-phase commit with 9 managers, and Paxos with 3 ballots: time and memory, with numpy, against Spin and its compiling
+  features  models with "fifo" links, crashes, `leads_to`, time, symmetry and histories: time, with numpy, against Spin and its compiling
   tlc       the models of `plain`, without numpy, against TLC with one worker; set TLA2TOOLS to the path of a tla2tools.jar
   raft      all 5,804,321 states of the repaired Raft in `docs/bugs`, with numpy
   raft_bug  the mean time to Raft's bug over 10 seeds, if any server may time out or remove another
 
 Spin runs in two builds: we compare time with the faster one, and memory with the smaller one.
 A part is skipped if this machine lacks its contestant. The peers' models are in `benchmarks/checker_models`.
-They are written by hand for each checker, and check only the invariant. bloompy runs the rules, and also checks each `sometimes`.
+They are written by hand for each checker, and check only the invariant or the `leads_to`. bloompy runs the rules, also checks each
+`sometimes`, and makes its second searches. Spin has no reduction by symmetry, so it always searches all states.
 """
 
 from __future__ import annotations
@@ -33,6 +35,7 @@ from benchmarks.checker_processes import (
     SPIN_BUILDS,
     Problem,
     Search,
+    SpinSettings,
     Unavailable,
     compile_bloompy,
     extract_bloompy,
@@ -57,6 +60,37 @@ PAXOS_3 = Problem("Paxos, 3 ballots", "paxos", 3, 1_461_600)
 REPAIRED_RAFT = Problem("the repaired Raft", "repaired_raft", states=5_804_321)
 RAFT_BUG_OPEN = Problem("Raft's bug with open inputs", "broken_raft_open")
 RAFT_BUG_CHOSEN = Problem("Raft's bug with chosen inputs", "broken_raft")
+
+MUTEX = Problem("Lamport's mutex", "lamport_mutex")
+MUTEX_WITH_CRASH = Problem("Lamport's mutex with a crash", "lamport_mutex_with_crash", spin=SpinSettings("lamport_mutex", ("CRASH",)))
+RING = Problem("token ring with leads_to", "token_ring", spin=SpinSettings(depth=400_000, has_claim=True))
+DETECTOR = Problem("timed failure detector", "failure_detector", spin=SpinSettings(depth=50_000))
+CACHES = Problem("cache coherence", "cache_coherence", spin=SpinSettings(depth=100_000))
+EQUAL_CACHES = Problem("cache coherence with interchangeable caches", "interchangeable_caches")
+REGISTER = Problem("linearizable register", "replicated_register")
+
+
+def sized(problem: Problem, size: int, states: int, reduced: Problem | None = None) -> Problem:
+    """Return a problem at one size."""
+    return attrs.evolve(problem, title=f"{problem.title}, size {size}", size=size, states=states, reduced=reduced)
+
+
+SMALL_FEATURES = [
+    sized(MUTEX, 2, 1_354),
+    sized(MUTEX_WITH_CRASH, 1, 808),
+    sized(RING, 4, 96),
+    sized(DETECTOR, 2, 154),
+    sized(CACHES, 3, 1_956, reduced=sized(EQUAL_CACHES, 3, 378)),
+    sized(REGISTER, 3, 440),
+]
+FEATURES = [
+    sized(MUTEX, 6, 869_742),
+    sized(MUTEX_WITH_CRASH, 3, 596_263),
+    sized(RING, 15, 737_280),
+    sized(DETECTOR, 4, 4_586_218),
+    sized(CACHES, 6, 2_539_350, reduced=sized(EQUAL_CACHES, 6, 9_184)),
+    sized(REGISTER, 7, 1_176_453),
+]
 
 Checker = Callable[[Problem], Search]
 
@@ -115,12 +149,17 @@ def against_earlier_commit(small: bool, rounds: int) -> list[Figure]:
     return measured
 
 
-def against_spin(small: bool, rounds: int) -> list[Figure]:
-    """Measure the time and the memory of bloompy with numpy, and of Spin. For each cost, Spin's best build counts."""
+def bloompy_and_spin() -> dict[str, Checker]:
+    """Return bloompy with numpy, and then each build of Spin. Raise Unavailable unless all can run here."""
     require_spin()
     require_numpy()
-    checkers = {"bloompy": partial(run_bloompy, numpy=True)}
-    checkers |= {f"Spin's {build} build": partial(run_spin, build=build) for build in SPIN_BUILDS}
+    builds = {f"Spin's {build} build": partial(run_spin, build=build) for build in SPIN_BUILDS}
+    return {"bloompy": partial(run_bloompy, numpy=True), **builds}
+
+
+def against_spin(small: bool, rounds: int) -> list[Figure]:
+    """Measure the time and the memory of bloompy with numpy, and of Spin. For each cost, Spin's best build counts."""
+    checkers = bloompy_and_spin()
     measured = []
     for problem in SMALL if small else [COMMIT_9, PAXOS_3]:
         ours, *builds = contest(problem, checkers, rounds)
@@ -136,6 +175,23 @@ def against_spin(small: bool, rounds: int) -> list[Figure]:
             Figure(f"{problem.title}: memory with numpy", ours.peak_bytes / 1e6, "MB"),
             Figure(f"{problem.title}: memory of Spin", smallest.peak_bytes / 1e6, "MB"),
         ]
+    return measured
+
+
+def features_against_spin(small: bool, rounds: int) -> list[Figure]:
+    """Measure the time of bloompy with numpy, and of Spin's faster build, on models that use the further features of the search."""
+    checkers = bloompy_and_spin()
+    measured = []
+    for problem in SMALL_FEATURES if small else FEATURES:
+        ours, *builds = contest(problem, checkers, rounds)
+        spin_s = min(search.total_s for search in builds)
+        times_s = {problem.title: ours.total_s}
+        if problem.reduced is not None:
+            (reduced,) = contest(problem.reduced, {"bloompy": checkers["bloompy"]}, rounds)
+            times_s[problem.reduced.title] = reduced.total_s
+        for title, time_s in times_s.items():
+            measured += [Figure(f"{title}: time / Spin", time_s / spin_s, "times", 1.5), Figure(f"{title}: time", time_s, "s of CPU")]
+        measured.append(Figure(f"{problem.title}: time of Spin", spin_s, "s of CPU"))
     return measured
 
 
@@ -186,7 +242,14 @@ def raft_bug(small: bool, rounds: int) -> list[Figure]:
     ]
 
 
-PARTS = {"plain": against_earlier_commit, "spin": against_spin, "tlc": against_tlc, "raft": repaired_raft, "raft_bug": raft_bug}
+PARTS = {
+    "plain": against_earlier_commit,
+    "spin": against_spin,
+    "features": features_against_spin,
+    "tlc": against_tlc,
+    "raft": repaired_raft,
+    "raft_bug": raft_bug,
+}
 
 
 def measure_or_skip(part: str, small: bool, rounds: int) -> list[Figure]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from collections.abc import Callable
 from pathlib import Path
 
 import attrs
@@ -11,9 +12,18 @@ import pytest
 
 from benchmarks import checker_processes, model_checkers
 from benchmarks.checker_processes import PEER_MODELS, ROOT, Problem, Search, Unavailable, run_process, run_spin, run_tlc
+from benchmarks.explore_once import build_model
 from benchmarks.measure import WrongResult
+from bloompy.sim.exploring import Model
+from tests.sim.exploring.models.cache_coherence import Impatient, cache_coherence
+from tests.sim.exploring.models.failure_detector import failure_detector
+from tests.sim.exploring.models.lamport_mutex import IgnoresTies, mutex, mutex_with_crash
+from tests.sim.exploring.models.replicated_register import Stale, register
+from tests.sim.exploring.models.token_ring import SkipsFirst, token_ring
 
 COMMIT, PAXOS = model_checkers.SMALL
+SMALL_FEATURES = {problem.model: problem for problem in model_checkers.SMALL_FEATURES}
+REDUCED = [problem.reduced for problem in SMALL_FEATURES.values() if problem.reduced is not None]
 RIGHT = Search(states=8_832, proved=True, failed=False, search_s=1.0, total_s=2.0, peak_bytes=100)
 
 
@@ -31,10 +41,18 @@ def test_a_checker_that_did_other_work_is_rejected(difference: dict, complaint: 
         model_checkers.contest(COMMIT, checkers, rounds=1)
 
 
-def test_missing_contestants_are_skipped_with_a_remedy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+def test_missing_contestants_are_skipped_with_a_remedy(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setenv("TLA2TOOLS", str(tmp_path / "absent.jar"))
-    for part, remedy in {"plain": "Install git", "spin": "apt-get install spin", "tlc": "absent.jar, which is not a file"}.items():
+    remedies = {
+        "plain": "Install git",
+        "spin": "apt-get install spin",
+        "features": "install spin",
+        "tlc": "absent.jar, which is not a file",
+    }
+    for part, remedy in remedies.items():
         assert model_checkers.measure_or_skip(part, small=True, rounds=1) == []
         message = capsys.readouterr().err
         assert message.startswith(f"The part `{part}` is skipped.")
@@ -52,8 +70,49 @@ def test_the_measuring_process_stays_small() -> None:
     assert subprocess.run([sys.executable, "-c", code], cwd=ROOT, check=True, capture_output=True, text=True).stdout == "[]\n"
 
 
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("problem", [*SMALL_FEATURES.values(), *REDUCED], ids=lambda problem: problem.title)
+def test_a_small_model_passes_with_its_count_of_states(problem: Problem) -> None:
+    exploration = build_model(problem.model, problem.size).explore()
+    exploration.raise_if_failed()
+    assert exploration.states == problem.states
+
+
+@pytest.mark.parametrize(
+    ("build", "broken"),
+    [
+        (lambda: mutex(3, IgnoresTies), "one at a time"),
+        (lambda: mutex_with_crash(3, IgnoresTies), "one at a time"),
+        (lambda: token_ring(3, SkipsFirst), "s1 gets its turn"),
+        (lambda: failure_detector(2, timeout_s=2), "only crashed members are suspected"),
+        (lambda: cache_coherence(2, Impatient), "coherent"),
+        (lambda: cache_coherence(2, Impatient, interchangeable=False), "coherent"),
+        (lambda: register(3, Stale), "linearizable"),
+    ],
+)
+def test_bloompy_finds_a_mistake_in_its_model(build: Callable[[], Model], broken: str) -> None:
+    counterexample = build().explore().counterexample
+    assert counterexample is not None
+    assert counterexample.what.startswith(f"{broken}: ")
+
+
+def skip_without_spin() -> None:
+    try:
+        checker_processes.require_spin()
+    except Unavailable as reason:
+        pytest.skip(str(reason))
+
+
 @pytest.mark.foreign
-@pytest.mark.parametrize("part", ["spin", "tlc"])
+def test_spin_counts_the_same_states_if_a_crash_cuts_heartbeats_short() -> None:
+    """The small form of the benchmark has two members, so each of them has only one watcher."""
+    skip_without_spin()
+    states = failure_detector(3).explore().states
+    assert run_spin(model_checkers.sized(model_checkers.DETECTOR, 3, states), "uncompressed").states == states
+
+
+@pytest.mark.foreign
+@pytest.mark.parametrize("part", ["spin", "features", "tlc"])
 def test_a_peer_counts_the_same_states(part: str) -> None:
     """The benchmark raises WrongResult if it does not."""
     try:
@@ -71,21 +130,32 @@ def write_mutant(file_name: str, right: str, wrong: str, directory: Path) -> Non
 
 
 @pytest.mark.foreign
-@pytest.mark.parametrize(("problem", "right", "wrong"), [(COMMIT, "ready == ALL", "ready != 0"), (PAXOS, "NEWEST(ballot) == 0", "true")])
+@pytest.mark.parametrize(
+    ("problem", "right", "wrong"),
+    [
+        (COMMIT, "ready == ALL", "ready != 0"),
+        (PAXOS, "NEWEST(ballot) == 0", "true"),
+        (model_checkers.sized(model_checkers.MUTEX, 3, 18_076), "(p < q)", "1"),
+        (model_checkers.sized(model_checkers.MUTEX_WITH_CRASH, 3, 596_263), "(p < q)", "1"),
+        (SMALL_FEATURES["token_ring"], "BIT(N - 1) -> 1", "BIT(N - 1) -> 2"),
+        (SMALL_FEATURES["failure_detector"], "left0 = left1;", "left0 = left2;"),
+        (SMALL_FEATURES["cache_coherence"], "wants_write || holder_writes", "wants_write"),
+        (SMALL_FEATURES["replicated_register"], ":: DIRTY ->", ":: false ->"),
+    ],
+)
 def test_spin_finds_a_mistake_in_its_model(problem: Problem, right: str, wrong: str, tmp_path: Path) -> None:
     """Equal counts of states do not show that a peer checks the invariant."""
-    try:
-        checker_processes.require_spin()
-    except Unavailable as reason:
-        pytest.skip(str(reason))
-    write_mutant(f"{problem.model}.pml", right, wrong, tmp_path)
+    skip_without_spin()
+    write_mutant(problem.promela_file, right, wrong, tmp_path)
     search = run_spin(problem, models=tmp_path)
     assert search.failed
     assert not search.proved
 
 
 @pytest.mark.foreign
-@pytest.mark.parametrize(("problem", "right", "wrong"), [(COMMIT, "ready = Managers", "ready # {}"), (PAXOS, "promise.vote.value = value", "TRUE")])
+@pytest.mark.parametrize(
+    ("problem", "right", "wrong"), [(COMMIT, "ready = Managers", "ready # {}"), (PAXOS, "promise.vote.value = value", "TRUE")]
+)
 def test_tlc_finds_a_mistake_in_its_model(problem: Problem, right: str, wrong: str, tmp_path: Path) -> None:
     try:
         jar = checker_processes.require_tlc()
