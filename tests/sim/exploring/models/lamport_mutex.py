@@ -21,6 +21,7 @@ class Process(Bloom):
     clock = table("-> time: int", default=1, durable=True)  # The logical clock.
     queue = table("process -> time: int", durable=True)  # The open requests that this process knows, including its own.
     acked = table("peer", durable=True)  # This peer has acknowledged the open request of this process.
+    asking = scratch("time: int")  # This process makes a request with this time.
     inside = scratch("process")  # This process is in its critical section.
     request = channel("@to, sender, time: int")
     ack = channel("@to, sender")
@@ -28,8 +29,11 @@ class Process(Bloom):
 
     @rule
     def ask(self):
-        self.queue <+ ((self.me, self.clock.time) for _ in self.want)
-        self.request <~ ((peer, self.me, self.clock.time) for _ in self.want for peer in self.peers)
+        # The new request must be younger than each request that this tick acknowledges.
+        self.asking <= (max(self.clock.time, max((r.time + 1 for r in self.request), default=0))
+                        for _ in self.want if self.me not in self.queue)
+        self.queue <+ ((self.me, a.time) for a in self.asking)
+        self.request <~ ((peer, self.me, a.time) for a in self.asking for peer in self.peers)
         self.acked <+ (a.sender for a in self.ack)
 
     @rule
@@ -46,9 +50,9 @@ class Process(Bloom):
 
     @rule
     def give_back(self):
-        self.queue <- (q for _ in self.leave for q in self.queue(process=self.me))
-        self.acked <- (a for _ in self.leave for a in self.acked)
-        self.release <~ ((peer, self.me) for _ in self.leave for peer in self.peers)
+        self.queue <- (q for _ in self.leave if self.inside for q in self.queue(process=self.me))
+        self.acked <- (a for _ in self.leave if self.inside for a in self.acked)
+        self.release <~ ((peer, self.me) for _ in self.leave if self.inside for peer in self.peers)
 
 
 class IgnoresTies(Process):
