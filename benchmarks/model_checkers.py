@@ -77,7 +77,7 @@ def sized(problem: Problem, size: int, states: int, reduced: Problem | None = No
 
 SMALL_FEATURES = [
     sized(MUTEX, 2, 1_354),
-    sized(MUTEX_WITH_CRASH, 1, 808),
+    sized(MUTEX_WITH_CRASH, 2, 39_737),
     sized(RING, 4, 96),
     sized(DETECTOR, 2, 154),
     sized(CACHES, 3, 1_956, reduced=sized(EQUAL_CACHES, 3, 378)),
