@@ -7,6 +7,9 @@ import os
 import subprocess
 import sys
 from collections import Counter
+from contextlib import suppress
+from functools import partial
+from itertools import product
 from pathlib import Path
 from random import Random
 
@@ -21,6 +24,7 @@ from tests.sim.exploring.models.paxos import Forgetful, paxos
 from tests.sim.exploring.models.two_phase import two_phase
 from tests.sim.exploring.plain_search import plain_search
 from tests.sim.exploring.random_clusters import random_cluster
+from tests.sim.exploring.test_reduction import quiet_cluster
 
 pytestmark = pytest.mark.filterwarnings("ignore::bloompy.errors.DoubtfulTest")
 
@@ -132,7 +136,9 @@ def compare_code_table_with_dictionary(random, word_count):
         assert looked_up.tolist() == [numbers.get(code, 0) for code in codes]
         new = table.first_missing(words, looked_up)
         assert [codes[position] for position in new] == [code for code in dict.fromkeys(codes) if code not in numbers]
-        table.add(select(words, new))
+        same_numbers, places = table.find_places(words)
+        assert same_numbers.tolist() == looked_up.tolist()
+        table.add(select(words, new), random.choice([None, places.take(new)]))
         for code in codes:
             numbers.setdefault(code, len(numbers) + 1)
 
@@ -192,6 +198,79 @@ print(model.explore().counterexample)
 """
     runs = [subprocess.run([sys.executable, "-c", script], env=os.environ | {"PYTHONHASHSEED": seed}, cwd=ROOT, capture_output=True, check=True) for seed in "12"]
     assert runs[0].stdout == runs[1].stdout
+
+
+def assert_numpy_changes_nothing(monkeypatch, make, chunk_states=50, **options):
+    """Search a model without numpy and with it, and return the second search."""
+    pytest.importorskip("numpy")
+    monkeypatch.setattr(model_search, "EAGER_FROM_STATES", 1)
+    searches = []
+    for numpy_from in (10**9, 1):
+        use_numpy_from(monkeypatch, numpy_from, chunk_states)
+        searches.append(model_search.search_model(make(), model_search.SearchOptions(walks=0, **options)))
+    plain, with_numpy = (
+        (list(found.states()), [found.parents[index] for index in range(len(found.codes))], found.transitions, found.final, found.outside_counts,
+         search.complete, search.failure and (search.failure.what, search.failure.run.states))
+        for search in searches for found in [search.breadth_first]
+    )  # fmt: skip
+    assert plain == with_numpy
+    return searches[1]
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=30)
+def test_a_reduced_search_finds_the_same_states_in_the_same_order_with_numpy(monkeypatch, seeds):
+    reduced_count = 0
+    for seed in seeds:
+        with suppress(UsageError):  # An atomic node never finishes its work.
+            search = assert_numpy_changes_nothing(monkeypatch, partial(quiet_cluster, seed), reduce=True, max_states=400)
+            reduced_count += bool(search.reduction.used and search.breadth_first.numpy_search)
+    assert not seeds.are_fixed or reduced_count > seeds.size / 6
+
+
+def gossip(names, network):
+    """Return a model in which interchangeable nodes tell a hub about themselves, and the hub notes them in a map lattice or in rows."""
+    rules = ["self.told <~ ((self.peer, self.me, p.b) for p in self.put)", "self.seen <= ((t.a, t.b) for t in self.told)"]
+    program = random_models.program_with('marks = table("-> by: lmap")', *rules, "self.marks <= ({t.a: 1} for t in self.told if t.b == 2)")
+    model = Model(network)
+    for address in (*names, "hub"):
+        model.add(program, address, peer="hub")
+    for address, value in product(names, (1, 2)):
+        model.input(address, "put", (0, value))
+    model.interchangeable(*names)
+    return model
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("reduce", [False, True])
+@pytest.mark.parametrize(("names", "network"), [("xy", "fifo"), ("xyz", "bag"), ("wxyz", "set")])
+def test_a_search_with_interchangeable_nodes_finds_the_same_states_in_the_same_order_with_numpy(monkeypatch, names, network, reduce):
+    search = assert_numpy_changes_nothing(monkeypatch, partial(gossip, names, network), reduce=reduce, max_states=500)
+    assert search.breadth_first.numpy_search is not None
+
+
+@pytest.mark.slow
+def test_numpy_merges_the_same_states_when_canonical_forms_get_longer(monkeypatch):
+    def crowd():
+        model = two_phase(30)
+        model.interchangeable("rm1", "rm2", "rm3")
+        return model
+
+    assert assert_numpy_changes_nothing(monkeypatch, crowd, chunk_states=3, max_states=2_500).breadth_first.forms.bit_count > 64
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=10)
+def test_sorting_signatures_merges_the_same_states_as_trying_all_renamings(monkeypatch, seeds):
+    for seed in seeds:
+        cluster_seed = next(other for other in range(100 * seed, 100 * seed + 100) if random_cluster(other, timed=seed % 2).groups)
+        states = []
+        for few in (24, 1):
+            monkeypatch.setattr("bloompy.sim.exploring.reductions.symmetry.FEW_PERMUTATIONS", few)
+            with suppress(UsageError):  # An atomic node never finishes its work, or time cannot pass.
+                search = model_search.search_model(random_cluster(cluster_seed, timed=seed % 2), model_search.SearchOptions(max_states=300, walks=0))
+                states.append(list(search.breadth_first.states()))
+        assert states[:1] == states[1:], seed
 
 
 def test_a_property_is_asked_once_for_each_content_of_what_it_reads():

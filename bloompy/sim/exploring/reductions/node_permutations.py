@@ -31,15 +31,16 @@ class NodePermutation:
 
     Attributes:
         targets: the new number of every node, by its old number.
+        new_addresses: the new address of each renamed node, by its old address.
     """
 
     def __init__(self, model: Model, targets: Mapping[int, int]) -> None:
         self.targets = [targets.get(number, number) for number in range(len(model.members))]
-        self._new_addresses = {model.members[node].address: model.members[target].address for node, target in targets.items()}
+        self.new_addresses = {model.members[node].address: model.members[target].address for node, target in targets.items()}
 
     def rename_value(self, value: Any) -> Any:
         """Return a value with all addresses renamed."""
-        return renamed(value, self._new_addresses)
+        return renamed(value, self.new_addresses)
 
 
 def check_preserves_model(model: Model, permutation: NodePermutation) -> None:

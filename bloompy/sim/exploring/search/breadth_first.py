@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Protocol, overload
 from bloompy.sim.exploring.checks.property_checker import PropertyChecker, Violation, failure_by_error
 from bloompy.sim.exploring.reductions.partial_order_reduction import PartialOrderReduction
 from bloompy.sim.exploring.reductions.symmetry import Symmetry
+from bloompy.sim.exploring.search.canonical_forms import canonical_forms
 from bloompy.sim.exploring.search.move_tables import MoveTables
 from bloompy.sim.exploring.search.single_steps import SingleSteps
 from bloompy.sim.exploring.search.state_packing import OBSERVED, SPECIAL, PackingOutgrown, StatePacking
@@ -59,9 +60,13 @@ class BreadthFirstSearch:
     Attributes:
         tables: the cached moves.
         single_steps: the moves that partial-order reduction may choose, or None if there are none.
+        forms: computes canonical forms, or None if the model has no interchangeable nodes.
         codes: the code of each state. The states that are not expanded yet are at the end, and form the queue.
         parents: for each state, the index of the state from which it was discovered.
         known: every code that a step has led to. With `symmetry`, this includes the codes of states that were skipped.
+        known_forms: the canonical forms of all states.
+        checked_states: the observed bits of the states that the plain loop has checked.
+        checked_codes: with interchangeable nodes, the code of each state that was checked, and the two codes of each such step.
         initial_count: the number of initial states. They have the lowest indexes.
         expanded: the number of expanded states.
         transitions: the number of steps from the expanded states.
@@ -83,7 +88,7 @@ class BreadthFirstSearch:
         self.packing = packing
         self.checker = checker
         self.single_steps = SingleSteps(packing, reduction) if reduction is not None and reduction.nodes else None
-        self.symmetry = symmetry
+        self.forms = None if symmetry is None else canonical_forms(packing, symmetry)
         self.max_states = sys.maxsize if max_states is None else max_states
         self.tables = MoveTables(packing)
         self.codes: IntegerList = []
@@ -97,9 +102,10 @@ class BreadthFirstSearch:
         self.outside_counts: Counter[str] = Counter()
         self.failure: Failure | None = None
         self.numpy_search: NumpySearch | None = None
-        self._canonical_forms: set[object] = set()
+        self.known_forms: set[object] = set()
+        self.checked_codes: list[tuple[int, ...]] = []
         # The keys of these three caches are codes without their unobserved bits.
-        self._checked_states: set[int] = set()
+        self.checked_states: set[int] = set()
         self._checked_steps: set[tuple[int, int]] = set()
         self._exceeded_limits: dict[int, tuple[str, ...]] = {}
 
@@ -122,12 +128,12 @@ class BreadthFirstSearch:
         codes = self.codes
         known = self.known
         masks = self.packing.masks
-        checked_states = self._checked_states
+        checked_states = self.checked_states
         tables = list(enumerate(self.tables.by_actor))
         add_code = codes.append
         add_parent = self.parents.append
         # `_discover` handles each new state from this count on. With symmetry, it must see all of them.
-        careful_from = self.max_states if self.symmetry is None else 0
+        careful_from = self.max_states if self.forms is None else 0
         checker = self.checker
         is_plain = not checker.has_limits and self.single_steps is None
         for index in range(self.expanded, end):
@@ -169,20 +175,20 @@ class BreadthFirstSearch:
         if code & packing.alarm_bits:
             raise packing.outgrown_counters()
         self.known.add(code)
-        if self.symmetry is not None:
-            canonical_form = self.symmetry.canonical_form(packing.unpack(code))
-            if canonical_form in self._canonical_forms:
+        if self.forms is not None:
+            form = self.forms.form_of(code)
+            if form in self.known_forms:
                 return
-            self._canonical_forms.add(canonical_form)
+            self.known_forms.add(form)
         if len(self.codes) >= self.max_states:
             raise SearchStopped
         self.codes.append(code)
         self.parents.append(parent)
         observed = code & packing.masks[OBSERVED]
-        if observed not in self._checked_states:
+        if observed not in self.checked_states:
             if (violation := self.check_state(code, parent)) is not None:
                 raise self._stop(violation.after(self.run_to(len(self.codes) - 1)))
-            self._checked_states.add(observed)
+            self.checked_states.add(observed)
 
     def _takes_single_step(self, index: int) -> bool:
         """Take the one step that partial-order reduction chooses from a state. Return False if all steps are needed."""
@@ -200,11 +206,7 @@ class BreadthFirstSearch:
         return False
 
     def _is_new(self, code: int) -> bool:
-        if code in self.known:
-            return False
-        if self.symmetry is None or code & self.packing.alarm_bits:
-            return True
-        return self.symmetry.canonical_form(self.packing.unpack(code)) not in self._canonical_forms
+        return code not in self.known and (self.forms is None or self.forms.form_of(code) not in self.known_forms)
 
     def _is_outside(self, index: int) -> bool:
         """Return whether a state is outside a limit of `within`, and record it if so."""
@@ -242,6 +244,8 @@ class BreadthFirstSearch:
 
     def check_state(self, code: int, parent: int) -> Violation | None:
         """Check a state that was reached from the state with the index `parent`. Return the first violation, or None."""
+        if self.forms is not None:
+            self.checked_codes.append((code,))
         violation = self.checker.check_state(self.packing.unpack(code), lambda: self.run_to(parent, code))
         if violation is None:
             self._require_reads_observed()
@@ -249,6 +253,8 @@ class BreadthFirstSearch:
 
     def check_step(self, code: int, successor: int) -> Violation | None:
         """Check a step between two states. Return the first violation, or None."""
+        if self.forms is not None:
+            self.checked_codes.append((code, successor))
         violation = self.checker.check_step(self.packing.unpack(code), self.packing.unpack(successor))
         if violation is None:
             self._require_reads_observed()

@@ -63,12 +63,6 @@ def check_goals(goals: Sequence[Goal], search: BreadthFirstSearch) -> Iterator[t
         yield goal, check(goal, graph, unmet)
 
 
-def check_goal(goal: Goal, search: BreadthFirstSearch) -> LivenessVerdict:
-    """Return the verdict on one goal. The search must be complete."""
-    [(_, verdict)] = check_goals([goal], search)
-    return verdict
-
-
 def _graph_of(search: BreadthFirstSearch) -> StateGraph:
     """Return the quickest graph for a search."""
     state_count = len(search.codes)

@@ -26,7 +26,8 @@ from bloompy.sim.exploring.reductions.order_evidence import Source
 from bloompy.sim.exploring.reductions.partial_order_reduction import PartialOrderReduction
 from bloompy.sim.exploring.reductions.symmetry import Symmetry
 from bloompy.sim.exploring.search.breadth_first import BreadthFirstSearch, SearchStopped
-from bloompy.sim.exploring.search.liveness import check_goal
+from bloompy.sim.exploring.search.canonical_forms import SortedSignatures
+from bloompy.sim.exploring.search.liveness import check_goals
 from bloompy.sim.exploring.search.random_walks import RandomWalker
 from bloompy.sim.exploring.search.state_packing import FIRST_COUNTER_BITS, PackingOutgrown, StatePacking
 from bloompy.sim.exploring.search.time_stops import require_time_passes
@@ -40,6 +41,15 @@ PROGRESS_S = 1.0
 
 NUMPY_FROM_STATES = 20_000
 """numpy takes over when the search has this many states, and a tenth as many wait for expansion. Before that, its import does not pay."""
+
+_NUMPY_FROM_WAITING = 200
+"""A search with twice as many states needs only this many waiting ones. With fewer, the fixed cost of numpy's calls exceeds their gain."""
+
+EAGER_FROM_STATES = 20_000
+"""A reduced search with this many states becomes eager, so that numpy can take over. See `single_steps.py`.
+
+If it takes a single step from most states, it waits until it is ten times as large, because it then saves most ticks by being lazy.
+"""
 
 FIRST_WALKS_AT = 10_000
 """The search first pauses for walks when it has expanded this many states. It pauses again whenever that number has doubled."""
@@ -243,14 +253,17 @@ class ModelSearch:
         time_for_walks_s = 0.0 if options.limit_s is None or options.walks == 0 else options.limit_s * _WALKING_SHARE_OF_LIMIT
         expand = search.expand
         slice_states = _PLAIN_SLICE_STATES if options.max_work == math.inf else _LIMITED_SLICE_STATES
-        may_use_numpy = self._suits_numpy()
+        may_use_numpy = not isinstance(search.forms, SortedSignatures)
         next_review_at = math.inf if search.single_steps is None else _FIRST_REVIEW_AT
         search.start()
         while not search.is_finished:
             self._report_progress()
             if self.is_out_of_memory or time.monotonic() > self._deadline - time_for_walks_s or self.space.work > options.max_work:
                 return
-            if may_use_numpy and len(search.codes) >= NUMPY_FROM_STATES and len(search.codes) - search.expanded >= NUMPY_FROM_STATES // 10:
+            if search.single_steps is not None and not search.single_steps.is_eager:
+                is_mostly_single = 2 * search.single_steps.taken_count > search.expanded
+                search.single_steps.is_eager = len(search.codes) >= EAGER_FROM_STATES * (10 if is_mostly_single else 1)
+            if may_use_numpy and self._suits_numpy():
                 may_use_numpy = False
                 if _has_numpy():
                     from bloompy.sim.exploring.search.numpy_search import NumpySearch
@@ -277,9 +290,12 @@ class ModelSearch:
         self.wrongly_reduced = self.reduction.wrongly_reduced(self.checker.read_sets())
 
     def _suits_numpy(self) -> bool:
-        """Return whether numpy can speed up this search. It cannot if Python code has to look at nearly every state anyway."""
-        needs_each_state = self.breadth_first.single_steps or self._symmetry
-        return not needs_each_state
+        """Return whether the search has become so large that numpy can speed it up."""
+        search = self.breadth_first
+        if len(search.codes) < NUMPY_FROM_STATES or (search.single_steps is not None and not search.single_steps.is_eager):
+            return False
+        waiting = len(search.codes) - search.expanded
+        return waiting >= NUMPY_FROM_STATES // 10 or (waiting >= _NUMPY_FROM_WAITING and len(search.codes) >= 2 * NUMPY_FROM_STATES)
 
     def _report_progress(self) -> None:
         """About once a second, call the `progress` function, and look at the memory."""
@@ -337,8 +353,7 @@ class ModelSearch:
         unchecked = list(self.checker.histories.unanswered_errors())
         if not search.final:
             unchecked += no_end_errors(self.checker.at_end, limited=bool(search.outside))
-        for goal in self.checker.goals:
-            verdict = check_goal(goal, search)
+        for goal, verdict in check_goals(self.checker.goals, search):
             if verdict.failure is not None:
                 self.failure = verdict.failure
                 return

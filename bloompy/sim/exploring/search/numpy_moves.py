@@ -33,13 +33,13 @@ class Expansion(NamedTuple):
     Attributes:
         successors: the state after each move, in the order of the plain loop. Moves that change nothing may be missing.
         origins: for each successor, the position of the state before it.
-        step_count: the number of steps from all these states.
+        step_counts: the number of steps from each state, with a row for each state and a column for each actor.
         final: the positions of the states after which nothing can happen, except a fault.
     """
 
     successors: Words
     origins: Positions
-    step_count: int
+    step_counts: Positions
     final: Positions
 
 
@@ -81,7 +81,7 @@ class NumpyMoves:
         if entries is None:
             return None
         successors, origins = self._successors(states, entries)
-        return Expansion(successors, origins, int(self.step_count.items.take(entries).sum()), self._final_positions(states, entries))
+        return Expansion(successors, origins, self.step_count.items.take(entries), self._final_positions(states, entries))
 
     def _entries_of(self, states: Words) -> Positions | None:
         """Return the entry for each state and actor, with a row for each state.

@@ -9,23 +9,31 @@ failure, or exceeds `max_states`, it hands the chunk back to the plain loop, whi
 
 from __future__ import annotations
 
+from collections import Counter
+from typing import NamedTuple
+
 import numpy as np
 from numpy.typing import NDArray
 
 from bloompy.sim.exploring.search.breadth_first import BreadthFirstSearch
+from bloompy.sim.exploring.search.canonical_forms import LeastImages
 from bloompy.sim.exploring.search.numpy_code_table import (
     MISSING,
     CodeTable,
     Positions,
     Words,
+    append_words,
     first_occurrences,
+    grouped,
     masked,
     select,
     to_codes,
     to_words,
 )
-from bloompy.sim.exploring.search.numpy_moves import NumpyMoves
+from bloompy.sim.exploring.search.numpy_forms import NumpyForms
+from bloompy.sim.exploring.search.numpy_moves import Expansion, NumpyMoves
 from bloompy.sim.exploring.search.numpy_parent_list import ParentList
+from bloompy.sim.exploring.search.numpy_single_steps import chosen_offers
 from bloompy.sim.exploring.search.state_packing import OBSERVED, WORD_BITS, PackingOutgrown
 
 CHUNK_STATES = 8_192
@@ -39,10 +47,16 @@ A small array would begin in the heap, and leave a hole there whenever it moves.
 
 
 class _StoredCodes:
-    """The codes of all states as an `IntegerList`. They are in a table, except for those that the plain loop adds in the last chunk."""
+    """The codes of all states as an `IntegerList`. They are in arrays, except for those that the plain loop adds in the last chunk.
 
-    def __init__(self, table: CodeTable) -> None:
+    Args:
+        table: the table of states, which knows how many there are.
+        words: the codes, by their numbers in that table.
+    """
+
+    def __init__(self, table: CodeTable, words: Words) -> None:
         self._table = table
+        self._words = words
         self._added: list[int] = []
 
     def __len__(self) -> int:
@@ -51,43 +65,93 @@ class _StoredCodes:
     def __getitem__(self, index: int) -> int:
         if index >= len(self._table):
             return self._added[index - len(self._table)]
-        return sum(array.item(index + 1) << (WORD_BITS * i) for i, array in enumerate(self._table.words))
+        return sum(array.item(index + 1) << (WORD_BITS * i) for i, array in enumerate(self._words))
 
     def append(self, code: int) -> None:
         """Add the code of a new state."""
         self._added.append(code)
 
 
+class _Discoveries(NamedTuple):
+    """The new states after a chunk, in the order in which the plain loop would find them.
+
+    Attributes:
+        codes: their codes.
+        origins: for each, the position in the chunk of the state before it.
+        identities: what the table of states must store for them.
+        places: their slots in that table.
+        step_count: the number of steps that the search takes from the states of the chunk.
+    """
+
+    codes: Words
+    origins: Positions
+    identities: Words
+    places: Positions
+    step_count: int
+
+
 class NumpySearch:
-    """Takes over a search that has neither symmetry nor partial-order reduction. From then on, call `expand` of this class.
+    """Takes over a search. From then on, call `expand` of this class.
+
+    A search with interchangeable nodes must use `LeastImages`. A search with partial-order reduction must be in its eager phase.
 
     Attributes:
         moves: the moves of all actors, in arrays.
-        states: the codes of all states. The number of a code in this table is the state's index plus 1.
+        states: the *identities* of all states: their codes, or with interchangeable nodes their canonical forms.
+            The number of an identity in this table is the state's index plus 1.
     """
 
     def __init__(self, search: BreadthFirstSearch) -> None:
         self._search = search
         self.moves = NumpyMoves(search.tables)
+        self._single_moves = None if search.single_steps is None else NumpyMoves(search.single_steps)
+        self._forms = NumpyForms(search.forms) if isinstance(search.forms, LeastImages) else None
         self.states = CodeTable(1, _FIRST_CAPACITY)
-        # These two tables hold codes without their unobserved bits. A step is two codes, with their words interleaved.
+        # The codes of all states. If these are the identities, this is the table's own list, and widening it widens the table.
+        self._codes: Words = self.states.words if self._forms is None else []
+        # These three tables hold codes without their unobserved bits. A step is two codes, with their words interleaved.
         self._checked_states = CodeTable(1)
         self._checked_steps = CodeTable(2)
+        self._limited_states = CodeTable(1)
+        # Each different set of exceeded limits has a number, which is 0 for the empty set. The array has it for each of `_limited_states`.
+        self._limit_sets: dict[tuple[str, ...], int] = {(): 0}
+        self._limit_set_numbers = np.zeros(1, np.intp)
         self._word_count = 0
         self._widen()
-        self.states.add(to_words([search.codes[index] for index in range(len(search.codes))], self._word_count))
-        search.codes = _StoredCodes(self.states)
-        search.parents = self._parents = ParentList(search.parents)
         search.known = set()
+        search.known_forms = set()
+        self._checked_states.add(to_words(list(search.checked_states), self._word_count))
+        codes = to_words([search.codes[index] for index in range(len(search.codes))], self._word_count)
+        self._store(codes, self._identities(codes))
+        search.codes = _StoredCodes(self.states, self._codes)
+        search.parents = self._parents = ParentList(search.parents)
         search.numpy_search = self
 
     def _widen(self) -> None:
         """Give all arrays as many words as the packing needs now."""
         self._word_count = -(-self._search.packing.bit_count // WORD_BITS)
         self.moves.widen(self._word_count)
-        self.states.widen(self._word_count)
+        if self._single_moves is not None:
+            self._single_moves.widen(self._word_count)
+        capacity = len(self._codes[0]) if self._codes else _FIRST_CAPACITY
+        self._codes += [np.zeros(capacity, np.uint64) for _ in range(self._word_count - len(self._codes))]
         self._checked_states.widen(self._word_count)
         self._checked_steps.widen(2 * self._word_count)
+        self._limited_states.widen(self._word_count)
+
+    def _identities(self, codes: Words) -> Words:
+        """Return what the table of states stores for some codes."""
+        if self._forms is None:
+            return codes
+        forms = self._forms.forms_of(codes)
+        self.states.widen(len(forms))
+        return forms
+
+    def _store(self, codes: Words, identities: Words, places: Positions | None = None) -> None:
+        """Add new states."""
+        if self._forms is not None:
+            append_words(self._codes, len(self.states) + 1, codes)
+        self.states.add(identities, places)
 
     def expand(self, end: int) -> None:
         """Expand states in the order of their indexes, until `end` states are expanded or none is left."""
@@ -98,7 +162,7 @@ class NumpySearch:
     def _expand_chunk(self, begin: int, end: int) -> None:
         """Expand the states with the indexes from `begin` to `end - 1`. If the codes get longer meanwhile, only widen the arrays."""
         search = self._search
-        states = [array[begin + 1 : end + 1].copy() for array in self.states.words]
+        states = [array[begin + 1 : end + 1].copy() for array in self._codes]
         indexes = np.arange(begin, end)
         outside_counts: dict[str, int] = {}
         outside = indexes[:0]
@@ -111,23 +175,19 @@ class NumpySearch:
         if expansion is None:
             self._widen()
             return
-        successors = expansion.successors
-        origins = expansion.origins
-        # Neighbouring states share many successors. Removing the repeats is cheaper than looking them up in the large table.
-        distinct = first_occurrences(successors)
-        numbers = self.states.find(select(successors, distinct))
-        new_positions = distinct.take(np.flatnonzero(numbers == MISSING))
-        new_states = select(successors, new_positions)
-        parents = indexes.take(origins.take(new_positions))
+        # These moves are among those above, so they never make the codes longer.
+        offers = None if self._single_moves is None else self._single_moves.expand(states)
+        new = self._discover(expansion) if offers is None or not len(offers.origins) else self._discover_with_offers(expansion, offers)
+        parents = indexes.take(new.origins)
         final = indexes.take(expansion.final)
 
         try:
             is_uneventful = (
-                len(self.states) + len(new_positions) <= search.max_states
-                and not any(array.any() for array in masked(new_states, search.packing.alarm_bits))
+                len(self.states) + len(parents) <= search.max_states
+                and not any(array.any() for array in masked(new.codes, search.packing.alarm_bits))
                 and self._final_states_pass(final)
-                and self._steps_pass(states, successors, origins)
-                and self._new_states_pass(new_states, parents)
+                and self._steps_pass(states, expansion.successors, expansion.origins)
+                and self._new_states_pass(new.codes, parents)
             )
         except PackingOutgrown:
             raise
@@ -135,16 +195,59 @@ class NumpySearch:
             is_uneventful = False
         if not is_uneventful:
             # The plain loop only needs to know which successors of this chunk are old. A state can be its own successor.
-            search.known = {*to_codes(states), *to_codes(select(self.states.words, np.unique(numbers[numbers != MISSING])))}
+            old = (self.states.find(self._identities(expansion.successors)) != MISSING).nonzero()[0]
+            search.known = {*to_codes(states), *to_codes(select(expansion.successors, old))}
             search.expand(end)
             raise AssertionError("the plain loop did not stop in the chunk that it was handed")
-        self.states.add(new_states)
+        self._store(new.codes, new.identities, new.places)
         self._parents.extend(parents)
         search.final.frombytes(final.astype(np.intc).tobytes())
         search.outside.frombytes(outside.astype(np.intc).tobytes())
         search.outside_counts.update(outside_counts)
-        search.transitions += expansion.step_count
+        search.transitions += new.step_count
         search.expanded = end
+
+    def _discover(self, expansion: Expansion) -> _Discoveries:
+        """Find the new states after all steps from a chunk."""
+        # Neighbouring states share many successors. Removing the repeats is cheaper than looking them up in the large table.
+        positions = first_occurrences(expansion.successors)
+        identities = self._identities(select(expansion.successors, positions))
+        if self._forms is not None:
+            distinct = first_occurrences(identities)
+            positions = positions.take(distinct)
+            identities = select(identities, distinct)
+        numbers, places = self.states.find_places(identities)
+        missing = (numbers == MISSING).nonzero()[0]
+        positions = positions.take(missing)
+        new_identities = select(identities, missing)
+        codes = new_identities if self._forms is None else select(expansion.successors, positions)
+        return _Discoveries(
+            codes, expansion.origins.take(positions), new_identities, places.take(missing), int(expansion.step_counts.sum())
+        )
+
+    def _discover_with_offers(self, expansion: Expansion, offers: Expansion) -> _Discoveries:
+        """Find the new states after a chunk from whose states partial-order reduction offers some single steps."""
+        successors = [np.concatenate(pair) for pair in zip(expansion.successors, offers.successors, strict=True)]
+        origins = np.concatenate([expansion.origins, offers.origins])
+        positions, targets = grouped(successors)
+        identities = self._identities(select(successors, positions))
+        if self._forms is not None:
+            distinct, form_numbers = grouped(identities)
+            targets = form_numbers.take(targets)
+            identities = select(identities, distinct)
+        numbers, places = self.states.find_places(identities)
+        is_new = numbers == MISSING
+        step_count = len(expansion.origins)
+        state_count = len(expansion.step_counts)
+        chosen = chosen_offers(targets, origins, step_count, is_new, state_count)
+        takes_all = np.ones(state_count, np.bool_)
+        takes_all[origins.take(chosen)] = False
+        taken = np.concatenate([(takes_all.take(expansion.origins) & is_new.take(targets[:step_count])).nonzero()[0], chosen])
+        taken = taken.take(origins.take(taken).argsort(kind="stable"))
+        taken = taken.take(first_occurrences([targets.take(taken).astype(np.uint64)]))
+        new = targets.take(taken)
+        taken_count = int(expansion.step_counts.compress(takes_all, axis=0).sum()) + len(chosen)
+        return _Discoveries(select(successors, taken), origins.take(taken), select(identities, new), places.take(new), taken_count)
 
     # -- checks
 
@@ -154,15 +257,18 @@ class NumpySearch:
     def _outside_limits(self, states: Words) -> tuple[NDArray[np.bool_], dict[str, int]]:
         """Return for each state whether it is outside a limit of `within`, and for each limit the number of states outside."""
         observed = self._observed(states)
-        representatives = first_occurrences(observed)
-        exceeded = [self._search.exceeded_limits(code) for code in to_codes(select(states, representatives))]
-        table = CodeTable(self._word_count)
-        table.add(select(observed, representatives))
-        groups = table.find(observed) - 1  # For each state, the position of its representative in `exceeded`.
-        counts: dict[str, int] = {}
-        for names, count in zip(exceeded, np.bincount(groups).tolist(), strict=True):
-            counts |= {name: counts.get(name, 0) + count for name in names}
-        return np.array([bool(names) for names in exceeded]).take(groups), counts
+        numbers = self._limited_states.find(observed)
+        if len(new := self._limited_states.first_missing(observed, numbers)):
+            exceeded = map(self._search.exceeded_limits, to_codes(select(states, new)))
+            set_numbers = [self._limit_sets.setdefault(names, len(self._limit_sets)) for names in exceeded]
+            self._limit_set_numbers = np.concatenate([self._limit_set_numbers, set_numbers])
+            self._limited_states.add(select(observed, new))
+            numbers = self._limited_states.find(observed)
+        limit_sets = self._limit_set_numbers.take(numbers)
+        counts: Counter[str] = Counter()
+        for names, count in zip(self._limit_sets, np.bincount(limit_sets).tolist(), strict=False):
+            counts += Counter(dict.fromkeys(names, count))
+        return limit_sets != 0, counts
 
     def _final_states_pass(self, indexes: Positions) -> bool:
         """Return whether the `at_end` properties hold in the states with these indexes."""

@@ -54,11 +54,11 @@ class SingleSteps(MoveTables):
         """Yield the state after each such move, in the order of preference, with the channel or input that the move delivers."""
         masks = self.packing.masks
         if self.is_eager:
-            for table, mask in zip(self.by_actor, masks, strict=False):
-                table[code & mask]
-        for node, table_of_node in self._lazy_moves.items():
+            for node in self._lazy_moves:
+                self.by_actor[node][code & masks[node]]
+        for node, lazy_moves in self._lazy_moves.items():
             key = code & masks[node]
-            for move in table_of_node[key]:
+            for move in lazy_moves[key]:
                 if not move.is_known:
                     self._compute(move, key)
                 if move.add or move.put:
