@@ -37,6 +37,9 @@ def use_numpy_from(monkeypatch, states, chunk_states=8192):
     monkeypatch.setattr(model_search, "_PLAIN_SLICE_STATES", 3)
     if HAS_NUMPY:
         monkeypatch.setattr("bloompy.sim.exploring.search.numpy_search.CHUNK_STATES", chunk_states)
+        # With small chunks, the nodes change over to their lanes one after the other.
+        monkeypatch.setattr("bloompy.sim.exploring.search.numpy_moves.FREE_WHOLE_KEYS", 3)
+        monkeypatch.setattr("bloompy.sim.exploring.search.numpy_moves.WHOLE_KEYS_PER_LANE_KEY", 0)
 
 
 def compare(monkeypatch, seed, max_states, **kind):

@@ -21,12 +21,8 @@ if TYPE_CHECKING:
 
 def history_events(space: StateSpace, before: State, action: Action, after: State | None) -> Iterator[HistoryEvent]:
     """Yield the beginning and the end of an operation, as far as they happen in one step."""
-    script = None if action.kind == "time" else space.automata[action.node].script
-    if script is not None and after is not None:
-        old_progress = space.local(before, action.node).progress
-        new_progress = space.local(after, action.node).progress
-        if old_progress != new_progress:
-            yield from script.events(old_progress, new_progress)
+    if action.kind != "time" and after is not None:
+        yield from space.history_events(action.node, before, after)
 
 
 def history_of_run(space: StateSpace, run: Run) -> History:

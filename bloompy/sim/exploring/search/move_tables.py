@@ -1,28 +1,23 @@
 """Caches the steps of each actor as *moves*: arithmetic that turns the code of a state into the code of its successor.
 
-A move is a pair of integers `(add, put)`, and leads from `code` to `(code + add) | put`. `add` changes the actor's own fields, and
-increases the counters of a "bag". `put` sets the bits of the messages that the step sends into a "set". Neither depends on the fields
-outside the actor's mask. So `StateSpace` computes the steps only once for each value of `code & mask`, and remains the only place that
-knows what a step means.
-
-With `delay_s`, a step of time changes all clocks and all messages, so hardly two states would share a key. We therefore cache its two
-halves separately: the move without any messages, and the aging of the messages.
+A move is a pair of integers `(add, put)`, and leads from `code` to `(code + add) | put`. Neither depends on the fields outside the actor's
+mask. So a search needs the moves only once for each value of `code & mask`. It puts them together from the steps of `lanes.py`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable
 from functools import partial
+from operator import itemgetter
 from typing import NamedTuple
 
 from bloompy.base.memo_dict import Memo
+from bloompy.sim.exploring.search.lanes import Lanes
 from bloompy.sim.exploring.search.state_packing import SPECIAL, StatePacking
-from bloompy.sim.exploring.semantics.message_delays import DelayedNetwork
 from bloompy.sim.exploring.semantics.state import FAULTS, Action
 
-_MAX_CACHED_TIME_KEYS = 100_000
-"""Steps of time depend on much of the state. Their tables would grow with the search, so their size is limited."""
-
+_MAX_CACHED_KEYS = 200_000
+"""The steps of an actor can depend on much of the state. Its table would then grow with the search, so its size is limited."""
 
 LabelledMove = tuple[Action, int, int]
 """The action of a step, and the `add` and `put` of its move."""
@@ -49,73 +44,39 @@ class MoveTables:
 
     Attributes:
         packing: the packing to which the moves belong.
+        lanes: the steps from which the moves come, or None if a subclass has moves of its own.
         by_actor: for each actor, its moves by key. The key of a state is `code & packing.masks[actor]`.
-        key_count: for how many keys the nodes' moves have been computed so far.
     """
 
     def __init__(self, packing: StatePacking) -> None:
         self.packing = packing
-        self._space = space = packing.space
-        self.by_actor: list[Memo[int, ActorMoves]] = [Memo(partial(self._moves, node)) for node in range(space.node_count)]
-        if space.timing is not None:
-            self.by_actor.append(Memo(partial(self._moves, space.node_count), _MAX_CACHED_TIME_KEYS))
-        self.key_count = 0
-        self._labelled_moves: Memo[tuple[int, int], list[LabelledMove]] = Memo(lambda where: list(self._steps(*where)))
-        self._has_delays = isinstance(space.network, DelayedNetwork)
-        self._time_without_messages = Memo(self._steps_of_time_without_messages, _MAX_CACHED_TIME_KEYS)
-        self._aging = Memo(self._aging_of, _MAX_CACHED_TIME_KEYS)
+        self._actors = range(packing.space.actor_count)
+        self._lanes = Lanes(packing)
+        self.lanes: Lanes | None = self._lanes
+        self.by_actor: list[Memo[int, ActorMoves]] = [Memo(partial(self._moves, actor), _MAX_CACHED_KEYS) for actor in self._actors]
+        self._labelled_moves = [Memo(partial(self._steps, actor), _MAX_CACHED_KEYS) for actor in self._actors]
 
-    def _steps(self, actor: int, key: int) -> Iterator[LabelledMove]:
+    @property
+    def key_count(self) -> int:
+        """For how many keys of lanes the nodes' steps have been computed so far. It does not depend on whether numpy runs the search."""
+        return self._lanes.key_count
+
+    def _steps(self, actor: int, key: int) -> list[LabelledMove]:
         """Return the action and the move of each step of an actor."""
-        return self._steps_of_time_with_delays(key) if self._has_delays and actor == self._space.node_count else self._evaluate(actor, key)
-
-    def _steps_of_time_with_delays(self, key: int) -> Iterator[LabelledMove]:
-        net_bits = key & self.packing.net_mask
-        receivers, steps = self._time_without_messages[key - net_bits]
-        for action, add, put in steps:
-            aging = self._aging[net_bits, receivers] if action.moves_slowest else 0
-            if aging is not None:
-                yield action, add + aging, put
-
-    def _steps_of_time_without_messages(self, key: int) -> tuple[tuple[int, ...], list[LabelledMove]]:
-        """Return the nodes that can take messages, and the steps of time, for a key without messages."""
-        return self._space.receivers(self.packing.unpack(key)), list(self._evaluate(self._space.node_count, key))
-
-    def _aging_of(self, net_bits_and_receivers: tuple[int, tuple[int, ...]]) -> int | None:
-        """Return the number that ages the messages if it is added to a code. Return None if a message must arrive first."""
-        net_bits, receivers = net_bits_and_receivers
-        network = self._space.network
-        assert isinstance(network, DelayedNetwork)
-        aged = network.aged(self.packing.nets[net_bits], receivers)
-        return None if aged is None else self.packing.net_codes[aged] - net_bits
-
-    def _evaluate(self, actor: int, key: int) -> Iterator[LabelledMove]:
-        """Ask the state space for the steps of an actor, and convert them to moves."""
-        packing = self.packing
-        before = packing.unpack(key)
-        for action, after in self._space.steps_of(before, actor):
-            if after is before:
-                yield action, 0, 0
-            elif after is None:
-                yield action, 0, SPECIAL
-            else:
-                code = packing.pack(after)
-                put = code & packing.set_bits & ~key
-                yield action, code - put - key, put
+        lanes = self._lanes
+        by_key = lanes.steps[actor]
+        steps = [step for lane_key in lanes.keys_of(actor, key) for step in by_key[lane_key]]
+        steps.sort(key=itemgetter(0))
+        moves = []
+        for _, add, put, edits, action in steps:
+            edited = lanes.edits.difference(edits, key) if edits else 0
+            if edited is not None:
+                moves.append((action, add + edited, put))
+        return moves
 
     def _moves(self, actor: int, key: int) -> ActorMoves:
-        self.key_count += actor < self._space.node_count
-        steps = list(self._steps(actor, key))
-        moves: dict[tuple[int, int], None] = {}
-        progress_bits = 0
-        for action, add, put in steps:
-            if add or put:
-                moves[add, put] = None
-                if put == SPECIAL:
-                    break
-                if action.kind not in FAULTS:
-                    progress_bits |= SPECIAL if add else put
-        return ActorMoves(tuple(moves), len(steps), progress_bits)
+        steps = self._steps(actor, key)
+        return ActorMoves(tuple(_distinct_moves(steps)), len(steps), progress_bits_of(steps))
 
     def step_count(self, code: int) -> int:
         """Return the number of steps from a state."""
@@ -123,6 +84,30 @@ class MoveTables:
 
     def successors(self, code: int) -> list[tuple[Action, int]]:
         """Return the action of every step from a state, with the code of the state after it. No tick may raise an error."""
-        masks = self.packing.masks
-        actors = range(self._space.actor_count)
-        return [(action, (code + add) | put) for actor in actors for action, add, put in self._labelled_moves[actor, code & masks[actor]]]
+        tables = zip(self._labelled_moves, self.packing.masks, strict=False)
+        return [(action, (code + add) | put) for table, mask in tables for action, add, put in table[code & mask]]
+
+    def successor_codes(self, code: int) -> list[int]:
+        """Return the codes to which the steps from a state lead. Steps that change nothing may be missing."""
+        tables = zip(self.by_actor, self.packing.masks, strict=False)
+        return [(code + add) | put for table, mask in tables for add, put in table[code & mask].moves]
+
+
+def _distinct_moves(steps: Iterable[LabelledMove]) -> Iterable[tuple[int, int]]:
+    """Return the moves of some steps, as `ActorMoves` holds them."""
+    moves: dict[tuple[int, int], None] = {}
+    for _, add, put in steps:
+        if add or put:
+            moves[add, put] = None
+            if put == SPECIAL:
+                break
+    return moves
+
+
+def progress_bits_of(steps: Iterable[LabelledMove]) -> int:
+    """Return the `progress_bits` of some steps, which `ActorMoves` explains."""
+    progress_bits = 0
+    for action, add, put in steps:
+        if put != SPECIAL and action.kind not in FAULTS:
+            progress_bits |= SPECIAL if add else put
+    return progress_bits

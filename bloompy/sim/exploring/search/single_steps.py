@@ -45,6 +45,7 @@ class SingleSteps(MoveTables):
 
     def __init__(self, packing: StatePacking, reduction: PartialOrderReduction) -> None:
         super().__init__(packing)
+        self.lanes = None
         self._reduction = reduction
         self._lazy_moves = {node: Memo(partial(self._lazy_moves_of, node)) for node in reduction.nodes}
         self.is_eager = False

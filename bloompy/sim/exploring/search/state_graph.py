@@ -15,7 +15,6 @@ from bloompy.base.memo_dict import Memo
 from bloompy.sim.exploring.checks.state_reader import CachedPredicate, ReadSet
 from bloompy.sim.exploring.search.breadth_first import NO_PARENT, BreadthFirstSearch
 from bloompy.sim.exploring.search.loop_conditions import LoopConditions
-from bloompy.sim.exploring.search.move_tables import MoveTables
 from bloompy.sim.exploring.search.state_flags import Flags, both, flagged
 from bloompy.sim.exploring.search.state_packing import StatePacking
 from bloompy.sim.exploring.semantics.state import State
@@ -106,7 +105,7 @@ class StateGraph:
     def _successors_of(self, index: int) -> list[int]:
         code = self.codes[index]
         indexes = self.indexes
-        return [indexes[successor] for successor in successor_codes(self.search.tables, code) if successor != code]
+        return [indexes[successor] for successor in self.search.tables.successor_codes(code) if successor != code]
 
     def reached(self, starts: Flags, among: Flags) -> Flags:
         """Return the states to which a run gets from `starts` without leaving `among`. They include the starts."""
@@ -161,12 +160,6 @@ class StateGraph:
     def may_wait_longer(self, causes: Flags, waiting: Flags, max_wait: int) -> bool:
         """Return False only if no run from `causes` lets more than `max_wait` steps of time pass while it is among `waiting`."""
         return True  # In plain Python, a test that only narrows down would cost as much as the exact one.
-
-
-def successor_codes(tables: MoveTables, code: int) -> list[int]:
-    """Return the codes to which the steps from a state lead. Steps that change nothing may be missing."""
-    actors = zip(tables.by_actor, tables.packing.masks, strict=False)
-    return [(code + add) | put for table, mask in actors for add, put in table[code & mask].moves]
 
 
 def _visible_parts(packing: StatePacking, reads: ReadSet) -> list[VisiblePart]:

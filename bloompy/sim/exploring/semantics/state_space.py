@@ -10,6 +10,7 @@ The *stimuli* of a tick are the numbers of the messages, inputs and timers that 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from functools import reduce
 from itertools import combinations
 
 from attrs import evolve
@@ -17,7 +18,7 @@ from attrs import evolve
 from bloompy.errors import UsageError
 from bloompy.sim.exploring.model import ATOMIC, BATCH, NO_GROUP_COMMIT, Model
 from bloompy.sim.exploring.properties import LIVENESS_KINDS
-from bloompy.sim.exploring.semantics.client_operations import HistoryTable
+from bloompy.sim.exploring.semantics.client_operations import HistoryEvent, HistoryTable
 from bloompy.sim.exploring.semantics.intakes import Intake, first_tick_intakes, further_intakes, single_intakes
 from bloompy.sim.exploring.semantics.local_state import LocalState, TickTransition
 from bloompy.sim.exploring.semantics.message_delays import DelayedNetwork, DelayedSetNetwork
@@ -198,24 +199,38 @@ class StateSpace:
         """Return every step from a state, including the steps that change nothing."""
         return [step for actor in range(self.actor_count) for step in self.steps_of(state, actor)]
 
-    def steps_of(self, state: State, actor: int, choose: Callable[[list[Intake]], list[Intake]] | None = None) -> list[Step]:
+    def steps_of(
+        self, state: State, actor: int, choose: Callable[[list[Intake]], list[Intake]] | None = None, only_messages: bool = False
+    ) -> list[Step]:
         """Return the steps of one actor from a state, including the steps that change nothing.
 
         A node can have very many ways to fill a batch, and each costs a tick. `choose` may select some, and the others are left out.
+        With `only_messages`, the result has only the steps that take or lose a message.
         """
         self._computed_steps += 1
         if actor == self.node_count:
             return list(self._time_steps(state))
         automaton = self.automata[actor]
         local = automaton.local_states[state.locals[actor]]
-        steps = self._steps_while_up(state, automaton, local, choose) if local.up else self._steps_while_down(state, actor, local)
+        steps = (
+            self._steps_while_up(state, automaton, local, choose, only_messages)
+            if local.up
+            else self._steps_while_down(state, actor, local)
+        )
+        if only_messages:
+            steps = [step for step in steps if max(step[0].stimuli, default=-1) >= 0]
         self._computed_steps += len(steps)
         if automaton.script is not None:
-            return [(action, after and self._with_history(automaton, local, after)) for action, after in steps]
+            return [(action, after and self._with_history(actor, state, after)) for action, after in steps]
         return steps
 
     def _steps_while_up(
-        self, state: State, automaton: NodeAutomaton, local: LocalState, choose: Callable[[list[Intake]], list[Intake]] | None
+        self,
+        state: State,
+        automaton: NodeAutomaton,
+        local: LocalState,
+        choose: Callable[[list[Intake]], list[Intake]] | None,
+        only_messages: bool,
     ) -> list[Step]:
         """Return the steps of a running node: its ticks, and the faults that the budget still allows."""
         node = automaton.number
@@ -225,6 +240,8 @@ class StateSpace:
             further = further_intakes(self.network, net, automaton, local, self.model.batch, state.budget[DUPLICATION])
             self._computed_steps += len(further)
             intakes += further if choose is None else choose(further)
+        if only_messages:  # This only saves work. The caller removes the other steps.
+            intakes = [intake for intake in intakes if max(intake.stimuli, default=-1) >= 0]
         steps: list[Step] = []
         for intake in intakes:
             if not intake.copies:
@@ -289,16 +306,17 @@ class StateSpace:
             for intake in intakes:
                 yield from self._crashes_while_sending(spent, automaton, local, intake)
 
-    def _with_history(self, client: NodeAutomaton, before: LocalState, after: State) -> State:
+    def _with_history(self, client: int, before: State, after: State) -> State:
         """Return the state after a client's step, with the operation that began or ended in this step added to the history."""
-        assert client.script is not None
-        progress = self.local(after, client.number).progress
-        if progress == before.progress:
-            return after
-        history = after.history
-        for event in client.script.events(before.progress, progress):
-            history = self.histories.extended(history, event)
-        return after._replace(history=history)
+        events = self.history_events(client, before, after)
+        return after._replace(history=reduce(self.histories.extended, events, after.history)) if events else after
+
+    def history_events(self, node: int, before: State, after: State) -> tuple[HistoryEvent, ...]:
+        """Return the beginning and the end of an operation, as far as they happen in a step of a node."""
+        script = self.automata[node].script
+        old_progress = self.local(before, node).progress
+        new_progress = self.local(after, node).progress
+        return () if script is None or old_progress == new_progress else tuple(script.events(old_progress, new_progress))
 
     # -- faults
 
@@ -386,51 +404,62 @@ class StateSpace:
         """Return the time on the slowest clock, in steps."""
         return min([state.clocks[node] for node in self.clocked_nodes])
 
-    def holds_time(self, node: int, local_no: int) -> bool:
-        """Return whether a node must do something before time can pass."""
-        automaton = self.automata[node]
-        local = automaton.local_states[local_no]
-        return local.busy or bool(local.unheard) or bool(automaton.elapses(local))
+    def clock_steps(self, clocks: tuple[int, ...]) -> Iterator[tuple[NonTickStep, Sequence[int], tuple[int, ...]]]:
+        """Yield the steps of time that the clocks alone allow: the action, the nodes whose clocks advance, and all clocks after it.
 
-    def _time_steps(self, state: State) -> Iterator[Step]:
-        """Yield the steps in which a clock advances. With `skew_s=0`, there is at most one step, which advances all clocks.
-
-        A clock waits while its node is busy, so every timer fires on time.
+        With `skew_s=0`, there is at most one step, which advances all clocks.
         """
         timing = self.timing
         assert timing is not None
-        slowest = self.slowest_clock(state)
+        slowest = min([clocks[node] for node in self.clocked_nodes])
         for nodes in [self.clocked_nodes] if timing.skew == 0 else [[node] for node in self.clocked_nodes]:
-            clock = state.clocks[nodes[0]]
-            is_too_far_ahead = bool(timing.skew) and clock - slowest == timing.skew
-            if clock == timing.until or is_too_far_ahead or any(self.holds_time(node, state.locals[node]) for node in nodes):
+            is_too_far_ahead = bool(timing.skew) and clocks[nodes[0]] - slowest == timing.skew
+            if clocks[nodes[0]] == timing.until or is_too_far_ahead:
                 continue
-            local_numbers = list(state.locals)
-            clocks = list(state.clocks)
-            for node in nodes:
-                local_numbers[node] = self.automata[node].later(self.local(state, node))
-                clocks[node] += 1
-            new_slowest = min([clocks[node] for node in self.clocked_nodes])
+            later = [clock + (node in nodes) for node, clock in enumerate(clocks)]
+            new_slowest = min([later[node] for node in self.clocked_nodes])
             # If clocks may be any distance apart, the slowest one means nothing to the other nodes and to messages.
             moves_slowest = timing.skew is not None and new_slowest > slowest
-            net = self._net_after_waiting(state) if moves_slowest else state.net
-            if net is None:
-                continue
             if timing.until is None:
                 # Without a horizon, only the distances between the clocks matter. Leaving out the rest lets states repeat.
                 for node in self.clocked_nodes:
-                    clocks[node] = 0 if timing.skew is None else clocks[node] - new_slowest
-            action = NonTickStep("time", -1 if timing.skew == 0 else nodes[0], moves_slowest=moves_slowest)
-            yield action, State(tuple(local_numbers), net, state.budget, tuple(clocks), state.history)
+                    later[node] = 0 if timing.skew is None else later[node] - new_slowest
+            yield NonTickStep("time", -1 if timing.skew == 0 else nodes[0], moves_slowest=moves_slowest), nodes, tuple(later)
 
-    def _net_after_waiting(self, state: State) -> Net | None:
-        """Return the messages in flight after the slowest clock has advanced. Return None if something else must happen first."""
-        # A node without a clock must also finish its pending work in time. Otherwise it could delay a reply beyond every bound.
-        if any(
-            automaton.timers is None and self.holds_time(automaton.number, state.locals[automaton.number]) for automaton in self.automata
-        ):
+    def nodes_in_time_step(self, nodes: Sequence[int], moves_slowest: bool) -> list[int]:
+        """Return the nodes that take part when the clocks of `nodes` advance.
+
+        A node without a clock must also finish its pending work in time. Otherwise it could delay a reply beyond every bound.
+        """
+        return [*nodes, *(automaton.number for automaton in self.automata if moves_slowest and automaton.timers is None)]
+
+    def after_time_step(self, node: int, local_no: int) -> int | None:
+        """Return the local state of a node after a step of time. Return None if the node must do something first.
+
+        Time waits while a node is busy, so every timer fires on time.
+        """
+        automaton = self.automata[node]
+        local = automaton.local_states[local_no]
+        if local.busy or local.unheard or automaton.elapses(local):
             return None
+        return local_no if automaton.timers is None else automaton.later(local)
+
+    def aged(self, state: State) -> Net | None:
+        """Return the messages in flight after the slowest clock has advanced. Return None if a message must arrive first."""
         return self.network.aged(state.net, self.receivers(state)) if isinstance(self.network, DelayedNetwork) else state.net
+
+    def _time_steps(self, state: State) -> Iterator[Step]:
+        """Yield the steps in which a clock advances."""
+        for action, nodes, clocks in self.clock_steps(state.clocks):
+            local_numbers = list(state.locals)
+            for node in self.nodes_in_time_step(nodes, action.moves_slowest):
+                if (local_no := self.after_time_step(node, state.locals[node])) is None:
+                    break
+                local_numbers[node] = local_no
+            else:
+                net = self.aged(state) if action.moves_slowest else state.net
+                if net is not None:
+                    yield action, State(tuple(local_numbers), net, state.budget, clocks, state.history)
 
     def receivers(self, state: State) -> tuple[int, ...]:
         """Return the nodes whose messages do not wait: all nodes that have started, even if they have crashed since."""
