@@ -6,11 +6,11 @@ loop that takes all its steps. So one test for each component is enough.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Mapping
+from itertools import pairwise
 from typing import NamedTuple
 
 from bloompy.base.memo_dict import Memo
-from bloompy.base.strongly_connected_components import strongly_connected
 from bloompy.sim.exploring.checks.fairness import Demand, Fairness, met_demands
 from bloompy.sim.exploring.search.state_flags import Flags
 from bloompy.sim.exploring.search.state_graph import StateGraph
@@ -48,32 +48,33 @@ class FairLoops:
 
         The loop begins in the first such state of the search, so no other loop is nearer to an initial state.
         """
-        for start, component in self._components(among, through):
-            code = self._search.codes[start]
-            members = dict.fromkeys([code, *map(self._search.codes.__getitem__, component)])
+        graph = self._graph
+        components = [
+            (min(starts), component)
+            for component in graph.components(among, through)
+            if (starts := [index for index in component if through[index]])
+        ]
+        # A state may be listed alone, and also with its component. If it is fair alone, both give a loop without steps.
+        for start, component in sorted(components):
+            indexes = [start, *component]
+            members = dict(zip(graph.codes_of(indexes), indexes, strict=True))
+            code = next(iter(members))
             changed_bits = 0
             for member in members:
                 changed_bits |= member ^ code
-            if self._graph.conditions.may_loop(code, changed_bits) and self._fairness.allows_loop(members):
+            if graph.conditions.may_loop(code, changed_bits) and self._fairness.allows_loop(members):
                 unpack = self._search.packing.unpack
                 return Loop(start, [(action, unpack(after)) for action, after in self._round_trip(code, members)])
         return None
 
-    def _components(self, among: Flags, through: Flags) -> Iterator[tuple[int, list[int]]]:
-        """Return the components that may have a fair loop, each with its first state of `through`, in the order of these states."""
-        candidates = self._graph.loop_candidates(among, through)
-        is_candidate = set(candidates).__contains__
-        edges = {index: list(filter(is_candidate, self._graph.successors(index))) for index in candidates}
-        by_start = {}
-        for component in strongly_connected(edges):
-            if starts := [index for index in component if through[index]]:
-                by_start[min(starts)] = component
-        return iter(sorted(by_start.items()))
-
-    def _round_trip(self, start: int, members: Collection[int]) -> list[_CodeStep]:
-        """Return the steps of a fair loop from a state of a fair component back to that state. States are given by their codes.
+    def _round_trip(self, start: int, members: Mapping[int, int]) -> list[_CodeStep]:
+        """Return the steps of a fair loop from a state of a fair component back to that state.
 
         The loop always goes on to the nearest step or state that settles one more demand. So it has at most one stretch for each demand.
+
+        Args:
+            start: the code of the state.
+            members: the index of each state of the component, by its code.
         """
         unmet = self._lasting_demands(start)
         loop: list[_CodeStep] = []
@@ -88,8 +89,9 @@ class FairLoops:
             last_action, current = stretch[-1]
             unmet.difference_update(met_demands(last_action))
             unmet &= self._lasting_demands(current)
-        if current != start:
-            loop += self._shortest_stretch(current, members, lambda _, target: target == start)
+        way_back = self._graph.codes_of(self._graph.path([members[current]], members[start], set(members.values()).__contains__))
+        for before, after in pairwise(way_back):
+            loop.append(next(step for step in self._steps_from(before) if step[1] == after))
         return loop
 
     def _lasting_demands(self, code: int) -> set[Demand]:

@@ -94,7 +94,7 @@ def _check_effect_after_cause(goal: Goal, graph: StateGraph, unmet: Flags) -> Li
         if graph.may_wait_longer(unmet_causes, waiting, goal.max_wait) and (failure := missed_deadline(goal, graph, unmet_causes, unmet)):
             return LivenessVerdict(failure)
     elif (loop := FairLoops(graph, goal.sees_messages).first(waiting, through=waiting)) is not None:
-        cause, *path = graph.path(unmet_causes, loop.start, among=waiting)
+        cause, *path = graph.path(flagged(unmet_causes), loop.start, waiting.__getitem__)
         to_loop = search.run_to(cause, *(search.codes[index] for index in path))
         return LivenessVerdict(goal.never(to_loop.then(*loop.steps), len(to_loop.steps)))
     # The goal holds, but perhaps only because all runs leave the limits. So look for an effect together with a cause, or after a cause.

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from functools import partial
-from typing import NamedTuple
+from typing import NamedTuple, TypeAlias
 
 from bloompy.base.memo_dict import Memo
 from bloompy.sim.exploring.search.state_packing import SPECIAL, StatePacking
@@ -19,6 +19,8 @@ from bloompy.sim.exploring.semantics.stimuli import TimerFiring
 ALWAYS = SPECIAL
 """In the masks of `NodeConditions`, this bit stands for a condition that applies whatever the other parts of the state are."""
 
+_StayingTicks: TypeAlias = dict[int | None, list[TickTransition]]
+
 
 class NodeConditions(NamedTuple):
     """What must change in a fair loop that has a state with a certain local state of one node.
@@ -27,11 +29,14 @@ class NodeConditions(NamedTuple):
         leaves_for: if the state has one of these bits, the local state must change. They are messages of a "set", or `ALWAYS`.
         takes: the bits of the counters and queues that must change unless they are empty.
         sends: `ALWAYS` if the node keeps sending into a "bag" or "fifo" as long as its local state stays. Otherwise 0.
+        replies: pairs of masks for a "set". If the state has the bit of the first, but not all of the second, the local state must change.
+            Otherwise the node would add these messages, and no loop can take them out again.
     """
 
     leaves_for: int = 0
     takes: int = 0
     sends: int = 0
+    replies: tuple[tuple[int, int], ...] = ()
 
     @property
     def restless_bits(self) -> int:
@@ -58,28 +63,28 @@ class LoopConditions:
             if kind == "slot":
                 info = space.network.slot_info(slot)
                 self._incoming_masks[info.receiver] |= mask
-                self._message_masks[info.message] = mask
+                if info.message is not None:
+                    self._message_masks[info.message] = mask
         self._changed_slots = Memo(self._whole_slots)
-
-    def may_rest(self, code: int) -> bool:
-        """Return False only if no fair run can stay in this one state forever."""
-        marked_code = code | ALWAYS
-        return not any(marked_code & conditions[code & mask].restless_bits for mask, conditions in self.by_node)
 
     def may_loop(self, code: int, changed_bits: int) -> bool:
         """Return False only if no fair run can stay in a strongly connected set of states.
 
         Args:
             code: the code of one of the states. Faults have a limit, so the same nodes are up in all of them.
-            changed_bits: the bits in which the codes of the states differ.
+            changed_bits: the bits in which the codes of the states differ. They are 0 for a single state, in which a run would rest.
         """
         changed_slots = self._changed_slots[changed_bits & self._packing.net_mask]
         constant_bits = (code & ~changed_slots) | ALWAYS
         for mask, conditions in self.by_node:
-            leaves_for, takes, sends = conditions[code & mask]
+            leaves_for, takes, sends, replies = conditions[code & mask]
             if constant_bits & takes:
                 return False
-            if not changed_bits & mask and (constant_bits & leaves_for or (sends and not changed_slots)):
+            if changed_bits & mask:
+                continue
+            if constant_bits & leaves_for or (sends and not changed_slots):
+                return False
+            if replies and any(constant_bits & trigger and sent & ~code for trigger, sent in replies):
                 return False
         return True
 
@@ -103,18 +108,29 @@ class LoopConditions:
             demanded.append(None)
         leaves_for = ALWAYS if waits_for_time or any(no in staying and not staying[no] for no in demanded) else 0
         if space.network.keeps_delivered:
-            disturbing = (no for no, ticks in staying.items() if no is not None and no >= 0 and not ticks)
-            return NodeConditions(leaves_for | sum(self._message_masks.get(no, 0) for no in disturbing))
+            return self._conditions_in_set(leaves_for, demanded, staying)
         keeps_sending = any(no in staying and all(tick.messages for tick in staying[no]) for no in demanded)
         return NodeConditions(leaves_for, self._incoming_masks[node], ALWAYS if keeps_sending else 0)
 
+    def _conditions_in_set(self, leaves_for: int, demanded: list[int | None], staying: _StayingTicks) -> NodeConditions:
+        """Return the conditions of a running node in a "set" network. `demanded` has its timers, and None for pending work."""
+        masks = self._message_masks
+        replies = []
+        for no, ticks in staying.items():
+            trigger = ALWAYS if no in demanded else masks.get(no, 0)
+            if not ticks:
+                leaves_for |= trigger
+            elif sent_by_all := set.intersection(*(set(tick.messages) for tick in ticks)):
+                replies.append((trigger, sum(masks.get(message, 0) for message in sent_by_all)))
+        return NodeConditions(leaves_for, replies=tuple(replies))
 
-def _staying_ticks(local: LocalState) -> dict[int | None, list[TickTransition]]:
+
+def _staying_ticks(local: LocalState) -> _StayingTicks:
     """Return for each stimulus the ticks that take it and lead back to the same local state. The key None has all such ticks.
 
     A complete search has evaluated every tick that any run takes in this local state. A stimulus that no tick takes has no key.
     """
-    staying: dict[int | None, list[TickTransition]] = {}
+    staying: _StayingTicks = {}
     for stimuli, outcomes in local.outcomes.items():
         ticks = [tick for tick in outcomes if tick.local == local.no]
         for no in (None, *stimuli):

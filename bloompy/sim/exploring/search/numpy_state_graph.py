@@ -1,13 +1,15 @@
 """The graph of a large search in numpy arrays. Python then looks only at the few states that may be on a fair loop.
 
-It may return other candidates than the plain `StateGraph`, but all that matter are among both. So neither the verdict nor the
+It may return other sets of states than the plain `StateGraph`, but all that matter are among both. So neither the verdict nor the
 counterexample depends on whether numpy is installed.
 """
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from functools import cached_property
+from itertools import zip_longest
 
 import numpy as np
 
@@ -56,6 +58,10 @@ class NumpyStateGraph(StateGraph):
     def codes(self) -> Sequence[int]:
         """The code of each state."""
         return to_codes(self._words)
+
+    def codes_of(self, indexes: Sequence[int]) -> list[int]:
+        """Return the codes of some states."""
+        return to_codes(select(self._words, np.array(indexes)))
 
     def _where(self, is_true: Callable[[int], bool], parts: Sequence[VisiblePart]) -> Flags:
         keys = np.zeros(self._state_count, np.uint64)  # Each key has a digit for each part.
@@ -109,42 +115,44 @@ class NumpyStateGraph(StateGraph):
 
     # -- loops
 
-    def loop_candidates(self, among: Flags, through: Flags) -> list[int]:
-        """Return some states of `among` in ascending order. They include each fair loop in `among` that has a state of `through`."""
+    def components(self, among: Flags, through: Flags) -> list[list[int]]:
+        """Return strongly connected sets of states of `among`. They include each component with a fair loop and a state of `through`."""
         is_through = _booleans(through)
         remaining = _booleans(among).copy()
-        is_candidate = np.zeros_like(remaining)
-        is_candidate[self._resting(np.flatnonzero(remaining & is_through))] = True
+        components = [[index] for index in self._resting(np.flatnonzero(remaining & is_through)).tolist()]
         edges = self._edges
         while True:
             for _ in edges.peel(remaining):
                 pass
+            if not (remaining & is_through).any():
+                return components
             count_before = np.count_nonzero(remaining)
-            if count_before <= FEW_STATES or not (remaining & is_through).any():
+            if count_before <= FEW_STATES:
                 break
             edges = edges.among(remaining)
-            is_candidate[self._looping(edges.split_off_components(remaining), is_through)] = True
+            components += self._looping(edges.split_off_components(remaining), is_through)
             if np.count_nonzero(remaining) > count_before * (1 - _MIN_SPLIT_SHARE):
                 break
-        if (remaining & is_through).any():
-            is_candidate |= remaining
-        candidates: list[int] = np.flatnonzero(is_candidate).tolist()
-        return candidates
+        return components + self._components_of(np.flatnonzero(remaining).tolist())
 
     def _resting(self, indexes: Positions) -> Positions:
-        """Return those of some states that pass `LoopConditions.may_rest`."""
-        for mask, conditions in self.conditions.by_node:
+        """Return those of some states that pass `LoopConditions.may_loop` on their own."""
+        zero = to_words([0], len(self._words))
+        for mask, by_bits in self.conditions.by_node:
             words = select(self._words, indexes)
             numbers, patterns = _numbered_part(words, mask)
-            restless_bits = to_words([conditions[bits].restless_bits for bits in patterns], len(words))
+            conditions = [by_bits[bits] for bits in patterns]
             words[0] |= np.uint64(ALWAYS)
-            for array, bits in zip(words, restless_bits, strict=True):
-                array &= bits.take(numbers)
-            indexes = indexes.compress(~differ(words, to_words([0], len(words))))
+            is_restless = differ(_common_bits(words, [condition.restless_bits for condition in conditions], numbers), zero)
+            absent = [~array for array in words]
+            for replies in zip_longest(*(condition.replies for condition in conditions), fillvalue=(0, 0)):
+                triggers, sent = zip(*replies, strict=True)
+                is_restless |= differ(_common_bits(words, triggers, numbers), zero) & differ(_common_bits(absent, sent, numbers), zero)
+            indexes = indexes.compress(~is_restless)
         return indexes
 
-    def _looping(self, roots: Vertices, is_through: Booleans) -> Positions:
-        """Return the states of those components that have several states, one of them in `is_through`, and that may have a fair loop.
+    def _looping(self, roots: Vertices, is_through: Booleans) -> list[list[int]]:
+        """Return those components that have several states, one of them in `is_through`, and that may have a fair loop.
 
         `roots` has for each state one state of its component, or `NO_COMPONENT`.
         """
@@ -160,7 +168,11 @@ class NumpyStateGraph(StateGraph):
             np.bitwise_or.at(by_root, member_roots, array.take(members) ^ array.take(member_roots))
             changed_bits.append(by_root.take(kept_roots))
         is_kept[kept_roots] = list(map(self.conditions.may_loop, to_codes(select(self._words, kept_roots)), to_codes(changed_bits)))
-        return members.compress(is_kept.take(member_roots))
+        kept = members.compress(is_kept.take(member_roots))
+        components: defaultdict[int, list[int]] = defaultdict(list)
+        for index, root in zip(kept.tolist(), roots.take(kept).tolist(), strict=True):
+            components[root].append(index)
+        return list(components.values())
 
     # -- deadlines
 
@@ -206,6 +218,11 @@ class NumpyStateGraph(StateGraph):
 def _booleans(flags: Flags) -> Booleans:
     """Return a set of states as an array that cannot be changed."""
     return np.frombuffer(flags, np.bool_)
+
+
+def _common_bits(words: Words, masks: Sequence[int], numbers: Vertices) -> Words:
+    """Return `code & masks[number]` for each code of a batch and its number."""
+    return [array & bits.take(numbers) for array, bits in zip(words, to_words(masks, len(words)), strict=True)]
 
 
 def _numbered_part(words: Words, mask: int) -> tuple[Vertices, list[int]]:

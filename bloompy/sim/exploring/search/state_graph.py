@@ -12,6 +12,7 @@ from itertools import compress
 from typing import NamedTuple
 
 from bloompy.base.memo_dict import Memo
+from bloompy.base.strongly_connected_components import strongly_connected
 from bloompy.sim.exploring.checks.state_reader import CachedPredicate, ReadSet
 from bloompy.sim.exploring.search.breadth_first import NO_PARENT, BreadthFirstSearch
 from bloompy.sim.exploring.search.loop_conditions import LoopConditions
@@ -65,6 +66,10 @@ class StateGraph:
     def indexes(self) -> dict[int, int]:
         """The index of each state, by its code."""
         return dict(zip(self.codes, range(self._state_count), strict=True))
+
+    def codes_of(self, indexes: Sequence[int]) -> list[int]:
+        """Return the codes of some states."""
+        return list(map(self.codes.__getitem__, indexes))
 
     # -- predicates
 
@@ -122,15 +127,15 @@ class StateGraph:
         """Return the states outside a set to which a step leads from within the set, in the order of the steps. They may repeat."""
         return (target for index in flagged(states) for target in self.successors(index) if not states[target])
 
-    def path(self, starts: Flags, end: int, among: Flags) -> list[int]:
-        """Return a shortest path from one of `starts` to the state `end` that does not leave `among`. There must be such a path."""
-        predecessors = dict.fromkeys(flagged(starts), NO_PARENT)
+    def path(self, starts: Iterable[int], end: int, is_allowed: Callable[[int], object]) -> list[int]:
+        """Return a shortest path from one of `starts` to the state `end`, through allowed states. There must be such a path."""
+        predecessors = dict.fromkeys(starts, NO_PARENT)
         queue = list(predecessors)
         for index in queue:  # The queue grows during the loop.
             if end in predecessors:
                 break
             for target in self.successors(index):
-                if among[target] and target not in predecessors:
+                if target not in predecessors and is_allowed(target):
                     predecessors[target] = index
                     queue.append(target)
         backwards = [end]
@@ -140,8 +145,8 @@ class StateGraph:
 
     # -- where a goal may fail
 
-    def loop_candidates(self, among: Flags, through: Flags) -> list[int]:
-        """Return some states of `among` in ascending order. They include each fair loop in `among` that has a state of `through`."""
+    def components(self, among: Flags, through: Flags) -> list[list[int]]:
+        """Return strongly connected sets of states of `among`. They include each component with a fair loop and a state of `through`."""
         # A state to which no edge leads is on no cycle. We remove such states until none is left, as in Kahn's topological sort.
         edges_to = [0] * self._state_count
         for index in flagged(among):
@@ -153,9 +158,14 @@ class StateGraph:
                 edges_to[target] -= 1
                 if not edges_to[target] and among[target]:
                     removed.append(target)
-        may_rest = self.conditions.may_rest
-        resting = [index for index in flagged(both(among, through)) if not edges_to[index] and may_rest(self.codes[index])]
-        return sorted([*resting, *(index for index in flagged(among) if edges_to[index])])
+        may_loop = self.conditions.may_loop
+        resting = [[index] for index in flagged(both(among, through)) if not edges_to[index] and may_loop(self.codes[index], 0)]
+        return resting + self._components_of([index for index in flagged(among) if edges_to[index]])
+
+    def _components_of(self, indexes: Sequence[int]) -> list[list[int]]:
+        """Return the strongly connected components of some states."""
+        is_member = set(indexes).__contains__
+        return strongly_connected({index: list(filter(is_member, self.successors(index))) for index in indexes})
 
     def may_wait_longer(self, causes: Flags, waiting: Flags, max_wait: int) -> bool:
         """Return False only if no run from `causes` lets more than `max_wait` steps of time pass while it is among `waiting`."""
