@@ -26,12 +26,13 @@ class CollectionView:
     Iterate over the view to get rows with named columns. `in`, `[]` and `get` look up a row by its key, as they do on a program.
     """
 
-    __slots__ = ("_by_key", "_declared", "_rows")
+    __slots__ = ("_by_key", "_declared", "_row_set", "_rows")
 
     def __init__(self, declared: Declared, rows: Iterable[PlainRow]) -> None:
         self._declared = declared
         self._rows = declared.schema.row.make_all(sorted_rows(rows))
         self._by_key: dict[Key, PlainRow] | None = None
+        self._row_set: frozenset[Any] | None = None
 
     def __iter__(self) -> Iterator[Any]:
         return iter(self._rows)
@@ -67,7 +68,9 @@ class CollectionView:
 
     def rows(self) -> frozenset[Any]:
         """Return all rows as a set."""
-        return frozenset(self._rows)
+        if self._row_set is None:
+            self._row_set = frozenset(self._rows)
+        return self._row_set
 
     @property
     def value(self) -> Any:
@@ -129,6 +132,7 @@ class NodeView:
         self._allowed = allowed  # The `reads=` of the property, or None if it may read all collections.
         self._clock = clock  # Returns the time on the node's clock, or None if the state does not have it.
         self._cached_views: dict[str, CollectionView] = {}
+        self._addressed_rows: dict[str, list[tuple[str, Any]]] = {}  # This node's share of `View.all`, by the name of the collection.
 
     @property
     def now(self) -> float:
@@ -276,7 +280,14 @@ class View(Mapping[str, NodeView]):
         node_view = self._source.node_view
         state = self._state
         allowed = self._allowed
-        return [(address, row) for address, number in nodes for row in node_view(number, state, allowed)[collection]]
+        pairs: list[tuple[str, Any]] = []
+        for address, number in nodes:
+            node = node_view(number, state, allowed)
+            addressed_rows = node._addressed_rows.get(collection)
+            if addressed_rows is None:
+                addressed_rows = node._addressed_rows[collection] = [(address, row) for row in node[collection]]
+            pairs += addressed_rows
+        return pairs
 
     def content(self) -> tuple[Any, ...]:
         """Return the rows of all nodes and the messages in flight, as one hashable value. Equal states have equal values."""
