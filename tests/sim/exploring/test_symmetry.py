@@ -7,10 +7,12 @@ from typing import Any
 
 import pytest
 
-from bloompy.errors import UsageError
+from bloompy import Bloom, channel, interface, invariant, param, rule, table
+from bloompy.errors import DoubtfulTest, UsageError
 from bloompy.sim.exploring import Model
 from tests.sim.exploring.models.paxos import ACCEPTORS, paxos
 from tests.sim.exploring.models.two_phase import Hasty, two_phase
+from tests.sim.exploring.random_models import program
 from tests.sim.exploring.test_models import Last, Named, Sender, Two, alone
 
 
@@ -123,3 +125,139 @@ def test_nodes_that_are_not_interchangeable_are_refused(make: Any, names: tuple[
         model.explore()
     with pytest.raises(UsageError, match="interchangeable"):
         model.interchangeable(*names)
+
+
+# -- nodes that start alike, and that something tells apart later
+
+NAMES = ("ann", "bob", "cy")
+ASSUMPTIONS = ("batch", "atomic", "row order")
+
+
+class Lock(Bloom):
+    """Goes to the first client that asks, for good, unless that client is banned."""
+
+    banned = param(())
+    ask = channel("@lock, client")
+    granted = channel("@client")
+    holder = table("-> client")
+
+    @rule
+    def lend(self):
+        self.holder <+ (a.client for a in self.ask if not self.holder and a.client not in self.banned)
+        self.granted <~ (h.client for h in self.holder)
+
+
+class Unfair(Lock):
+    @rule
+    def lend(self):
+        self.holder <+ (a.client for a in self.ask if not self.holder and a.client != "cy")
+        self.granted <~ (h.client for h in self.holder)
+
+
+class Alphabetical(Lock):
+    @rule
+    def lend(self):
+        self.holder <+- (a.client for a in self.ask if all(a.client < h.client for h in self.holder))
+
+
+class Borrower(Bloom):
+    amount = param(1)
+    label = param("")
+    peers = param(())
+    go = interface.input("now")
+    ask = channel("@lock, client")
+    granted = channel("@client")
+    took = table("n: int")
+
+    @rule
+    def use(self):
+        self.ask <~ (("lock", self.me) for _ in self.go)
+        self.took <= (self.amount for _ in self.granted)
+
+
+class Watched(Borrower):
+    @invariant(scope="cluster")
+    def not_cy(self):
+        (t for t in self.took if t.at_node == "cy")
+
+
+def borrowers(make: Any = Borrower, lock: Any = Lock, when: Any = None, banned: Any = ()) -> Model:
+    model = Model(atomic=True, allow=ASSUMPTIONS)
+    model.add(lock, "lock", banned=banned)
+    for name in NAMES:
+        model.add(make, name)
+        model.input(name, "go", (1,), when=when)
+    model.interchangeable(*NAMES)
+    return model
+
+
+def passing_on(rule: str, peers: dict[str, Any]) -> Model:
+    model = Model(atomic=True, allow=ASSUMPTIONS)
+    kind = program([rule, "self.seen <= ((t.a, t.b) for t in self.told)"])
+    for name, peer in peers.items():
+        model.add(kind, name, peer=peer)
+        model.input(name, "put", (1, 1))
+    model.interchangeable(*peers)
+    return model
+
+
+@pytest.mark.parametrize(("make", "why"), [
+    (lambda: borrowers(lambda me: Borrower(me, amount=100 if me == "cy" else 1)), "bob has amount=1, and cy has amount=100. So in a tick for granted"),
+    (lambda: borrowers(banned=("cy",)), r"lock has banned=\('cy',\). So in a tick for ask .* lock treats them differently"),
+    (lambda: borrowers(lock=Unfair), "the rule Unfair.lend at .* names one of them"),
+    (lambda: passing_on("self.told <~ ((self.peer, p.a, p.b) for p in self.put)", {"x": "y", "y": "z", "z": "x"}), "x has peer='y', and y has peer='z'"),
+    (lambda: borrowers(when=lambda node: node.address != "cy"), "the when= of the input go"),
+])  # fmt: skip
+def test_a_param_or_a_name_that_makes_a_difference_is_refused(make: Any, why: str) -> None:
+    with pytest.raises(UsageError, match=why):
+        make().explore()
+
+
+def test_a_rule_that_compares_names_gets_a_warning() -> None:
+    with pytest.warns(DoubtfulTest, match="the rules tell interchangeable nodes apart.*lock treats them differently"):
+        assert borrowers(lock=Alphabetical).explore().complete
+
+
+@pytest.mark.parametrize("make", [
+    lambda me: Borrower(me, label=me.upper()), lambda me: Borrower(me, peers=tuple(name for name in NAMES if name != me)),
+])  # fmt: skip
+def test_params_that_make_no_difference_change_nothing(make: Any) -> None:
+    assert borrowers(make).explore().states == borrowers().explore().states
+
+
+@pytest.mark.parametrize("value", ['self.me + "-1"', "tuple(sorted((self.me, self.peer)))"])
+def test_a_name_inside_a_text_or_a_sorted_tuple_is_no_asymmetry(value: str) -> None:
+    assert passing_on(f"self.told <~ ((self.peer, {value}, 0) for _ in self.put)", {"x": "y", "y": "x"}).explore().complete
+
+
+@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize("kind", ["always", "at_end", "every_step"])
+def test_a_property_of_one_node_fails_whichever_node_it_is(kind: str, name: str) -> None:
+    model = borrowers()
+    getattr(model, kind)("never", lambda *views: not views[-1][name].took)
+    counterexample = model.explore().counterexample
+    assert counterexample is not None
+    assert f"{name} gets granted" in str(counterexample)
+
+
+def test_a_property_that_finds_its_node_without_naming_it_fails_too() -> None:
+    model = borrowers()
+    model.always("never", lambda view: not view[max(NAMES)].took)
+    assert model.explore().counterexample is not None
+
+
+def test_a_cluster_invariant_of_one_node_fails() -> None:
+    assert borrowers(Watched).explore().counterexample is not None
+
+
+@pytest.mark.parametrize("name", NAMES)
+def test_a_sometimes_of_one_node_comes_true_whichever_node_it_is(name: str) -> None:
+    model = borrowers()
+    model.sometimes("has it", lambda view: len(view[name].took) == 1)
+    assert model.explore().ok
+
+
+def test_a_true_property_that_names_nodes_keeps_the_count() -> None:
+    model = borrowers()
+    model.always("not both", lambda view: not (view["ann"].took and view["cy"].took))
+    assert model.explore().states == borrowers().explore().states

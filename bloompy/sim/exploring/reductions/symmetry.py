@@ -16,8 +16,11 @@ from itertools import groupby, pairwise, permutations, product
 from math import factorial, prod
 from typing import NamedTuple
 
+from attrs import evolve
+
 from bloompy.base.memo_dict import Memo
 from bloompy.errors import UsageError
+from bloompy.sim.exploring.checks.state_reader import ReadSet
 from bloompy.sim.exploring.reductions.node_permutations import NodePermutation, check_preserves_model
 from bloompy.sim.exploring.reductions.state_facts import MAX_CACHED_PARTS, Fact, Part, StateFacts
 from bloompy.sim.exploring.semantics.state import State
@@ -60,7 +63,6 @@ class Symmetry:
     """The renamings of a model's interchangeable nodes.
 
     Attributes:
-        swaps: the renamings that swap two neighbours in a group. Every renaming is a sequence of these.
         all_permutations: all renamings, beginning with the one that changes nothing. None if there are more than `FEW_PERMUTATIONS`.
         facts: the facts of the states.
         images: for each part, the number of what each of `all_permutations` makes of it. A part that hides a name has only the first.
@@ -77,10 +79,10 @@ class Symmetry:
         self._permutations: Memo[Order, NodePermutation] = Memo(
             lambda order: NodePermutation(model, dict(zip(order, self._nodes, strict=True)))
         )
+        # Every renaming is a sequence of swaps of neighbours. So it is enough to check these swaps.
         self._swaps = [_swapped(self._nodes, first, second) for group in model.groups for first, second in pairwise(group)]
-        self.swaps = [self._permutations[swap] for swap in self._swaps]
-        for swap in self.swaps:
-            check_preserves_model(model, swap)
+        for swap in self._swaps:
+            check_preserves_model(model, self._permutations[swap])
         self.all_permutations: list[NodePermutation] | None = None
         if prod(factorial(len(group)) for group in model.groups) <= FEW_PERMUTATIONS:
             self.all_permutations = [self._permutations[order] for order in _orders(map(permutations, model.groups))]
@@ -96,13 +98,17 @@ class Symmetry:
         self._renamed_parts: Memo[tuple[Order, Part], int] = Memo(self._renamed_part, MAX_CACHED_PARTS)
         self.images: Memo[Part, list[int]] = Memo(self._images_of_part, MAX_CACHED_PARTS)
 
-    def check_initial_states(self, states: Sequence[State]) -> None:
-        """Raise UsageError unless every renaming turns each initial state into an initial state."""
+    def starts_alike(self, states: Sequence[State]) -> bool:
+        """Return whether every renaming turns each initial state into an initial state."""
         all_parts = list(map(self.facts.parts_of, states))
         initial = {self._renamed(parts, self._nodes) for parts in all_parts}
-        if any(self._renamed(parts, swap) not in initial for parts in all_parts for swap in self._swaps):
-            message = "interchangeable nodes start differently"
-            raise UsageError(message, hint="compare their parameters, and what other nodes know about them")
+        return all(self._renamed(parts, swap) in initial for parts in all_parts for swap in self._swaps)
+
+    def widened(self, reads: ReadSet) -> ReadSet:
+        """Return a read set in which whatever was read of one interchangeable node counts as read of all the others, too."""
+        peers = {node: group for group in self._groups for node in group}
+        collections = {(peer, name) for node, name in reads.collections for peer in peers.get(node, [node])}
+        return evolve(reads, collections=collections, clocks={peer for node in reads.clocks for peer in peers.get(node, [node])})
 
     # -- all renamings
 

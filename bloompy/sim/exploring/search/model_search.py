@@ -12,8 +12,9 @@ import math
 import os
 import time
 from collections.abc import Callable
+from copy import copy
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from bloompy.base.gc_pause import gc_slowed
 from bloompy.base.human_readable_text import counted
@@ -28,6 +29,7 @@ from bloompy.sim.exploring.reductions.symmetry import Symmetry
 from bloompy.sim.exploring.search.breadth_first import BreadthFirstSearch, SearchStopped
 from bloompy.sim.exploring.search.canonical_forms import SortedSignatures
 from bloompy.sim.exploring.search.liveness import check_goals
+from bloompy.sim.exploring.search.mirror_check import MirrorCheck
 from bloompy.sim.exploring.search.random_walks import RandomWalker
 from bloompy.sim.exploring.search.state_packing import FIRST_COUNTER_BITS, PackingOutgrown, StatePacking
 from bloompy.sim.exploring.search.time_stops import require_time_passes
@@ -146,8 +148,24 @@ def search_model(model: Model, options: SearchOptions) -> ModelSearch:
                 skips_partial_sends = False
                 continue
             if search.wrongly_reduced <= unreduced:
-                return search
+                # A search without some assumption only follows a search of the model itself, which has made this check.
+                needs_check = model.groups and not model.relaxed and search.complete and search.failure is None
+                return _with_symmetry_checked(search, options, started_at) if needs_check else search
             unreduced |= search.wrongly_reduced
+
+
+def _with_symmetry_checked(search: ModelSearch, options: SearchOptions, started_at: float) -> ModelSearch:
+    """Return a complete search if its verdict also holds for the renamed states. Otherwise return a search that tells all nodes apart."""
+    check = MirrorCheck(search.breadth_first, math.inf if options.limit_s is None else started_at + options.limit_s)
+    check.check_ticks()
+    if check.properties_agree():
+        search.complete = not check.is_out_of_time
+        return search
+    model = copy(search.space.model)
+    model.groups = []
+    remaining_s = None if options.limit_s is None else started_at + options.limit_s - time.monotonic()
+    whole = search_model(model, evolve(options, limit_s=remaining_s))
+    return search if whole.complete and whole.failure is None and whole.checker.missed() == search.checker.missed() else whole
 
 
 def _finished_search(space: StateSpace, options: SearchOptions, unreduced: frozenset[Source], started_at: float) -> ModelSearch:
@@ -215,14 +233,21 @@ class ModelSearch:
 
     def run(self) -> None:
         """Search until all states are expanded, something fails, or a limit is reached."""
-        if self._symmetry is not None:
-            self._symmetry.check_initial_states([state for _, state in self.space.initial() if state is not None])
+        if self._symmetry is not None and not self._symmetry.starts_alike(
+            [state for _, state in self.space.initial() if state is not None]
+        ):
+            if not self.space.model.relaxed:
+                raise UsageError(
+                    "interchangeable nodes start differently", hint="compare their parameters, and what other nodes know about them"
+                )
+            # Without an assumption, the order of a tuple of peers can tell nodes apart that are interchangeable in the model itself.
+            self._symmetry = None
         counter_bits = FIRST_COUNTER_BITS
         while True:
             reads = ReadSet.union(self.checker.read_sets())
             if reads.channels and self.space.skips_partial_sends:
                 raise _MessagesRead
-            packing = StatePacking(self.space, reads, counter_bits)
+            packing = StatePacking(self.space, reads if self._symmetry is None else self._symmetry.widened(reads), counter_bits)
             self.breadth_first = BreadthFirstSearch(packing, self.checker, self.reduction, self._symmetry, self._options.max_states)
             try:
                 self._expand_all()

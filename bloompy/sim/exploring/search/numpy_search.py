@@ -252,7 +252,9 @@ class NumpySearch:
     # -- checks
 
     def _observed(self, states: Words) -> Words:
-        return masked(states, self._search.packing.masks[OBSERVED])
+        """Return the observed bits of some states, without those of the history. Views cannot read the history."""
+        packing = self._search.packing
+        return masked(states, packing.masks[OBSERVED] & ~packing.history_field.mask)
 
     def _outside_limits(self, states: Words) -> tuple[NDArray[np.bool_], dict[str, int]]:
         """Return for each state whether it is outside a limit of `within`, and for each limit the number of states outside."""
@@ -290,7 +292,9 @@ class NumpySearch:
 
         This must be the last check of a chunk. It records examples for `sometimes`, which must not come from beyond a failure.
         """
-        observed = self._observed(states)
+        search = self._search
+        # If all histories so far pass, states that differ only in their histories need just one check.
+        observed = self._observed(states) if search.checker.histories.all_pass() else masked(states, search.packing.masks[OBSERVED])
         new = self._checked_states.first_missing(observed, self._checked_states.find(observed))
         self._checked_states.add(select(observed, new))
         return not any(map(self._search.check_state, to_codes(select(states, new)), parents.take(new).tolist()))
