@@ -69,6 +69,15 @@ class PartialOrderReduction:
         self.nodes = sorted({node for node, _ in self._reducible})
         self.used: set[Source] = set()
 
+    def is_reducible(self, source: Source) -> bool:
+        """Return whether the orders of a channel or input can be skipped."""
+        return source in self._reducible
+
+    def may_send(self, node: int) -> bool:
+        """Return whether one of the deliveries at a node can send a message."""
+        affected = {name for source in self._reducible if source[0] == node for name in self._effects[source].affects}
+        return any(map(self.space.automata[node].has_channel, affected))
+
     def deliveries(self, state: State, node: int) -> list[Delivery]:
         """Return the inputs and messages that can arrive at a node, and commute with everything else. This evaluates no tick."""
         space = self.space

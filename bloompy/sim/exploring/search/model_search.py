@@ -317,10 +317,12 @@ class ModelSearch:
     def _suits_numpy(self) -> bool:
         """Return whether the search has become so large that numpy can speed it up."""
         search = self.breadth_first
-        if len(search.codes) < NUMPY_FROM_STATES or (search.single_steps is not None and not search.single_steps.is_eager):
+        # With interchangeable nodes, this also counts the codes that were merged, which have taken as much work as states.
+        code_count = len(search.known)
+        if code_count < NUMPY_FROM_STATES or (search.single_steps is not None and not search.single_steps.is_eager):
             return False
         waiting = len(search.codes) - search.expanded
-        return waiting >= NUMPY_FROM_STATES // 10 or (waiting >= _NUMPY_FROM_WAITING and len(search.codes) >= 2 * NUMPY_FROM_STATES)
+        return waiting >= NUMPY_FROM_STATES // 10 or (waiting >= _NUMPY_FROM_WAITING and code_count >= 2 * NUMPY_FROM_STATES)
 
     def _report_progress(self) -> None:
         """About once a second, call the `progress` function, and look at the memory."""

@@ -33,7 +33,7 @@ from bloompy.sim.exploring.search.numpy_code_table import (
 from bloompy.sim.exploring.search.numpy_forms import NumpyForms
 from bloompy.sim.exploring.search.numpy_moves import Expansion, NumpyMoves
 from bloompy.sim.exploring.search.numpy_parent_list import ParentList
-from bloompy.sim.exploring.search.numpy_single_steps import chosen_offers
+from bloompy.sim.exploring.search.numpy_single_steps import NumpyOffers, chosen_offers
 from bloompy.sim.exploring.search.state_packing import OBSERVED, WORD_BITS, PackingOutgrown
 
 CHUNK_STATES = 8_192
@@ -104,7 +104,7 @@ class NumpySearch:
     def __init__(self, search: BreadthFirstSearch) -> None:
         self._search = search
         self.moves = NumpyMoves(search.tables)
-        self._single_moves = None if search.single_steps is None else NumpyMoves(search.single_steps)
+        self._offers = None if search.single_steps is None else NumpyOffers(search.single_steps)
         self._forms = NumpyForms(search.forms) if isinstance(search.forms, LeastImages) else None
         self.states = CodeTable(1, _FIRST_CAPACITY)
         # The codes of all states. If these are the identities, this is the table's own list, and widening it widens the table.
@@ -131,8 +131,6 @@ class NumpySearch:
         """Give all arrays as many words as the packing needs now."""
         self._word_count = -(-self._search.packing.bit_count // WORD_BITS)
         self.moves.widen(self._word_count)
-        if self._single_moves is not None:
-            self._single_moves.widen(self._word_count)
         capacity = len(self._codes[0]) if self._codes else _FIRST_CAPACITY
         self._codes += [np.zeros(capacity, np.uint64) for _ in range(self._word_count - len(self._codes))]
         self._checked_states.widen(self._word_count)
@@ -175,9 +173,7 @@ class NumpySearch:
         if expansion is None:
             self._widen()
             return
-        # These moves are among those above, so they never make the codes longer.
-        offers = None if self._single_moves is None else self._single_moves.expand(states)
-        new = self._discover(expansion) if offers is None or not len(offers.origins) else self._discover_with_offers(expansion, offers)
+        new = self._discover(expansion) if self._offers is None else self._discover_with_offers(expansion, *self._offers.offers_of(states))
         parents = indexes.take(new.origins)
         final = indexes.take(expansion.final)
 
@@ -225,10 +221,12 @@ class NumpySearch:
             codes, expansion.origins.take(positions), new_identities, places.take(missing), int(expansion.step_counts.sum())
         )
 
-    def _discover_with_offers(self, expansion: Expansion, offers: Expansion) -> _Discoveries:
-        """Find the new states after a chunk from whose states partial-order reduction offers some single steps."""
-        successors = [np.concatenate(pair) for pair in zip(expansion.successors, offers.successors, strict=True)]
-        origins = np.concatenate([expansion.origins, offers.origins])
+    def _discover_with_offers(self, expansion: Expansion, offers: Words, offer_origins: Positions) -> _Discoveries:
+        """Find the new states after a chunk in which partial-order reduction may take one of the `offers` alone."""
+        if not len(offer_origins):
+            return self._discover(expansion)
+        successors = [np.concatenate(pair) for pair in zip(expansion.successors, offers, strict=True)]
+        origins = np.concatenate([expansion.origins, offer_origins])
         positions, targets = grouped(successors)
         identities = self._identities(select(successors, positions))
         if self._forms is not None:

@@ -1,4 +1,4 @@
-"""Caches the steps that partial-order reduction may choose as moves, like those of `move_tables.py`.
+"""Caches the steps that partial-order reduction may choose, its *offers*, as moves like those of `move_tables.py`.
 
 The choice depends on the numbers of the messages, and these follow the order in which the search evaluates ticks. To keep counts the same
 everywhere, that order must not depend on numpy. So a search has two phases:
@@ -10,85 +10,136 @@ everywhere, that order must not depend on numpy. So a search has two phases:
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import partial
+
+from attrs import define
 
 from bloompy.base.memo_dict import Memo
 from bloompy.sim.exploring.reductions.order_evidence import Source
 from bloompy.sim.exploring.reductions.partial_order_reduction import Delivery, PartialOrderReduction
-from bloompy.sim.exploring.search.move_tables import ActorMoves, MoveTables
 from bloompy.sim.exploring.search.state_packing import StatePacking
 
 
-class _LazyMove:
+@define
+class Offer:
     """The move of a delivery from all states with the same key. `add` and `put` are valid once `is_known` is true."""
 
-    __slots__ = ("add", "delivery", "is_known", "put")
-
-    def __init__(self, delivery: Delivery) -> None:
-        self.delivery = delivery
-        self.is_known = False
-        self.add = 0
-        self.put = 0
+    delivery: Delivery
+    is_known: bool = False
+    add: int = 0
+    put: int = 0
 
 
-class SingleSteps(MoveTables):
-    """The moves of which a single one is enough to take from a state. `by_actor` has only these moves, and serves the eager phase.
+class OfferTable:
+    """Some offers of one node. In a "fifo" network, each link has a table of its own, because all queues together have too many values.
 
     Args:
         packing: converts between states and codes.
-        reduction: says which steps these are.
+        reduction: says which steps are offers.
+        node: the number of the node.
+        sender: the node at the other end of the link. With None, the table has all offers that come through no link.
+
+    Attributes:
+        mask: the bits on which these offers depend. The key of a state is `code & mask`.
+        link_mask: the bits of the link, or None if the table has no link. A state without any of these bits has no offers here.
+        offers: the offers for each key, in the order of preference.
+    """
+
+    def __init__(self, packing: StatePacking, reduction: PartialOrderReduction, node: int, sender: int | None) -> None:
+        self._packing = packing
+        self._reduction = reduction
+        self._node = node
+        self._sender = sender
+        self.mask = 0
+        self.link_mask = None if sender is None else 0
+        self.offers: Memo[int, tuple[Offer, ...]] = Memo(self._offers_for)
+
+    def update_masks(self) -> None:
+        """Add the bits that the packing has handed out since the last call."""
+        packing = self._packing
+        space = packing.space
+        self.mask = packing.masks[self._node] & ~packing.net_mask
+        for (kind, slot), mask in packing.part_masks().items():
+            if kind != "slot":
+                continue
+            info = space.network.slot_info(slot)
+            if info.message is not None:
+                if self._reduction.is_reducible((info.receiver, space.messages[info.message].channel)) and info.receiver == self._node:
+                    self.mask |= mask
+            elif (info.sender, info.receiver) == (self._sender, self._node):
+                self.link_mask = mask
+                self.mask |= mask
+            elif info.sender == self._node and self._reduction.may_send(self._node):  # A move must know a queue to append to it.
+                self.mask |= mask
+
+    def _offers_for(self, key: int) -> tuple[Offer, ...]:
+        deliveries = self._reduction.deliveries(self._packing.unpack(key), self._node)
+        return tuple([Offer(delivery) for delivery in deliveries if self._sender is None or delivery.token is not None])
+
+    def compute(self, offer: Offer, key: int) -> None:
+        """Evaluate the tick of an offer. If the reduction cannot use the tick, the move changes nothing."""
+        after = self._reduction.state_after(self._packing.unpack(key), offer.delivery)
+        if after is not None:
+            code = self._packing.pack(after)
+            offer.put = code & self._packing.set_bits & ~key
+            offer.add = code - offer.put - key
+        offer.is_known = True
+
+    def moves(self, key: int) -> list[tuple[int, int]]:
+        """Return the moves of all offers for a key. numpy does not tell which one it takes, so they all count as used."""
+        moves = []
+        for offer in self.offers[key]:
+            if not offer.is_known:
+                self.compute(offer, key)
+            if offer.add or offer.put:
+                moves.append((offer.add, offer.put))
+                self._reduction.used.add(offer.delivery.source)
+        return moves
+
+
+class SingleSteps:
+    """The offers of all nodes. A single offer is enough to take from a state.
+
+    Args:
+        packing: converts between states and codes.
+        reduction: says which steps are offers.
 
     Attributes:
         is_eager: whether the search is in its second phase.
-        taken_count: from how many states the lazy phase has taken a single step.
+        taken_count: from how many states the plain loop has taken a single step.
     """
 
     def __init__(self, packing: StatePacking, reduction: PartialOrderReduction) -> None:
-        super().__init__(packing)
-        self.lanes = None
+        self._packing = packing
         self._reduction = reduction
-        self._lazy_moves = {node: Memo(partial(self._lazy_moves_of, node)) for node in reduction.nodes}
+        senders = [None, *range(packing.space.node_count)] if packing.space.model.network == "fifo" else [None]
+        self._tables = [OfferTable(packing, reduction, node, sender) for node in reduction.nodes for sender in senders if sender != node]
+        self._known_bit_count = 0
         self.is_eager = False
         self.taken_count = 0
 
+    def tables(self) -> list[OfferTable]:
+        """Return all tables in the order of preference, with masks that cover all codes so far."""
+        if self._known_bit_count != self._packing.bit_count:
+            self._known_bit_count = self._packing.bit_count
+            for table in self._tables:
+                table.update_masks()
+        return self._tables
+
     def successors_of(self, code: int) -> Iterator[tuple[int, Source]]:
-        """Yield the state after each such move, in the order of preference, with the channel or input that the move delivers."""
-        masks = self.packing.masks
+        """Yield the state after each offer, in the order of preference, with the channel or input that the offer delivers."""
+        tables = [table for table in self.tables() if table.link_mask is None or code & table.link_mask]
         if self.is_eager:
-            for node in self._lazy_moves:
-                self.by_actor[node][code & masks[node]]
-        for node, lazy_moves in self._lazy_moves.items():
-            key = code & masks[node]
-            for move in lazy_moves[key]:
-                if not move.is_known:
-                    self._compute(move, key)
-                if move.add or move.put:
-                    yield (code + move.add) | move.put, move.delivery.source
+            for table in tables:
+                table.moves(code & table.mask)
+        for table in tables:
+            key = code & table.mask
+            for offer in table.offers[key]:
+                if not offer.is_known:
+                    table.compute(offer, key)
+                if offer.add or offer.put:
+                    yield (code + offer.add) | offer.put, offer.delivery.source
 
     def take(self, source: Source) -> None:
-        """Record that the search has taken a move of `successors_of`, and no other step from that state."""
+        """Record that the search has taken an offer, and no other step from that state."""
         self._reduction.used.add(source)
         self.taken_count += 1
-
-    def _lazy_moves_of(self, node: int, key: int) -> tuple[_LazyMove, ...]:
-        return tuple(map(_LazyMove, self._reduction.deliveries(self.packing.unpack(key), node)))
-
-    def _compute(self, move: _LazyMove, key: int) -> None:
-        """Evaluate the tick of a move. If the reduction cannot use the tick, the move changes nothing."""
-        after = self._reduction.state_after(self.packing.unpack(key), move.delivery)
-        if after is not None:
-            code = self.packing.pack(after)
-            move.put = code & self.packing.set_bits & ~key
-            move.add = code - move.put - key
-        move.is_known = True
-
-    def _moves(self, actor: int, key: int) -> ActorMoves:
-        moves = []
-        for move in self._lazy_moves[actor][key] if actor in self._lazy_moves else ():
-            if not move.is_known:
-                self._compute(move, key)
-            if move.add or move.put:
-                moves.append((move.add, move.put))
-                # numpy does not tell which move it takes. So in the eager phase, every move that is on offer counts as taken.
-                self._reduction.used.add(move.delivery.source)
-        return ActorMoves(tuple(moves), len(moves), 0)
