@@ -16,7 +16,7 @@ Where to begin in the source:
 
 - `operation.py` and `history.py` define the data, and `result.py` defines what a checker returns.
 - `linearizability.py` is the main checker. Its search is in `linearization_search.py`.
-- `linearizability_monitor.py` and `sealed_history.py` spare the search of a model most calls of that checker.
+- `sealed_history.py` and the two monitors spare the search of a model most calls of a checker.
 - `weak_history_detection.py` reports a history that could not reveal any mistake, such as one without replies.
 - `transactions/` checks isolation levels. Most other files contain one checker each.
 """

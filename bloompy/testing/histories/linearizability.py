@@ -26,7 +26,7 @@ from bloompy.testing.histories.model_vacuity import gap_of
 from bloompy.testing.histories.models import Model
 from bloompy.testing.histories.operation import Operation, end_of, literal, seconds, with_answer
 from bloompy.testing.histories.result import Result, Violation
-from bloompy.testing.histories.sealed_history import LinearizabilityQuestion, SealedHistory
+from bloompy.testing.histories.sealed_history import Question, SealedHistory
 from bloompy.testing.histories.weak_history_detection import coverage_of
 
 CONFIGURATIONS = 1_000_000
@@ -86,7 +86,7 @@ def linearizable(
         partition: whether to check each key separately, which is much faster. The verdict is the same either way.
     """
     if isinstance(history, SealedHistory) and configurations >= CONFIGURATIONS and limit_s is None:
-        return cast("Linearizability", history.assume_linearizable(LinearizabilityQuestion(model, partition)))
+        return cast("Linearizability", history.assume_correct(Question(model, keeps_real_time=True, partition=partition)))
     deadline = None if limit_s is None else time.monotonic() + limit_s
     budget = LinearizationBudget(configurations, deadline)
     with budget.progress:

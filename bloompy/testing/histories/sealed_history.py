@@ -1,8 +1,8 @@
-"""Finds out whether a function of a history does nothing but ask `linearizable`.
+"""Finds out whether a function of a history does nothing but ask `linearizable` or `sequentially_consistent`.
 
-We call the function with a *sealed* history, which has no operations to read. `linearizable` recognizes it, notes its own arguments, and
-answers that the history is correct. If the function then passes, and has neither read nor kept the history, it cannot tell this history
-from any other that is linearizable. So it passes for all of them.
+We call the function with a *sealed* history, which has no operations to read. These two checkers recognize it, note their own arguments,
+and answer that the history is correct. If the function then passes, and has neither read nor kept the history, it cannot tell this history
+from any other that the checkers accept. So it passes for all of them.
 """
 
 from __future__ import annotations
@@ -15,22 +15,23 @@ from bloompy.testing.histories.history import History
 from bloompy.testing.histories.models import Model
 
 
-class LinearizabilityQuestion(NamedTuple):
-    """The arguments of one call of `linearizable`, without the history."""
+class Question(NamedTuple):
+    """One call of a checker: of `linearizable` if it `keeps_real_time`, and otherwise of `sequentially_consistent`."""
 
     model: Model
-    partition: bool
+    keeps_real_time: bool
+    partition: bool = False
 
 
 class _SealBroken(Exception):
-    """A function has tried to learn more about a sealed history than that it is linearizable."""
+    """A function has tried to learn more about a sealed history than that it is correct."""
 
 
 class _Observations:
     """What a function has done with a sealed history. The function may catch `_SealBroken`, so we also record that it was raised."""
 
     def __init__(self) -> None:
-        self.questions: list[LinearizabilityQuestion] = []
+        self.questions: list[Question] = []
         self.is_broken = False
 
     def break_seal(self) -> NoReturn:
@@ -40,7 +41,7 @@ class _Observations:
 
 
 class _SealedVerdict:
-    """Stands in for the result of `linearizable` for a correct history."""
+    """Stands in for the result of a checker for a correct history."""
 
     valid = True
 
@@ -59,15 +60,15 @@ class _SealedVerdict:
 
 
 class SealedHistory(History):
-    """A history that only `linearizable` can use."""
+    """A history that only two checkers can use."""
 
     _observations: _Observations
 
     def __init__(self, observations: _Observations) -> None:
         object.__setattr__(self, "_observations", observations)  # A history is frozen.
 
-    def assume_linearizable(self, question: LinearizabilityQuestion) -> Any:
-        """Note a call of `linearizable`, and return a stand-in for its result."""
+    def assume_correct(self, question: Question) -> Any:
+        """Note a call of a checker, and return a stand-in for its result."""
         self._observations.questions.append(question)
         return _SealedVerdict(self._observations)
 
@@ -82,8 +83,8 @@ class SealedHistory(History):
         self._observations.break_seal()
 
 
-def linearizability_questions(check: Callable[[History], Any]) -> list[LinearizabilityQuestion] | None:
-    """Return calls of `linearizable` such that `check` passes for every history that passes them all. Return None if we cannot tell."""
+def sealed_questions(check: Callable[[History], Any]) -> list[Question] | None:
+    """Return calls of checkers such that `check` passes for every history that passes them all. Return None if we cannot tell."""
     observations = _Observations()
     history = SealedHistory(observations)
     reference = weakref.ref(history)

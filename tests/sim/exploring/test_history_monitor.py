@@ -1,4 +1,4 @@
-"""The monitor of linearizability spares a search most calls of `linearizable`, and never changes its result."""
+"""The monitors of histories spare a search most calls of a checker, and never change its result."""
 
 from __future__ import annotations
 
@@ -11,10 +11,12 @@ import pytest
 from bloompy.errors import DoubtfulTest
 from bloompy.sim.exploring.checks import history_checker
 from bloompy.sim.exploring.checks.history_checker import HistoryChecker
-from bloompy.testing.histories import History, linearizable, models
+from bloompy.sim.exploring.search import model_search
+from bloompy.testing.histories import History, linearizable, models, sequentially_consistent
 from bloompy.testing.histories.linearizability_monitor import START, UNKNOWN, LinearizabilityMonitor
 from bloompy.testing.histories.operation import Event
-from bloompy.testing.histories.sealed_history import linearizability_questions
+from bloompy.testing.histories.sealed_history import sealed_questions
+from bloompy.testing.histories.sequential_consistency_monitor import SequentialConsistencyMonitor
 from tests.sim.exploring import test_clients
 from tests.sim.exploring.models.replicated_register import Primary, Stale, register
 
@@ -65,6 +67,22 @@ def test_the_monitor_agrees_with_linearizable(seeds, kind):
         assert verdicts[True, False] < verdicts[True, True] / 20
 
 
+@pytest.mark.campaign(size=60)
+@pytest.mark.filterwarnings("ignore::bloompy.errors.DoubtfulTest")
+def test_the_other_monitor_agrees_with_sequentially_consistent(seeds):
+    monitors = {kind: SequentialConsistencyMonitor(model) for kind, (model, _) in KINDS.items()}
+    for seed in seeds:
+        kind = Random(seed).choice(list(KINDS))
+        model, calls = KINDS[kind]
+        events = list(random_events(Random(seed), calls))
+        is_valid = sequentially_consistent(History.of_events(Event(*event) for event in events), model).valid
+        assert is_valid == (monitors[kind].after(START, events) != UNKNOWN), seed
+
+
+def sequential(history):
+    return sequentially_consistent(history, models.register(0))
+
+
 def atomic(history):
     return linearizable(history, models.register(0))
 
@@ -85,6 +103,7 @@ KEPT = []
         (atomic, 1),
         (lambda history: atomic(history).require(allow="no reads"), 1),
         (lambda history: atomic(history).valid and bool(atomic(history)), 2),
+        (lambda history: sequential(history) and atomic(history), 2),
         (lambda history: not atomic(history), None),
         (lambda history: atomic(history) and len(history) < 3, None),
         (lambda history: atomic(history).configurations < 5, None),
@@ -96,7 +115,7 @@ KEPT = []
     ],
 )
 def test_only_a_check_that_just_asks_linearizable_gets_a_monitor(check, question_count):
-    questions = linearizability_questions(check)
+    questions = sealed_questions(check)
     assert (questions and len(questions)) == question_count
 
 
@@ -123,10 +142,20 @@ def test_a_monitor_does_not_hide_that_the_histories_are_weak(monkeypatch):
         test_clients.register([("write", 1)], [("write", 2)]).explore()
 
 
+@pytest.mark.parametrize("check", [atomic, sequential, lambda history: atomic(history.where(bool))])
 @pytest.mark.parametrize("primary", [Primary, Stale])
-def test_all_histories_of_a_search_can_be_checked_at_once(monkeypatch, primary):
-    monkeypatch.setattr(history_checker, "MONITOR_FROM_HISTORIES", 5)
-    model = register(3, primary)
-    properties = [model.properties.pop()]
-    checker = HistoryChecker(model.explore()._space, properties)
-    assert checker.all_pass() == (primary is Primary)
+def test_numpy_and_monitors_find_the_histories_of_the_plain_search(monkeypatch, primary, check):
+    pytest.importorskip("numpy")
+    monkeypatch.setattr(model_search, "_PLAIN_SLICE_STATES", 3)
+    results = []
+    for first in (10**9, 5):
+        monkeypatch.setattr(history_checker, "MONITOR_FROM_HISTORIES", first)
+        monkeypatch.setattr(model_search, "NUMPY_FROM_STATES", first)
+        model = register(3, primary)
+        model.properties.clear()
+        model.every_history("right", check)
+        search = model_search.search_model(model, model_search.SearchOptions(walks=0))
+        histories = [search.space.histories.history(state.history) for state in search.breadth_first.states()]
+        results.append((histories, search.failure and search.failure.what, search.unchecked))
+    assert search.breadth_first.numpy_search is not None
+    assert results[0] == results[1]

@@ -1,7 +1,7 @@
 """Checks the `every_history` properties of a model. Each different history is checked once.
 
-Most properties only ask `linearizable`. In a large search, a monitor answers for them, and a property sees only the histories that the
-monitor cannot vouch for.
+Most properties only ask `linearizable` or `sequentially_consistent`. In a large search, a monitor answers for them. A property then sees
+only the histories that the monitor cannot vouch for.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from bloompy.base.memo_dict import Memo
 from bloompy.errors import NothingChecked, UsageError
 from bloompy.sim.exploring.properties import Property
+from bloompy.sim.exploring.semantics.client_operations import BLOCK_BITS, BLOCK_MASK
 from bloompy.sim.exploring.semantics.state import State
 from bloompy.sim.exploring.semantics.state_space import StateSpace
 from bloompy.sim.exploring.view import is_true_answer
@@ -43,8 +44,8 @@ class HistoryChecker:
             raise UsageError(f"{properties[0].title} has no history to check", hint="call model.client(address, operations, ask)")
         self.ledger = Ledger()
         self._verdicts: dict[int, tuple[str, Property] | None] = {}  # Only the histories that a property has seen.
-        self._passed_count = 0  # The histories with lower numbers are known to pass.
         self._reply_counts = [0]  # For each history, the number of operations with a reply.
+        self._answered: set[int] = set()
         self._replies_in_block = Memo[int, int](lambda no: sum(event.kind in ("ok", "fail") for event in space.histories.blocks[no]))
         self._has_answered_history = False
         self._has_evidence = False  # Whether no further history can change the warnings of the ledger.
@@ -52,43 +53,29 @@ class HistoryChecker:
 
     def violation(self, state: State) -> tuple[str, Property] | None:
         """Return a description of what is wrong in the history of a state, and the property that fails. Return None if all hold."""
-        return None if not self._properties or state.history < self._passed_count else self._violation(state.history)
+        return self._violation(state.history) if self._properties else None
 
-    def all_pass(self) -> bool:
-        """Return whether all histories pass that any step has led to so far. A search then need not look at the histories of its states."""
-        count = len(self._space.histories)
-        while self._properties and self._passed_count < count:
-            self._passed_count = self._next_doubtful(self._passed_count, count)
-            if self._passed_count < count:
-                try:
-                    if self._violation(self._passed_count) is not None:
-                        return False
-                except Exception:  # `violation` raises this again, if the search comes to a state with this history.
-                    return False
-                self._passed_count += 1
-        return True
+    def all_pass(self, history_numbers: Sequence[int]) -> bool:
+        """Return whether the properties hold for all these histories. This is much quicker than `violation` for each."""
+        return not self._properties or not any(map(self._violation, self._doubtful(history_numbers)))
 
-    def _next_doubtful(self, begin: int, end: int) -> int:
-        """Return the first history from `begin` on that a property may have to see, or `end` if there is none before `end`."""
+    def _doubtful(self, history_numbers: Sequence[int]) -> Sequence[int]:
+        """Return those of some histories that a property may have to see."""
         if len(self._verdicts) < MONITOR_FROM_HISTORIES:
-            return begin
-        monitors = [monitor for position in range(len(self._properties)) if (monitor := self._monitors[position]) is not None]
-        if len(monitors) < len(self._properties):
-            return begin
-        self._count_replies()
-        wanted_replies = -1 if self._has_evidence else self._operation_count
-        for history_no in range(begin, end):
-            if self._reply_counts[history_no] == wanted_replies:
-                return history_no
-            for monitor in monitors:
-                if not monitor.vouches(history_no):
-                    return history_no
-        return end
+            return history_numbers
+        doubtful: set[int] = set()
+        for position in range(len(self._properties)):
+            if (monitor := self._monitors[position]) is None:
+                return history_numbers
+            doubtful |= monitor.unknown().intersection(history_numbers)
+        if not self._has_evidence:
+            doubtful |= self._answered_histories().intersection(history_numbers)
+        return list(filter(doubtful.__contains__, history_numbers)) if doubtful else ()
 
     def _violation(self, history_no: int) -> tuple[str, Property] | None:
         if history_no in self._verdicts:
             return self._verdicts[history_no]
-        is_evidence = not self._has_evidence and self._is_answered(history_no)
+        is_evidence = not self._has_evidence and history_no in self._answered_histories()
         unsure = self._properties if is_evidence else self._unsure_properties(history_no)
         if not unsure:
             return None
@@ -101,31 +88,31 @@ class HistoryChecker:
             self._has_evidence = has_applied and not self._unsure_properties(history_no)
         return verdict
 
-    def _is_answered(self, history_no: int) -> bool:
-        """Return whether every operation of every client has its reply in a history."""
-        self._count_replies()
-        return self._reply_counts[history_no] == self._operation_count
-
-    def _count_replies(self) -> None:
-        """Count the replies in the histories that are new."""
+    def _answered_histories(self) -> set[int]:
+        """Return the histories so far in which every operation of every client has its reply."""
         counts = self._reply_counts
-        for earlier_history, block in self._space.histories.splits[len(counts) :]:
-            counts.append(counts[earlier_history] + self._replies_in_block[block])
+        replies_in_block = self._replies_in_block
+        for split in self._space.histories.splits[len(counts) :]:
+            count = counts[split >> BLOCK_BITS] + replies_in_block[split & BLOCK_MASK]
+            if count == self._operation_count:
+                self._answered.add(len(counts))
+            counts.append(count)
+        return self._answered
 
     def _unsure_properties(self, history_no: int) -> Sequence[Property]:
         """Return the properties for which no monitor can vouch in a history."""
         if len(self._verdicts) < MONITOR_FROM_HISTORIES:
             return self._properties
         monitors = self._monitors
-        return [prop for i, prop in enumerate(self._properties) if (monitor := monitors[i]) is None or not monitor.vouches(history_no)]
+        return [prop for i, prop in enumerate(self._properties) if (monitor := monitors[i]) is None or history_no in monitor.unknown()]
 
     def _monitor_for(self, position: int) -> MonitoredHistories | None:
         # Most models have no clients, so we import these modules on first use.
         from bloompy.sim.exploring.checks.monitored_histories import MonitoredHistories
-        from bloompy.testing.histories.sealed_history import linearizability_questions
+        from bloompy.testing.histories.sealed_history import sealed_questions
 
         with gathering():  # A check that ignores its history must not add to the ledger here.
-            questions = linearizability_questions(self._properties[position].holds)
+            questions = sealed_questions(self._properties[position].holds)
         return MonitoredHistories(self._space.histories, questions) if questions else None
 
     def _check(self, history_no: int, properties: Sequence[Property]) -> tuple[str, Property] | None:

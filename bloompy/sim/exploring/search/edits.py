@@ -42,6 +42,7 @@ class Edits:
 
     Attributes:
         by_number: all edits so far. The edit with the number 1 comes first.
+        history_events: the events that each edit of the history appends, by the number of the edit.
     """
 
     def __init__(self, packing: StatePacking) -> None:
@@ -49,6 +50,7 @@ class Edits:
         self._space = packing.space
         self._by_description: dict[Hashable, Edit] = {}
         self.by_number: list[Edit] = []
+        self.history_events: dict[int, tuple[HistoryEvent, ...]] = {}
 
     def _edit(self, part: Hashable, method: Callable[..., int | None], *arguments: Hashable) -> Edit:
         description = part, method, arguments
@@ -81,11 +83,13 @@ class Edits:
 
     def of_history(self, events: tuple[HistoryEvent, ...]) -> Edit:
         """Return the edit that appends some events to the clients' history."""
-        return self._edit("history", self._extended_history, events)
+        edit = self._edit("history", self._extended_history, events)
+        self.history_events[edit.number] = events
+        return edit
 
     def _extended_history(self, events: tuple[HistoryEvent, ...], bits: int) -> int:
         field = self._packing.history_field
-        return field.codes[reduce(self._space.histories.extended, events, field.values[bits])]
+        return reduce(self._space.histories.extended, events, field.read(bits)) << field.position
 
     # -- time
 

@@ -10,6 +10,7 @@ from numpy.typing import NDArray
 from bloompy.sim.exploring.search.edits import Edit, Edits
 from bloompy.sim.exploring.search.numpy_code_table import MISSING, CodeTable, Positions, Words, select, to_codes, to_words
 from bloompy.sim.exploring.search.numpy_growing_array import GrowingArray, GrowingWords
+from bloompy.sim.exploring.search.numpy_histories import extend_histories
 from bloompy.sim.exploring.search.state_packing import WORD_BITS, StatePacking
 
 
@@ -63,15 +64,27 @@ class NumpyEdits:
             with_edit = edit_numbers.nonzero()[0]
             positions = positions.take(with_edit)
             edit_numbers = edit_numbers.take(with_edit)
-            bits = [array.take(positions) & mask.take(edit_numbers) for array, mask in zip(successors, masks, strict=True)]
+            edited = positions
+            if self._edits.history_events:
+                others = self._extend_histories(successors, positions, edit_numbers)
+                edited = positions.take(others)
+                edit_numbers = edit_numbers.take(others)
+            bits = [array.take(edited) & mask.take(edit_numbers) for array, mask in zip(successors, masks, strict=True)]
             cases = self._cases_of([edit_numbers.view(np.uint64), *bits])
             for array, differences in zip(successors, self._differences.words, strict=True):
-                array[positions] += differences.items.take(cases)
+                array[edited] += differences.items.take(cases)
             if (prevents := self._is_impossible.items.take(cases)).any():
                 is_impossible = np.zeros(len(move_numbers), np.bool_) if is_impossible is None else is_impossible
-                is_impossible[positions.compress(prevents)] = True
-                positions = positions.compress(~prevents)
+                is_impossible[edited.compress(prevents)] = True
+                positions = positions.compress(~is_impossible.take(positions))
         return is_impossible
+
+    def _extend_histories(self, successors: Words, positions: Positions, edit_numbers: Positions) -> Positions:
+        """Apply those edits that extend the history to the successors at `positions`. Return where `edit_numbers` has other edits."""
+        events = [self._edits.history_events.get(number, ()) for number in range(len(self._edits.by_number) + 1)]
+        is_extension = np.array([bool(appended) for appended in events]).take(edit_numbers)
+        extend_histories(self._packing, successors, positions.compress(is_extension), events, edit_numbers.compress(is_extension))
+        return (~is_extension).nonzero()[0]
 
     def _cases_of(self, keys: Words) -> Positions:
         """Return the number of the case with each key, and compute the new cases."""

@@ -31,6 +31,7 @@ from bloompy.sim.exploring.search.numpy_code_table import (
     to_words,
 )
 from bloompy.sim.exploring.search.numpy_forms import NumpyForms
+from bloompy.sim.exploring.search.numpy_histories import history_numbers
 from bloompy.sim.exploring.search.numpy_moves import Expansion, NumpyMoves
 from bloompy.sim.exploring.search.numpy_parent_list import ParentList
 from bloompy.sim.exploring.search.numpy_single_steps import NumpyOffers, chosen_offers
@@ -291,8 +292,9 @@ class NumpySearch:
         This must be the last check of a chunk. It records examples for `sometimes`, which must not come from beyond a failure.
         """
         search = self._search
-        # If all histories so far pass, states that differ only in their histories need just one check.
-        observed = self._observed(states) if search.checker.histories.all_pass() else masked(states, search.packing.masks[OBSERVED])
+        if search.packing.history_field.mask and not search.checker.histories.all_pass(history_numbers(search.packing, states).tolist()):
+            return False
+        observed = self._observed(states)
         new = self._checked_states.first_missing(observed, self._checked_states.find(observed))
         self._checked_states.add(select(observed, new))
         return not any(map(self._search.check_state, to_codes(select(states, new)), parents.take(new).tolist()))

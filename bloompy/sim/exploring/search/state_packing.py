@@ -41,6 +41,9 @@ SPECIAL = 1
 FIRST_COUNTER_BITS = 3
 """A search begins with this many bits for the copies of each message in a "bag"."""
 
+_HISTORY_BITS = 31
+"""A model with clients has the number of the history in the first word of a code. There are hardly more histories than states."""
+
 _MAX_CACHED_NETS = 100_000
 
 Source: TypeAlias = tuple[int, int]
@@ -114,16 +117,16 @@ class _Queue:
 
 
 class _Counter:
-    """A field that holds a number of copies in consecutive bits, so that a step can add to it without knowing its value."""
+    """A field that holds a number in consecutive bits. A step can add copies of a message to it without knowing its value."""
 
     def __init__(self, position: int, width: int, to_code: Callable[[int], int]) -> None:
-        self._position = position
+        self.position = position
         self.mask = ((1 << width) - 1) << position
         self.codes: Memo[Any, int] = Memo(to_code)
 
     def read(self, code: int) -> Any:
         """Return the number that this field has in the code of a state."""
-        return (code & self.mask) >> self._position
+        return (code & self.mask) >> self.position
 
 
 class StatePacking:
@@ -175,9 +178,10 @@ class StatePacking:
         self._locals_by_code: list[dict[int, int]] = [{} for _ in nodes]
         self._budget = self._new_field(nodes, ["budget"])
         self.clocks_field = self._new_field([*self._time, *([OBSERVED] if reads.clocks else [])], ["clocks"])
-        self.history_field = self._new_field(
-            [*(automaton.number for automaton in space.automata if automaton.script is not None), OBSERVED], ["history"]
-        )
+        clients = [automaton.number for automaton in space.automata if automaton.script is not None]
+        history_bits = _HISTORY_BITS if clients else 0
+        history_position = self._allocate(history_bits, [*clients, OBSERVED], ["history"])
+        self.history_field = _Counter(history_position, history_bits, lambda history_no: history_no << history_position)
         self.slot_fields: Memo[Any, _Queue | _Counter] = Memo(self._new_slot_field)
         self._slots_by_bit: dict[int, Any] = {}  # The key is the `bit_length()` of the bit.
         self.sources_by_bit: Memo[int, Source] = Memo(lambda bit_length: self._source_of(self._slots_by_bit[bit_length]))

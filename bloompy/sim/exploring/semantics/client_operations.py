@@ -5,7 +5,10 @@ A history is a part of the state, because the verdict of a checker depends on th
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from array import array
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import count, islice
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from bloompy.base.memo_dict import Memo
@@ -16,6 +19,10 @@ from bloompy.sim.exploring.semantics.stimuli import ClientOperation
 if TYPE_CHECKING:
     from bloompy.testing.histories import History
     from bloompy.testing.histories.operation import Kind, Operation
+
+BLOCK_BITS = 31
+BLOCK_MASK = (1 << BLOCK_BITS) - 1
+"""The low bits of an item of `HistoryTable.splits` have the number of a block."""
 
 
 class ClientProgress(NamedTuple):
@@ -97,15 +104,16 @@ class HistoryTable:
 
     Attributes:
         blocks: the events of each different block, by its number. Block 0 is empty.
-        splits: for each history, the number of the history before its last block, and the number of that block.
+        splits: for each history, `earlier << BLOCK_BITS | block`: the number of its last block, and that of the history before this block.
+        next_blocks: for the number of a block and a further event, whether the event joins the block, and the number of the event's block.
     """
 
     def __init__(self) -> None:
         self.blocks: list[tuple[HistoryEvent, ...]] = [()]
-        self.splits: list[tuple[int, int]] = [(0, 0)]
+        self.splits = array("q", [0])
+        self.next_blocks: Memo[tuple[int, HistoryEvent], tuple[bool, int]] = Memo(lambda key: self._next_block(*key))
         self._block_numbers: dict[tuple[HistoryEvent, ...], int] = {(): 0}
-        self._history_numbers: dict[tuple[int, int], int] = {}
-        self._next_blocks: Memo[tuple[int, HistoryEvent], tuple[bool, int]] = Memo(lambda key: self._next_block(*key))
+        self._history_numbers: defaultdict[int, int] = defaultdict(count(1).__next__, {0: 0})  # By the split.
         self._operations: Memo[tuple[int, HistoryEvent, int | None, HistoryEvent | None], Operation] = Memo(lambda key: _operation(*key))
 
     def __len__(self) -> int:
@@ -113,13 +121,20 @@ class HistoryTable:
 
     def extended(self, history_no: int, event: HistoryEvent) -> int:
         """Return the number of a history with one more event at its end."""
-        before_block, last_block = self.splits[history_no]
-        joins_block, block = self._next_blocks[last_block, event]
-        split = before_block if joins_block else history_no, block
-        extended_no = self._history_numbers.setdefault(split, len(self.splits))
+        last_split = self.splits[history_no]
+        joins_block, block = self.next_blocks[last_split & BLOCK_MASK, event]
+        split = (last_split >> BLOCK_BITS if joins_block else history_no) << BLOCK_BITS | block
+        extended_no = self._history_numbers[split]
         if extended_no == len(self.splits):
             self.splits.append(split)
         return extended_no
+
+    def numbers_of(self, splits: Iterable[int]) -> list[int]:
+        """Return the numbers of the histories with these splits, and add those that are new."""
+        numbers = list(map(self._history_numbers.__getitem__, splits))
+        newest_first = list(islice(reversed(self._history_numbers), len(self._history_numbers) - len(self.splits)))
+        self.splits.extend(reversed(newest_first))
+        return numbers
 
     def _next_block(self, block_no: int, event: HistoryEvent) -> tuple[bool, int]:
         """Return whether an event joins the block before it, and the number of the block that it then belongs to."""
@@ -137,7 +152,7 @@ class HistoryTable:
 
         events: tuple[HistoryEvent, ...] = ()
         while history_no:
-            history_no, block = self.splits[history_no]
+            history_no, block = divmod(self.splits[history_no], 1 << BLOCK_BITS)
             events = self.blocks[block] + events
         # Histories share their operations, because creating one takes much longer than finding it.
         operations = []
