@@ -14,8 +14,9 @@ from bloompy import Bloom, agg, bootstrap, channel, interface, param, periodic, 
 from bloompy.errors import CounterexampleFound, DoubtfulTest, NothingChecked, UsageError
 from bloompy.sim.exploring import Model
 from bloompy.sim.exploring.assumptions import relaxed
+from bloompy.sim.exploring.checks.fairness import Fairness
 from bloompy.sim.exploring.counterexample import build_counterexample
-from bloompy.sim.exploring.search import liveness
+from bloompy.sim.exploring.search import liveness, model_search, time_stops
 from bloompy.sim.exploring.search.model_search import SearchOptions, search_model
 from bloompy.testing import exhaustive
 from tests.sim.exploring.models.token_ring import SkipsFirst, token_ring
@@ -296,6 +297,56 @@ def test_the_loop_of_a_large_component_is_short():
     assert 0 < len(failure.run.steps) - failure.loop <= 12
 
 
+# -- how few states Python looks at
+
+
+@pytest.fixture(params=["plain", "numpy"])
+def graph_kind(request, monkeypatch):
+    if request.param == "numpy":
+        pytest.importorskip("numpy")
+        monkeypatch.setattr(liveness, "NUMPY_FROM_STATES", 0)
+        monkeypatch.setattr(liveness, "NUMPY_FROM_WIDTH", 0)
+        monkeypatch.setattr("bloompy.sim.exploring.search.numpy_state_graph.FEW_STATES", 0)
+
+
+@pytest.mark.parametrize("network", ["set", "bag", "fifo"])
+def test_loops_that_starve_a_message_or_a_timer_need_no_exact_check(monkeypatch, graph_kind, network):
+    """`c` counts in a circle forever, while `a` has yet to send a message, or `b` to take it."""
+    monkeypatch.setattr(Fairness, "allows_loop", None)
+    counting = [(now, "beat", (now + 1) % 3) for now in range(3)]
+    sending = [(0, "beat", 0 if network == "set" else 1, "b", "x")]
+    model = machines(Model(network, atomic=True), a=sending, b=[(0, "x", 1)], c=counting)
+    model.timer("a", "beat", times=None)
+    model.timer("c", "beat", times=None)
+    model.eventually("arrived", lambda view: mode(view, "b") == 1)
+    assert first_failure(model) is None
+
+
+def test_a_goal_is_asked_once_for_all_states_that_look_the_same_to_it(graph_kind):
+    views = []
+    model = token_ring(5)
+    model.eventually_always("asked", lambda view: views.append(view) or len(view["s2"].inside) < 2)
+    assert first_failure(model) is None
+    assert len(views) == 2
+
+
+def test_a_timelock_is_never_ruled_out_wrongly(monkeypatch):
+    verdicts = Counter()
+
+    def compare(search):
+        verdicts[time_stops._may_answer_without_end(search), time_stops._locked_state(search) is not None] += 1
+
+    monkeypatch.setattr(model_search, "require_time_passes", compare)
+    for seed in range(60):
+        random = Random(seed)
+        model = Model(random.choice(["bag", "fifo"]), until_s=2, delay_s=0, atomic=random.random() < 0.5)
+        for address, peer in ("ab", "ba"):
+            events = [(now, event) for now in range(2) for event in ("beat", "x", "y") if random.random() < 0.6]
+            machines(model, **{address: [(now, event, random.randrange(2), random.choice(["", peer, peer]), random.choice("xy")) for now, event in events]})
+        search_model(model, SearchOptions(max_states=300, walks=0))
+    assert verdicts.keys() == {(False, False), (True, False), (True, True)}
+
+
 # -- random machines
 
 
@@ -349,6 +400,7 @@ def random_machines(seed):
 
 def judge(monkeypatch, seed):
     """Assert that the check of a random goal agrees with the plain judge, with and without numpy. Return the verdict in a word."""
+    monkeypatch.setattr(model_search, "FIRST_COUNTER_BITS", 16 if seed % 2 else 3)  # Wide counters make codes of several words.
     outcomes = set()
     for numpy_from in (math.inf, 0) if HAS_NUMPY else (math.inf,):
         monkeypatch.setattr(liveness, "NUMPY_FROM_STATES", numpy_from)
