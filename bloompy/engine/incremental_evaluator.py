@@ -313,8 +313,14 @@ class Codegen:
         """Return whether the `<+`, `<-` and `<+-` of the last tick will change something in the next tick."""
         return bool(self._pending_moves) or not self._tables.issuperset(self._pending)
 
+    def has_no_waiting_changes(self) -> bool:
+        """Return whether the `<+`, `<-` and `<+-` of the last tick have requested nothing, not even a change without effect."""
+        return not self._pending and not self._raw_pending
+
     def waiting(self) -> dict[str, dict[Key, PendingKeyChange]]:
         """Return the changes that `<+`, `<-` and `<+-` requested in the last tick, by collection and key."""
+        if self.has_no_waiting_changes():
+            return {}
         self._catch_up()
         tables = {name: self._relations[name] for name in self._pending if self._relations[name].kind is RelationKind.TABLE}
         return {name: changes.waiting(tables[name].rows if name in tables else {}) for name, changes in self._pending.items()}

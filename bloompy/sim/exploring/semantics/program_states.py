@@ -224,7 +224,11 @@ class ProgramStates:
         # The repeated tick can differ from the original one. It runs no bootstrap rules, and it lacks the rows that `<+` had put into
         # scratches. So it may raise an error, or lead to another state. We then drop the machine.
         try:
-            evaluator.resume(batch)
+            # `resume` drops the machine's pending changes. If there are none, an ordinary tick does the same, and is quicker.
+            if evaluator.has_no_waiting_changes():
+                evaluator.tick(batch)
+            else:
+                evaluator.resume(batch)
         except Exception:
             return None
         if self._read_tables(evaluator) != wanted.tables or self._relevant_changes(evaluator.waiting()) != wanted.pending:
