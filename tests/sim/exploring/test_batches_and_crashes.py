@@ -70,8 +70,8 @@ class Pairs(Bloom):
         self.together <= ((i.n, j.n) for i in self.item for j in self.item if i.n < j.n)
 
 
-def pairs(**options):
-    model = races.cluster(Pairs, "ab", network="fifo", batch=2, **options)
+def pairs(program=Pairs, network="fifo", **options):
+    model = races.cluster(program, "ab", network=network, batch=2, **options)
     for n in range(3):
         model.input("a", "put", (n,), when=lambda node, n=n: len(node.sent) == n)
     return model
@@ -125,6 +125,21 @@ def test_the_parts_of_a_failed_batch_run_before_what_they_send_to_their_node():
         return set().union(*contents(races.cluster(Echo, "a", ("a", "put", (1,)), ("a", "put", (2,)), batch=batch), "a", "overtook"))
 
     assert (overtakers(1), overtakers(2)) == (set(), {(1,), (2,)})
+
+
+class Latest(Pairs):
+    """Cannot take two numbers in one tick."""
+
+    last = table("-> n")
+
+    @rule
+    def keep(self):
+        self.last <+- (i.n for i in self.item)
+
+
+@pytest.mark.parametrize(("network", "last_numbers"), [("fifo", {2}), ("bag", {0, 1, 2})])
+def test_a_failed_batch_is_split_in_the_order_of_arrival(network, last_numbers):
+    assert {view["b"].last[()].n for view in pairs(Latest, network).explore().ended()} == last_numbers
 
 
 # -- crashes

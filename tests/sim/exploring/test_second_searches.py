@@ -60,7 +60,7 @@ def test_a_counterexample_never_has_the_row_order_of_another_run():
 def test_a_property_that_fails_only_within_an_atomic_step_gives_no_warning():
     model = races.cluster(races.Relayed, "a", ("a", "ask", (1,)), atomic=True)
     model.always("no half steps", lambda view: view["a"].asked.rows() == view["a"].holder.rows())
-    assert "with atomic=False" in str(model.explore())
+    assert "also searched with larger batches and atomic=False" in str(model.explore())
 
 
 class Newborn(Bloom):
@@ -93,7 +93,7 @@ def test_an_input_may_come_with_the_first_tick(is_late):
 
 def test_a_thorough_search_finds_what_a_short_one_misses(monkeypatch):
     monkeypatch.setattr(second_search, "SHORT_SEARCH_WORK", 1)
-    assert "with larger batches, only " in str(races.desk(races.CheckedDesk).explore(walks=0))
+    assert "with larger batches and atomic=False, only " in str(races.desk(races.CheckedDesk, atomic=True).explore(walks=0))
     assert races.desk(races.CheckedDesk).explore(walks=0, thorough=True).counterexample is not None
     with pytest.raises(UsageError, match="thorough='yes' must be True or False"):
         races.desk().explore(thorough="yes")

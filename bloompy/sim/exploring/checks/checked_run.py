@@ -7,6 +7,7 @@ from collections.abc import Hashable
 from itertools import chain
 
 from bloompy.sim.exploring.checks.property_checker import PropertyChecker, failure_by_error
+from bloompy.sim.exploring.semantics.intakes import without_batches
 from bloompy.sim.exploring.semantics.state import FAULTS, Action, Failure, Run, State, Step
 from bloompy.sim.exploring.semantics.state_space import StateSpace
 
@@ -90,7 +91,7 @@ class CheckedRun:
     def _is_final(self) -> bool:
         """Return whether nothing can happen, except a fault. A step with a single stimulus mostly shows the opposite, and costs least."""
         actors = range(self._space.actor_count)
-        single_steps = (step for actor in actors for step in self._space.steps_of(self.state, actor, choose=lambda batches: []))
+        single_steps = (step for actor in actors for step in self._space.steps_of(self.state, actor, choose=without_batches))
         steps = chain(single_steps, (step for actor in actors for step in self._space.steps_of(self.state, actor)))
         return all(action.kind in FAULTS or after == self.state for action, after in steps)
 

@@ -224,7 +224,7 @@ class _TraceBuilder:
             # A violated invariant would roll its tick back. We let that tick finish, so that a report can explain the tick's rows.
             machine.evaluator.on_violation = violations.append
         try:
-            for batch, tick, *_ in automaton.repeat_ticks(machine, local, outcome, first_batch, time):
+            for batch, tick, _ in automaton.repeat_ticks(machine, local, outcome, first_batch, time):
                 if outcome.error is None or is_last:
                     self.add_event("tick", node, batch=batch).tick = tick
                 if violations:

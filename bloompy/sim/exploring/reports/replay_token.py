@@ -60,11 +60,11 @@ class RecordedStep(NamedTuple):
         return cls(action.kind, address, stimuli, None if action.outcome is None else action.outcome.draw, tuple(_details(space, action)))
 
     def matches(self, other: RecordedStep) -> bool:
-        """Return whether two steps are the same, except perhaps for the values of `self.rand`."""
-        return self._without_draws() == other._without_draws()
+        """Return whether two steps are the same, except perhaps for the values of `self.rand`, the order of stimuli, and how a tick is split."""
+        return self._without_choices() == other._without_choices()
 
-    def _without_draws(self) -> tuple[object, ...]:
-        return *self[:3], self.draw is None, [detail for detail in self.details if not detail.startswith("then draws ")]
+    def _without_choices(self) -> tuple[object, ...]:
+        return *self[:3], self.draw is None, [detail for detail in self.details if not detail.startswith("choosing ")]
 
 
 @attrs.frozen
@@ -162,15 +162,17 @@ def _details(space: StateSpace, action: Action) -> Iterator[str]:
     """Yield the details of a step. A step of format 1 has none. Stored tokens hold these texts, so their wording must never change."""
     if action.elapsed:
         yield action.elapsed
-    if action.stimuli != tuple(sorted(action.stimuli)):
-        yield f"in the order {'; '.join(_stimulus_text(space, action.node, no) for no in action.stimuli)}"
+    if action.outcome is not None and space.automata[action.node].depends_on_order(action.outcome):
+        yield f"choosing the order {'; '.join(_stimulus_text(space, action.node, no) for no in action.stimuli)}"
     if action.kind != "duplicate" or len(action.stimuli) > 1:
         yield from sorted(f"a copy of {_stimulus_text(space, action.node, no)}" for no in action.copies)
     if action.outcome is not None and action.unreached:
         reached = {space.messages[no].node for no in action.outcome.messages}.difference(action.unreached)
         yield from sorted(f"reaches {space.address_of(receiver)}" for receiver in reached)
+    if action.outcome is not None and any(action.outcome.split_choices):
+        yield f"choosing to split by {' '.join(map(str, action.outcome.split_choices))}"
     if action.outcome is not None and action.outcome.later_draws:
-        yield f"then draws {' '.join(map(repr, action.outcome.later_draws))}"
+        yield f"choosing to draw {' '.join(map(repr, action.outcome.later_draws))}"
 
 
 def _stimulus_text(space: StateSpace, node: int, no: int) -> str:

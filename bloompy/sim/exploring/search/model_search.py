@@ -105,8 +105,9 @@ class SearchOptions:
     """The arguments of `Model.explore`, which explains them.
 
     Attributes:
-        max_work: the search stops when it has done this much work, as `StateSpace.work` counts it. Its walks then get as much again.
-            Only a second search has such a limit.
+        max_work: the breadth-first search stops when it has done this much work, as `StateSpace.work` counts it. Only a second search
+            has such a limit.
+        walk_work: the work of the walks that follow, if there is such a limit.
     """
 
     reduce: bool = False
@@ -117,6 +118,7 @@ class SearchOptions:
     progress: Callable[[Progress], object] | None = None
     thorough: bool = False
     max_work: float = math.inf
+    walk_work: int = 0
 
 
 class _MessagesRead(Exception):
@@ -353,7 +355,7 @@ class ModelSearch:
         """Make the walks that follow an incomplete search."""
         walker = self.walker
         if self._options.max_work != math.inf:
-            max_work = self.space.work + self._options.max_work
+            max_work = self.space.work + self._options.walk_work
             self._walk_while(lambda: self.space.work < max_work)
         elif (walks := self._options.walks) is not None:
             walk_count = walker.walk_count + walks

@@ -21,7 +21,7 @@ from bloompy.sim.exploring.search.numpy_growing_array import GrowingArray, Growi
 from bloompy.sim.exploring.search.state_packing import WORD_BITS
 
 FREE_WHOLE_KEYS = 500
-WHOLE_KEYS_PER_LANE_KEY = 8
+WHOLE_KEYS_PER_LANE_KEY = 3
 """A node may have `FREE_WHOLE_KEYS` keys as a whole, and this many more for each key of its lanes."""
 
 

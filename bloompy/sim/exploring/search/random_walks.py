@@ -7,7 +7,7 @@ nothing, but a walk that fails is a true counterexample. We shorten it before we
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from random import Random
 
 from attrs import evolve
@@ -16,8 +16,8 @@ from bloompy.base.memo_dict import Memo
 from bloompy.sim.events import shown
 from bloompy.sim.exploring.checks.checked_run import CheckedRun
 from bloompy.sim.exploring.checks.property_checker import PropertyChecker
-from bloompy.sim.exploring.model import BATCH
-from bloompy.sim.exploring.semantics.intakes import Intake
+from bloompy.sim.exploring.model import BATCH, REAL_TIMERS
+from bloompy.sim.exploring.semantics.intakes import Intake, without_batches
 from bloompy.sim.exploring.semantics.state import FAULTS, Action, Failure, State, Step
 from bloompy.sim.exploring.semantics.state_space import StateSpace
 
@@ -29,8 +29,6 @@ _QUIET_SHARES = (0.0, 0.5, 0.9, 0.98)
 
 Timeouts need runs in which time passes while messages wait, and equal chances for all steps would rarely give such a run.
 """
-
-_BATCHES_PER_STEP = 2
 
 _MAX_SHORTENING_STEPS = 100_000
 """Shortening a walk gives up after it has repeated this many steps."""
@@ -70,7 +68,8 @@ class RandomWalker:
         quiet_share = self._random.choice(_QUIET_SHARES) if self._space.timing is not None else 0.0
         run = CheckedRun(self._space, self._checker, self._random.choice(self._starts))
         while not run.is_over and len(run.steps) < max_steps and time.monotonic() < deadline:
-            step = self._random_step(run.state, quiet_share)
+            step = self._random_step(run.state, quiet_share, self._two_intakes) if self._space.model.relaxed - {REAL_TIMERS} else None
+            step = step or self._random_step(run.state, quiet_share, without_batches if BATCH in self._space.model.relaxed else None)
             if step is None:
                 break
             run.take(step)
@@ -81,15 +80,14 @@ class RandomWalker:
         failure = self._shortened(run.failure)
         return evolve(failure, notes=(*failure.notes, "a random walk found this run, so there may be a shorter one"))
 
-    def _random_step(self, state: State, quiet_share: float) -> Step | None:
+    def _random_step(self, state: State, quiet_share: float, choose: Callable[[list[Intake]], list[Intake]] | None) -> Step | None:
         """Choose an actor, and then one of its steps that change the state. Return None if no step does.
 
-        Choosing the actor first saves us from evaluating the ticks of all other nodes.
+        Choosing the actor first saves us from evaluating the ticks of all other nodes. `choose` is as for `StateSpace.steps_of`.
         """
         actors = list(range(self._space.actor_count))
         wants_quiet = bool(quiet_share) and self._random.random() < quiet_share
         fallback: list[Step] = []
-        choose = self._some_batches if BATCH in self._space.model.relaxed else None
         while actors:
             actor = actors.pop(self._random.randrange(len(actors)))
             steps = [step for step in self._space.steps_of(state, actor, choose) if step[1] != state]
@@ -101,9 +99,10 @@ class RandomWalker:
             fallback = fallback or steps
         return self._random.choice(fallback) if fallback else None
 
-    def _some_batches(self, intakes: list[Intake]) -> list[Intake]:
-        """Choose a few of the batches that a node can take. Evaluating all of them would leave a second search no time to walk far."""
-        return self._random.sample(intakes, min(len(intakes), _BATCHES_PER_STEP))
+    def _two_intakes(self, intakes: list[Intake]) -> list[Intake]:
+        """Choose one single stimulus and one batch. Evaluating the ticks of all would leave a second search no time to walk far."""
+        batches = [intake for intake in intakes if len(intake.stimuli) > 1]
+        return [self._random.choice(kind) for kind in (without_batches(intakes), batches) if kind]
 
     def _order_of(self, step: Step) -> tuple[str, list[str]]:
         """Return a key that sorts steps by their content. Message numbers would not do, because they depend on earlier searching."""

@@ -1,7 +1,8 @@
 """The second searches, which try what a model leaves out after it has passed. `assumptions.py` says what that can be.
 
-Each assumption that matters to the model gets a search of its own, so that a finding names its cause. A last search does without all of
-them. These searches are short, unless the caller asks for more. So they often find a bug, but prove its absence only in a small model.
+One search does without all assumptions that matter to the model. If it finds a failure, a search for each single assumption looks for
+the cause. These also follow if it cannot finish in a small model, because each of them gets further. All these searches are short, unless
+the caller asks for more. So they often find a bug, but prove its absence only in a small model.
 
 A broken invariant or an error in a tick is a failure, because a real cluster can get there. A property of the model is only a reason
 to warn, because its author may have written it for the model as it is. So is everything that needs `atomic=False`, because the author
@@ -12,7 +13,6 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Iterator
 
 from attrs import define, evolve, field, frozen
 
@@ -28,8 +28,14 @@ from bloompy.sim.exploring.semantics.state_space import StateSpace
 REAL_TIMER_STATES = 5_000
 """The search with real timers stops after this many states."""
 
-SHORT_SEARCH_WORK = 15_000
+SHORT_SEARCH_WORK = 8_000
 """Each other second search may do this much work, as `StateSpace.work` counts it, and its walks as much again."""
+
+_SHARE_OF_FIRST_WORK = 0.03
+"""The walks also get this share of the work of the first search."""
+
+_LARGE_MODEL_STATES = 20_000
+"""In a model with more states, a short breadth-first search would not get beyond the first few steps. So there are only walks."""
 
 
 @frozen
@@ -116,51 +122,107 @@ class SecondSearches:
     remarks: list[str] = field(factory=list)
 
 
-def run_second_searches(space: StateSpace, options: SearchOptions) -> SecondSearches:
+def run_second_searches(first: ModelSearch, options: SearchOptions) -> SecondSearches:
     """Search a model again without the assumptions that matter to it.
 
     Args:
-        space: the state space of a complete search that has passed.
+        first: a complete search that has passed.
         options: the options of that search. Its `limit_s` is the time that remains.
     """
-    results = SecondSearches()
-    deadline = math.inf if options.limit_s is None else time.monotonic() + options.limit_s
-    completed: list[str] = []
-    for names in _plans(space):
-        # A search without several assumptions would only find the same doubt again.
-        if len(names) > 1 and results.doubts:
-            break
-        remaining_s = None if options.limit_s is None else deadline - time.monotonic()
-        limited = _limited(evolve(options, reduce=False, limit_s=remaining_s), names)
-        title = _tried(names) if len(names) == 1 else "all of these at once"
+    singles, together = _assumptions_that_matter(first.space)
+    runner = _Runner(first, options)
+    attempts = [runner.attempt((REAL_TIMERS,))] if REAL_TIMERS in singles else []
+    singles = [name for name in singles if name != REAL_TIMERS]
+    if not any(attempt.finding for attempt in attempts) and len(together) > 1:
+        attempts.append(runner.attempt(together))
+        if not runner.needs_singles(attempts[-1]):
+            singles = []
+    for name in singles:
+        if not any(attempt.is_certain for attempt in attempts if len(attempt.names) == 1):
+            attempts.append(runner.attempt((name,)))
+    # A finding with a single assumption names its cause, so it replaces that of the search without all of them.
+    attempts.sort(key=lambda attempt: len(attempt.names))
+    if failures := [attempt.finding for attempt in attempts if attempt.is_certain]:
+        return SecondSearches(failure=failures[0])
+    if any(attempt.finding for attempt in attempts if len(attempt.names) == 1):
+        attempts = [attempt for attempt in attempts if len(attempt.names) == 1]
+    return SecondSearches(None, [attempt.finding for attempt in attempts if attempt.finding], [attempt.remark for attempt in attempts])
+
+
+@frozen
+class _Attempt:
+    """One second search: the assumptions that it did without, a phrase for the summary, its finding, and whether it has seen all states."""
+
+    names: tuple[str, ...]
+    remark: str
+    finding: Finding | None = None
+    is_complete: bool = False
+
+    @property
+    def is_certain(self) -> bool:
+        """Whether the search has found a run that fails the model."""
+        return self.finding is not None and self.finding.is_certain
+
+
+class _Runner:
+    """Runs the second searches of one model, each within its limits. The arguments are those of `run_second_searches`."""
+
+    def __init__(self, first: ModelSearch, options: SearchOptions) -> None:
+        self._model = first.space.model
+        self._options = evolve(options, reduce=False)
+        self._deadline = math.inf if options.limit_s is None else time.monotonic() + options.limit_s
+        self._is_large = len(first.breadth_first.codes) > _LARGE_MODEL_STATES and options.walks != 0 and not options.thorough
+        self._walk_work = SHORT_SEARCH_WORK + int(_SHARE_OF_FIRST_WORK * first.space.work)
+
+    def attempt(self, names: tuple[str, ...]) -> _Attempt:
+        """Search the model without some assumptions."""
+        tried = _tried(names)
         try:
-            search, doubt = _search_without(space.model, names, limited)
+            search, doubt = _search_without(self._model, names, self._limited(names))
         except UsageError as error:  # For example, a timer that the model has left out sends to an address that the model lacks.
-            results.remarks.append(f"not tried with {title}, because {error.message}")
-            continue
+            return _Attempt(names, f"not tried with {tried}, because {error.message}")
         finding = doubt if search.failure is None else Finding(search.space, search.failure, names)
-        if finding is not None and finding.is_certain:
-            return SecondSearches(failure=finding)
         if finding is not None:
-            results.doubts.append(finding)
-            results.remarks.append(f"it fails with {title}")
-        elif search.complete:
-            completed.append(title)
-        else:
-            results.remarks.append(f"with {title}, only {counted(len(search.breadth_first.codes), 'state')} tried")
-    if completed:
-        results.remarks.insert(0, f"also searched with {', with '.join(completed)}")
-    return results
+            return _Attempt(names, f"it fails with {tried}", finding)
+        if search.complete:
+            return _Attempt(names, f"also searched with {tried}", is_complete=True)
+        walks = f" and {counted(search.walker.walk_count, 'random walk')}" if search.walker.walk_count else ""
+        return _Attempt(names, f"with {tried}, only {counted(len(search.breadth_first.codes), 'state')}{walks} tried")
+
+    def needs_singles(self, together: _Attempt) -> bool:
+        """Return whether searches without single assumptions can add something to the search without all of them."""
+        if together.finding is not None:
+            return True
+        if not together.is_complete:
+            return not self._is_large
+        # Real timers do not fire at any time, as those of `Model.timer` do. And a relaxed model may have lost some properties.
+        kept_properties = relaxed(self._model, together.names).properties
+        return REAL_TIMERS in together.names or len(kept_properties) < len(self._model.properties)
+
+    def _limited(self, names: tuple[str, ...]) -> SearchOptions:
+        """Return the options for one search."""
+        options = self._options
+        if options.limit_s is not None:
+            options = evolve(options, limit_s=self._deadline - time.monotonic())
+        if options.thorough:
+            return options
+        walks = 0 if options.walks == 0 else None
+        if names == (REAL_TIMERS,):
+            return evolve(options, max_states=REAL_TIMER_STATES, walks=walks)
+        max_work = 0 if self._is_large else SHORT_SEARCH_WORK
+        return evolve(options, max_states=None, walks=walks, max_work=max_work, walk_work=self._walk_work)
 
 
-def _plans(space: StateSpace) -> Iterator[tuple[str, ...]]:
-    """Yield the assumptions that each second search does without."""
+def _assumptions_that_matter(space: StateSpace) -> tuple[list[str], tuple[str, ...]]:
+    """Return the assumptions that hold back some step in the states of the first search.
+
+    Also return them together with those that may do so in the states that a second search finds.
+    """
     model = space.model
     if model.relaxed - {ROW_ORDER}:
-        return
+        return [], ()
     automata = space.automata
     has_real_timers = any(feature.name in TIME_FEATURES and feature.name not in model.allow for feature in unmodeled_features(space))
-    # These hold back some step in the states that the first search has found.
     matters = {
         REAL_TIMERS: has_real_timers,
         BATCH: bool(space.messages) or any(automaton.inputs for automaton in automata),
@@ -170,17 +232,9 @@ def _plans(space: StateSpace) -> Iterator[tuple[str, ...]]:
         ATOMIC: any(automaton.has_follow_up_ticks for automaton in automata),
     }
     singles = [name for name in ASSUMPTIONS if matters[name] and (name == REAL_TIMERS or name not in model.allow)]
-    yield from ((name,) for name in singles)
-    # These may do so in the states that another second search finds.
-    may_matter = {
-        BATCH: has_real_timers,
-        WHOLE_STEPS: has_real_timers,
-        ROW_ORDER: model.network == "fifo",
-        ATOMIC: model.atomic,
-    }
+    may_matter = {BATCH: has_real_timers, WHOLE_STEPS: has_real_timers, ROW_ORDER: model.network == "fifo", ATOMIC: model.atomic}
     together = tuple(name for name in ASSUMPTIONS if name in singles or (may_matter.get(name) and name not in model.allow))
-    if singles and len(together) > 1:
-        yield together
+    return singles, together if singles else ()
 
 
 def _has_events_between_steps(space: StateSpace) -> bool:
@@ -190,16 +244,6 @@ def _has_events_between_steps(space: StateSpace) -> bool:
         if timers is not None and (timers.soft_tables or timers.reads_clock or member.late or member.restarts):
             return True
     return False
-
-
-def _limited(options: SearchOptions, names: tuple[str, ...]) -> SearchOptions:
-    """Return the options for one second search."""
-    if options.thorough:
-        return options
-    walks = 0 if options.walks == 0 else None
-    if names == (REAL_TIMERS,):
-        return evolve(options, max_states=REAL_TIMER_STATES, walks=walks)
-    return evolve(options, max_states=None, walks=walks, max_work=SHORT_SEARCH_WORK)
 
 
 def _search_without(model: Model, names: tuple[str, ...], options: SearchOptions) -> tuple[ModelSearch, Finding | None]:
@@ -228,4 +272,5 @@ def _search_without(model: Model, names: tuple[str, ...], options: SearchOptions
 
 
 def _tried(names: tuple[str, ...]) -> str:
-    return " and ".join(_WORDINGS[name].without for name in names)
+    *first, last = [_WORDINGS[name].without for name in names]
+    return f"{', '.join(first)} and {last}" if first else last

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from itertools import permutations
+from collections.abc import Iterable, Iterator
+from itertools import permutations, product
 from typing import Any, NamedTuple
 
 from bloompy.sim.exploring.semantics.local_state import LocalState
@@ -19,11 +19,14 @@ class Intake(NamedTuple):
         stimuli: the messages, inputs and timers. A number is there twice if the tick takes two equal messages, or one input twice.
         net: the messages that are in flight afterwards, without those that the tick sends.
         copies: those messages among the stimuli that the network has duplicated, so that a copy stays in flight.
+        arrival_orders: in a "fifo" network, the orders in which the links can deliver the messages among the stimuli. It is empty if any
+            order is possible.
     """
 
     stimuli: Stimuli
     net: Net
     copies: Stimuli = ()
+    arrival_orders: tuple[Stimuli, ...] = ()
 
 
 def single_intakes(network: NetworkModel, net: Net, automaton: NodeAutomaton, local: LocalState) -> list[Intake]:
@@ -37,10 +40,14 @@ def single_intakes(network: NetworkModel, net: Net, automaton: NodeAutomaton, lo
 def further_intakes(
     network: NetworkModel, net: Net, automaton: NodeAutomaton, local: LocalState, batch: int, max_copies: int
 ) -> list[Intake]:
-    """Return the intakes that have from 2 to `batch` stimuli, or that duplicate from 1 to `max_copies` messages, by size."""
+    """Return the intakes that have from 2 to `batch` stimuli, or that duplicate from 1 to `max_copies` messages, by size.
+
+    Each combination comes in one order only. `in_all_orders` adds the others.
+    """
     intakes: list[Intake] = []
-    # Each intake of one size has the tokens of its duplicated messages with it.
-    of_size: dict[Intake, tuple[Any, ...]] = {Intake((), net): ()}
+    # Each intake of one size has the tokens of its duplicated messages with it. Here its stimuli are sorted, and only a "fifo" network
+    # has an intake for each order of arrival.
+    of_size: dict[Intake, tuple[Any, ...]] = {Intake((), net, (), ((),) if automaton.has_ordered_links else ()): ()}
     for size in range(1, batch + 1):
         larger: dict[Intake, tuple[Any, ...]] = {}
         for intake, kept_tokens in of_size.items():
@@ -52,12 +59,36 @@ def further_intakes(
                 if token in kept_tokens or (network.keeps_delivered and no in intake.stimuli):
                     continue
                 stimuli = _with(intake.stimuli, no)
-                larger.setdefault(Intake(stimuli, network.deliver(intake.net, token), intake.copies), kept_tokens)
+                orders = tuple([(*order, no) for order in intake.arrival_orders])
+                larger.setdefault(Intake(stimuli, network.deliver(intake.net, token), intake.copies, orders), kept_tokens)
                 if len(intake.copies) < max_copies:
-                    larger.setdefault(Intake(stimuli, intake.net, _with(intake.copies, no)), (*kept_tokens, token))
+                    larger.setdefault(Intake(stimuli, intake.net, _with(intake.copies, no), orders), (*kept_tokens, token))
         of_size = larger
-        intakes += [ordered for intake in larger if size > 1 or intake.copies for ordered in _orders(automaton, intake)]
+        intakes += _merged_orders([intake for intake in larger if size > 1 or intake.copies])
     return intakes
+
+
+def _merged_orders(intakes: list[Intake]) -> Iterator[Intake]:
+    """Merge the intakes that differ only in their order of arrival. The stimuli of each get the first of its orders."""
+    orders: dict[Intake, tuple[Stimuli, ...]] = {}
+    for intake in intakes:
+        unordered = intake._replace(arrival_orders=())
+        orders[unordered] = orders.get(unordered, ()) + intake.arrival_orders
+    for intake, arrival_orders in orders.items():
+        stimuli = (*_inputs_among(intake.stimuli), *arrival_orders[0]) if arrival_orders else intake.stimuli
+        yield Intake(stimuli, intake.net, intake.copies, arrival_orders)
+
+
+def in_all_orders(automaton: NodeAutomaton, local: LocalState, intakes: Iterable[Intake]) -> Iterator[Intake]:
+    """Yield each intake, and then the same in the other orders of its stimuli, if their order can make a difference."""
+    for intake in intakes:
+        yield intake
+        stimuli = intake.stimuli
+        if len(stimuli) > 1 and any(automaton.depends_on_order(outcome) for outcome in automaton.outcomes(local, stimuli)):
+            inputs = _inputs_among(stimuli)
+            orders = product(permutations(inputs), intake.arrival_orders or permutations(stimuli[len(inputs) :]))
+            others = dict.fromkeys(first + second for first, second in orders if first + second != stimuli)
+            yield from (intake._replace(stimuli=other) for other in others)
 
 
 def first_tick_intakes(network: NetworkModel, net: Net, automaton: NodeAutomaton, down: LocalState, batch: int) -> list[Intake]:
@@ -69,23 +100,24 @@ def first_tick_intakes(network: NetworkModel, net: Net, automaton: NodeAutomaton
     for start in automaton.outcomes(down, ()):
         started = automaton.local_states[start.local]
         if start.error is None:
-            for intake in [*single_intakes(network, net, automaton, started), *further_intakes(network, net, automaton, started, batch, 0)]:
+            further = further_intakes(network, net, automaton, started, batch, 0)
+            for intake in [*single_intakes(network, net, automaton, started), *further]:
                 # A timer first fires after its period, and a client calls a node that runs.
                 if intake.stimuli and all(no >= 0 or type(automaton.inputs[-1 - no]) is ExternalInput for no in intake.stimuli):
                     apart = [(tick.local, sorted(start.messages + tick.messages)) for tick in automaton.outcomes(started, intake.stimuli)]
                     if any((tick.local, sorted(tick.messages)) not in apart for tick in automaton.outcomes(down, intake.stimuli)):
                         intakes[intake] = None
-    return list(intakes)
+    return list(in_all_orders(automaton, down, intakes))
+
+
+def without_batches(intakes: list[Intake]) -> list[Intake]:
+    """Return those intakes that have at most one stimulus."""
+    return [intake for intake in intakes if len(intake.stimuli) < 2]
 
 
 def _with(stimuli: Stimuli, no: int) -> Stimuli:
     return tuple(sorted((*stimuli, no)))
 
 
-def _orders(automaton: NodeAutomaton, intake: Intake) -> Iterator[Intake]:
-    """Yield an intake with its stimuli in each order that can make a difference. The ascending order comes first."""
-    ordered = automaton.order_dependent(intake.stimuli)
-    others = tuple([no for no in intake.stimuli if no not in ordered])
-    yield intake
-    for order in list(dict.fromkeys(permutations(ordered)))[1:]:
-        yield intake._replace(stimuli=(*order, *others))
+def _inputs_among(stimuli: Stimuli) -> Stimuli:
+    return tuple([no for no in stimuli if no < 0])

@@ -33,7 +33,7 @@ class TickTransition:
         later_draws: with `atomic=True`, the values of `self.rand` in the further ticks. It is empty if they all equal `draw`.
         blames_stimuli: whether the error came from the stimuli, so that a real node would go on without them. That is not so for a broken
             invariant, or for the error of a later tick.
-        is_split: whether the first tick failed, so that the node ran its rows in several ticks.
+        split_choices: if the step has split a failed tick, the choices that it made for that. See `SplitChoices`.
     """
 
     node: int
@@ -45,7 +45,7 @@ class TickTransition:
     draw: float = field(default=0.5, eq=False)
     later_draws: tuple[float, ...] = field(default=(), eq=False)
     blames_stimuli: bool = False
-    is_split: bool = field(default=False, eq=False)
+    split_choices: tuple[int, ...] = field(default=(), eq=False)
 
     kind: ClassVar[str] = "tick"
     moves_slowest: ClassVar[bool] = False

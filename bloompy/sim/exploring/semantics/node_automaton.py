@@ -13,7 +13,7 @@ timers of the node count from -1 downwards. So stimulus -1 is `inputs[0]`, stimu
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterator, Sequence
-from itertools import compress, permutations
+from itertools import compress
 
 from attrs import evolve
 
@@ -33,7 +33,7 @@ from bloompy.sim.exploring.semantics.message_routing import AddressBook, Message
 from bloompy.sim.exploring.semantics.network_models import NetworkModel
 from bloompy.sim.exploring.semantics.node_timers import NodeTime, NodeTimers
 from bloompy.sim.exploring.semantics.program_states import ProgramState, ProgramStates
-from bloompy.sim.exploring.semantics.step_ticks import MAX_TICKS_PER_STEP, StepTicks, TickRun
+from bloompy.sim.exploring.semantics.step_ticks import MAX_TICKS_PER_STEP, SplitChoices, StepTicks, TickRun
 from bloompy.sim.exploring.semantics.stimuli import ClientOperation, ExternalInput, Stimuli, TimerFiring
 from bloompy.sim.exploring.semantics.timing import NUMBER_COLUMN, Timing, timer_columns
 from bloompy.sim.exploring.view import NodeView, ReadTrackingRows, is_true_answer
@@ -69,6 +69,7 @@ class NodeAutomaton:
         program: the rules and collections of the node.
         instance: a machine of the program that never ticks. It provides the params, and turns stimuli into batches.
         staged: the collections that inputs and timers fill from outside.
+        has_ordered_links: whether the network is "fifo".
         program_states: the states of the node's program, and machines in these states.
         router: turns the rows that the node sends into messages.
         timers: the node's timers and soft rows. It is None if no time passes in the model, or if time does not matter to this node.
@@ -92,15 +93,12 @@ class NodeAutomaton:
         self.instance = machine_of(member.make())
         self.program: Program = self.instance.program
         self.staged = frozenset(stimulus.collection for stimulus in self.inputs)
-        self._keeps_order = model.network == "fifo"
-        self._keeps_row_order = self._keeps_order and ROW_ORDER in model.relaxed
-        self.is_hasty = is_hasty and self._keeps_order and not self._keeps_row_order
-        may_move = self.is_hasty or not self._keeps_order
+        self.has_ordered_links = model.network == "fifo"
+        self._keeps_row_order = self.has_ordered_links and ROW_ORDER in model.relaxed
+        self.is_hasty = is_hasty and self.has_ordered_links and not self._keeps_row_order
+        may_move = self.is_hasty or not self.has_ordered_links
         self.program_states = ProgramStates(member.make, self.program, self.staged, model.observe, may_move, self._keeps_row_order)
         self.router = MessageRouter(self.address, self.program, address_book)
-        # A second search must not raise a false alarm, so it splits every tick that a real node would split.
-        always_splits = model.drops_letters or bool(model.relaxed - {REAL_TIMERS, ROW_ORDER})
-        self._step_ticks = StepTicks(self.address, self.router, model.drops_letters, always_splits)
         timers_class = DenseTimers if WHOLE_STEPS in model.relaxed else NodeTimers
         timers = None if timing is None else timers_class(timing, self.instance)
         self.timers = timers if timers is not None and timers.has_clock else None
@@ -118,6 +116,9 @@ class NodeAutomaton:
         self._is_atomic = model.atomic
         # If no rule reads `self.rand`, all draws have the same result, so one draw is enough.
         self._draws = model.draws if reads(self.program, "rand") else model.draws[:1]
+        # A second search must not raise a false alarm, so it splits every tick that a real node would split.
+        always_splits = model.drops_letters or bool(model.relaxed - {REAL_TIMERS, ROW_ORDER})
+        self._step_ticks = StepTicks(self.address, self.router, model.drops_letters, always_splits, self._draws)
         self._batches_by_stimuli: dict[Stimuli, TickBatch] = {}
 
         # `_limited_inputs`, `_limits` and `LocalState.left` are parallel: each has one item for each input or timer with a limit.
@@ -161,7 +162,7 @@ class NodeAutomaton:
         The order of a tick's messages follows the order in which rows were inserted. If the network keeps that order, a local state
         must not borrow the ticks of another local state, in which other inputs have happened.
         """
-        return (frozenset(inbox), left) if self._keeps_order else None
+        return (frozenset(inbox), left) if self.has_ordered_links else None
 
     def is_first_start(self, outcome: TickTransition | None) -> bool:
         """Return whether a tick is the first of the node's life. A restart can have an equal result, so this compares identities."""
@@ -226,13 +227,18 @@ class NodeAutomaton:
         # An input that may happen twice can do so in one tick. That matters only if it has a limit, which it then uses up.
         return [no for (no,) in self.enabled_inputs(local) if no not in taken or (remaining.get(no) and no not in self._timer_numbers)]
 
-    def order_dependent(self, stimuli: Stimuli) -> Stimuli:
-        """Return those stimuli of a tick whose order can make a difference: they change the same table, in the order of the calls."""
-        names = [self._messages[no].channel if no >= 0 else self.inputs[-1 - no].collection for no in stimuli]
+    def depends_on_order(self, outcome: TickTransition) -> bool:
+        """Return whether another order of a tick's stimuli could have another result.
+
+        That is so if the node has split the tick, or if several inputs change the same table, which happens in the order of the calls.
+        """
+        if len(outcome.stimuli) < 2:
+            return False
+        names = [self._messages[no].channel if no >= 0 else self.inputs[-1 - no].collection for no in outcome.stimuli]
         shared = {name for name in names if names.count(name) > 1}
         if not self._keeps_row_order:
             shared = {name for name in shared if name in self.staged and self.program.by_name[name].kind == "table"}
-        return tuple([no for no, name in zip(stimuli, names, strict=True) if name in shared])
+        return bool(shared or outcome.split_choices)
 
     def _meets_condition(self, stimulus: ExternalInput | TimerFiring, local: LocalState) -> bool:
         """Return whether the `when=` of an input is true in a local state, and record which collections the condition reads."""
@@ -313,30 +319,22 @@ class NodeAutomaton:
     def outcomes(self, local: LocalState, stimuli: Stimuli) -> tuple[TickTransition, ...]:
         """Return the possible results of a tick that takes some stimuli. There can be several if the rules read `self.rand`.
 
-        If the node is down, this is its first tick, and there must be no stimuli.
-
-        If several stimuli together make a tick fail, the node splits them, as a real node does. Their order then matters, so the result
-        has a transition for each order.
+        If the node is down, this is its first tick. If several stimuli together make a tick fail, the node splits them, as a real node
+        does. The result then has a transition for each way to do that.
         """
         outcomes = local.outcomes.get(stimuli)
         if outcomes is None:
-            outcomes = self._steps_for_all_draws(local, stimuli)
+            self.tick_count += 1
+            if self._is_atomic and len(self._draws) > 1:
+                outcomes = tuple(self._atomic_steps_with_draws(local, stimuli))
+            else:
+                outcomes = tuple([outcome for draw in self._draws for outcome in self._run_steps(local, stimuli, draw, self._is_atomic)])
+                outcomes = tuple(dict.fromkeys(outcomes)) if len(outcomes) > 1 else outcomes
             if len(stimuli) > 1:
-                if any(outcome.is_split for outcome in outcomes):
-                    other_orders = list(dict.fromkeys(permutations(stimuli)))[1:]
-                    outcomes += tuple([outcome for order in other_orders for outcome in self._steps_for_all_draws(local, order)])
                 # The node rejects an undeliverable message before any tick, so the search tries that message alone.
                 outcomes = tuple([outcome for outcome in outcomes if not outcome.blames_stimuli])
             local.outcomes[stimuli] = outcomes
         return outcomes
-
-    def _steps_for_all_draws(self, local: LocalState, stimuli: Stimuli) -> tuple[TickTransition, ...]:
-        self.tick_count += 1
-        if len(self._draws) == 1:
-            return (self._run_step(local, stimuli, self._draws[0], self._is_atomic),)
-        if self._is_atomic:
-            return tuple(self._atomic_steps_with_draws(local, stimuli))
-        return tuple(dict.fromkeys([self._run_step(local, stimuli, draw, is_atomic=False) for draw in self._draws]))
 
     def _atomic_steps_with_draws(self, before: LocalState, stimuli: Stimuli) -> Iterator[TickTransition]:
         """Yield the different results of an atomic step in which each tick draws its own `self.rand`.
@@ -345,7 +343,7 @@ class NodeAutomaton:
         these ticks have had on their way.
         """
         stack: list[tuple[TickTransition, tuple[TickTransition, ...]]] = []
-        stack += [(self._run_step(before, stimuli, draw, is_atomic=False), ()) for draw in self._draws]
+        stack += [(first, ()) for draw in self._draws for first in self._run_steps(before, stimuli, draw, is_atomic=False)]
         stack.reverse()
         seen: set[TickTransition] = set()
         while stack:
@@ -362,16 +360,22 @@ class NodeAutomaton:
             self.has_follow_up_ticks = True
             # The draw of the first tick comes off the stack first.
             for draw in [*(other for other in reversed(self._draws) if other != so_far.draw), so_far.draw]:
-                follow_up = self._run_step(local, (), draw, is_atomic=False)
-                if follow_up.error is None:
-                    longer = self._transition(
-                        stimuli, follow_up.local, [*so_far.messages, *follow_up.messages], so_far.draw, so_far.is_split
-                    )
-                else:
-                    longer = TickTransition(self.number, stimuli, before.no, None, (), follow_up.error, so_far.draw)
-                stack.append((evolve(longer, later_draws=(*so_far.later_draws, draw)), (*on_the_way, so_far)))
+                for follow_up in self._run_steps(local, (), draw, is_atomic=False):
+                    if follow_up.error is None:
+                        longer = self._transition(stimuli, follow_up.local, [*so_far.messages, *follow_up.messages], so_far.draw, ())
+                    else:
+                        longer = TickTransition(self.number, stimuli, before.no, None, (), follow_up.error, so_far.draw)
+                    choices = so_far.split_choices + follow_up.split_choices
+                    stack.append((evolve(longer, later_draws=(*so_far.later_draws, draw), split_choices=choices), (*on_the_way, so_far)))
 
-    def _run_step(self, before: LocalState, stimuli: Stimuli, draw: float, is_atomic: bool) -> TickTransition:
+    def _run_steps(self, before: LocalState, stimuli: Stimuli, draw: float, is_atomic: bool) -> Iterator[TickTransition]:
+        """Run a step once for each way to split its failed ticks. That is only once if no tick fails."""
+        choices: SplitChoices | None = SplitChoices()
+        while choices is not None:
+            yield self._run_step(before, stimuli, draw, is_atomic, choices)
+            choices = choices.following()
+
+    def _run_step(self, before: LocalState, stimuli: Stimuli, draw: float, is_atomic: bool, choices: SplitChoices) -> TickTransition:
         """Run the ticks of one step, with `draw` as the value of `self.rand`. If a tick raises an error, the transition holds this error.
 
         Raises:
@@ -385,16 +389,15 @@ class NodeAutomaton:
         first_batch = self.batch(before, stimuli, machine.step + 1, draw, before.time)
         batches: list[TickBatch] = []
         inbox: tuple[Event, ...] = ()
-        sends_in_order = is_split = False
+        sends_in_order = False
         try:
             tally = machine.tally()
-            for batch, tick, sent_to_self, is_part in self._run_ticks(machine, before, stimuli, first_batch, before.time, is_atomic):
-                is_split |= is_part and not batches
+            for batch, tick, sent_to_self in self._run_ticks(machine, before, stimuli, first_batch, before.time, is_atomic, choices):
                 batches.append(batch)
                 inbox = sent_to_self
                 if tick.sent:
                     sent = self.router.sent_to_others(tick.sent)
-                    sends_in_order |= self._keeps_order and self._share_link_and_channel(sent)
+                    sends_in_order |= self.has_ordered_links and self._share_link_and_channel(sent)
                     messages += sent
                 if self.script is not None:
                     progress = self.script.after_tick(progress, tick)
@@ -406,7 +409,9 @@ class NodeAutomaton:
                 self.program_states.take_back(machine, before.program_state)
             blames_stimuli = bool(stimuli) and not batches and not isinstance(error, InvariantViolation)
             blames_stimuli = blames_stimuli and not self._splits(before, stimuli, first_batch)
-            return TickTransition(self.number, stimuli, before.no, None, (), error, draw, blames_stimuli=blames_stimuli)
+            return TickTransition(
+                self.number, stimuli, before.no, None, (), error, draw, blames_stimuli=blames_stimuli, split_choices=choices.made
+            )
         if sends_in_order and self.is_hasty:
             raise RowOrderMatters(self.number)
         self.sends_in_order |= sends_in_order
@@ -422,13 +427,17 @@ class NodeAutomaton:
         if before.unheard:
             unreached = {self._receiver_numbers[address] for address in before.unheard}
             messages = [no for no in messages if self._messages[no].node not in unreached]
-        return self._transition(stimuli, local_no, messages, draw, is_split)
+        return self._transition(stimuli, local_no, messages, draw, choices.made)
 
-    def _transition(self, stimuli: Stimuli, local_no: int, messages: Sequence[int], draw: float, is_split: bool) -> TickTransition:
+    def _transition(
+        self, stimuli: Stimuli, local_no: int, messages: Sequence[int], draw: float, split_choices: tuple[int, ...]
+    ) -> TickTransition:
         """Return the transition of a step that has not failed."""
         # A "set" network does not count copies, so duplicates are removed.
         sent = tuple(dict.fromkeys(messages)) if self._network.keeps_delivered else tuple(messages)
-        return TickTransition(self.number, stimuli, local_no, self._network.encode(self.number, sent), sent, None, draw, is_split=is_split)
+        return TickTransition(
+            self.number, stimuli, local_no, self._network.encode(self.number, sent), sent, None, draw, split_choices=split_choices
+        )
 
     def _share_link_and_channel(self, messages: Sequence[int]) -> bool:
         """Return whether two of these messages have the same receiver and the same channel."""
@@ -454,7 +463,9 @@ class NodeAutomaton:
         self, machine: Machine, before: LocalState, outcome: TickTransition, batch: TickBatch, time: NodeTime
     ) -> Iterator[TickRun]:
         """Run the ticks of a known transition again, on another machine. `batch` is the result of `self.batch` for this `time`."""
-        return self._run_ticks(machine, before, outcome.stimuli, batch, time, self._is_atomic, outcome.later_draws)
+        return self._run_ticks(
+            machine, before, outcome.stimuli, batch, time, self._is_atomic, SplitChoices(outcome.split_choices), outcome.later_draws
+        )
 
     def _run_ticks(
         self,
@@ -464,12 +475,14 @@ class NodeAutomaton:
         batch: TickBatch,
         time: NodeTime,
         is_atomic: bool,
+        choices: SplitChoices,
         later_draws: Sequence[float] = (),
     ) -> Iterator[TickRun]:
         if self.timers is not None:
             self.timers.load_lifetimes(machine, time)
         splits_first = self._splits(before, stimuli, batch)
-        return self._step_ticks.run(machine, batch, splits_first=splits_first, is_atomic=is_atomic, later_draws=later_draws)
+        arrived = [(self._messages[no].channel, self._messages[no].row) for no in stimuli if no >= 0]
+        return self._step_ticks.run(machine, batch, choices, arrived, splits_first=splits_first, is_atomic=is_atomic, later_draws=later_draws)
 
     def _splits(self, before: LocalState, stimuli: Stimuli, batch: TickBatch) -> bool:
         """Return whether the first tick of a step is split if it fails."""

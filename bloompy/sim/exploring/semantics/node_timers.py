@@ -102,9 +102,15 @@ class NodeTimers:
     def load_lifetimes(self, machine: Machine, time: NodeTime) -> None:
         """Tell a machine when its soft rows expire. Call this before the ticks of each step."""
         if self.soft_tables:
+            # Rows that are due together expire in the order of this mapping. A machine's own order is that of its ticks, whereas the
+            # order of a set would depend on the hash seed.
+            remaining = {(table, key): steps for table, key, steps in time.lifetimes}
+            evaluator = cast(LookaheadEvaluator, machine.evaluator)
+            waiting = evaluator.waiting()
             dues: dict[str, dict[Key, float]] = {}
-            for table, key, remaining in time.lifetimes:
-                dues.setdefault(table, {})[key] = self._due_s(time.clock, remaining)
+            for table in self.soft_tables:
+                keys = [key for key in (*evaluator.read(table), *waiting.get(table, ())) if (table, key) in remaining]
+                dues[table] = {key: self._due_s(time.clock, remaining[table, key]) for key in keys}
             machine.restore_lifetimes(dues, self.timing.seconds(time.clock))
 
     def _due_s(self, clock: int, remaining: int) -> float:

@@ -87,6 +87,7 @@ class ProgramStates:
     Attributes:
         visible: the collections whose rows can be read between ticks.
         has_extra_state: whether a state has more than tables and pending changes, such as `self.step`. If it does, no two ticks commute.
+        replayed_count: how many ticks have run again so far, to bring new machines into old states.
     """
 
     def __init__(
@@ -99,6 +100,7 @@ class ProgramStates:
         keeps_row_order: bool,
     ) -> None:
         self._make = make
+        self._schemas = program.schemas
         self._keeps_row_order = keeps_row_order
         collections = program.collections
         self._tables = [collection.name for collection in collections if collection.kind == "table"]
@@ -120,6 +122,7 @@ class ProgramStates:
         # An evaluator compiles the program again when an input first fills a mixed scratch, and moving cannot undo that.
         # The stage `traced` keeps its counts outside the evaluator.
         self._can_move = may_move and not self._mixed_scratches and not any(collection.counts for collection in collections)
+        self.replayed_count = 0
         self._states: dict[Hashable, ProgramState] = {}
         self._spare_machines: dict[ProgramState, Machine] = {}  # The least recently used machine comes first.
 
@@ -129,8 +132,17 @@ class ProgramStates:
         """Return the state of a node that is down, and has these rows on disk. States with different variants are never merged."""
         rows = {name: frozenset(table_rows) for name, table_rows in durable.items()}
         tables = tuple(rows.values())
-        beside_tables = ("down", tuple(durable.values())) if self._keeps_row_order else "down"
-        return self._states.setdefault((tables, beside_tables, variant), ProgramState(tables, beside_tables, rows, durable))
+        if self._keeps_row_order:
+            durable = {name: self._in_store_order(name, table_rows) for name, table_rows in durable.items()}
+        return self._states.setdefault((tables, "down", variant), ProgramState(tables, "down", rows, durable))
+
+    def _in_store_order(self, table: str, rows: Sequence[PlainRow]) -> tuple[PlainRow, ...]:
+        """Return the rows of a durable table in the order in which a store loads them: by their encoded keys."""
+        # Few searches get here, so we import this on first use.
+        from bloompy.stores.canonical_key_bytes import key_bytes
+
+        schema = self._schemas[table]
+        return tuple(sorted(rows, key=lambda row: key_bytes(table, schema, schema.key_of(row))))
 
     def state_after(
         self, machine: Machine, before: ProgramState, batches: Sequence[TickBatch], inbox: Hashable, variant: Hashable
@@ -258,6 +270,7 @@ class ProgramStates:
         for origin in reversed(origins):
             for batch in origin.batches:
                 machine.run(batch)
+                self.replayed_count += 1
         return machine
 
 

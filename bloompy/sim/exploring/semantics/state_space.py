@@ -19,7 +19,7 @@ from bloompy.errors import UsageError
 from bloompy.sim.exploring.model import ATOMIC, BATCH, NO_GROUP_COMMIT, Model
 from bloompy.sim.exploring.properties import LIVENESS_KINDS
 from bloompy.sim.exploring.semantics.client_operations import HistoryEvent, HistoryTable
-from bloompy.sim.exploring.semantics.intakes import Intake, first_tick_intakes, further_intakes, single_intakes
+from bloompy.sim.exploring.semantics.intakes import Intake, first_tick_intakes, further_intakes, in_all_orders, single_intakes
 from bloompy.sim.exploring.semantics.local_state import LocalState, TickTransition
 from bloompy.sim.exploring.semantics.message_delays import DelayedNetwork, DelayedSetNetwork
 from bloompy.sim.exploring.semantics.message_numbering import MessageTable, Undeliverable
@@ -32,6 +32,8 @@ from bloompy.sim.exploring.semantics.timing import timing_of
 
 _WORK_PER_TICK = 20
 """Evaluating a tick takes about as long as computing this many steps whose ticks are cached."""
+
+_WORK_PER_REPLAYED_TICK = 10
 
 
 class StateSpace:
@@ -151,7 +153,8 @@ class StateSpace:
     @property
     def work(self) -> int:
         """A measure of the time that computing steps has taken so far. Unlike a time, it is the same on every machine."""
-        return self._computed_steps + _WORK_PER_TICK * self.tick_count()
+        replayed_count = sum(automaton.program_states.replayed_count for automaton in self.automata)
+        return self._computed_steps + _WORK_PER_TICK * self.tick_count() + _WORK_PER_REPLAYED_TICK * replayed_count
 
     # -- initial states and runs
 
@@ -204,7 +207,7 @@ class StateSpace:
     ) -> list[Step]:
         """Return the steps of one actor from a state, including the steps that change nothing.
 
-        A node can have very many ways to fill a batch, and each costs a tick. `choose` may select some, and the others are left out.
+        A node can have very many ways to fill a batch, and each costs a tick. `choose` may select some, and leave the others out.
         With `only_messages`, the result has only the steps that take or lose a message.
         """
         self._computed_steps += 1
@@ -239,7 +242,11 @@ class StateSpace:
         if self.model.batch > 1 or state.budget[DUPLICATION]:
             further = further_intakes(self.network, net, automaton, local, self.model.batch, state.budget[DUPLICATION])
             self._computed_steps += len(further)
-            intakes += further if choose is None else choose(further)
+            intakes += further
+        if choose is not None:
+            intakes = choose(intakes)
+        if self.model.batch > 1:
+            intakes = list(in_all_orders(automaton, local, intakes))
         if only_messages:  # This only saves work. The caller removes the other steps.
             intakes = [intake for intake in intakes if max(intake.stimuli, default=-1) >= 0]
         steps: list[Step] = []

@@ -17,7 +17,7 @@ from bloompy.sim.exploring.view import NodeView
 Stimuli: TypeAlias = tuple[int, ...]
 """The numbers of the stimuli that one tick takes. The tuple is empty if the tick only does pending work.
 
-They are in ascending order, unless another order can make a difference.
+Inputs and timers come first. Messages are in an order in which they can arrive.
 """
 
 
