@@ -74,7 +74,62 @@ def timer():
     return model
 
 
-MODELS = {"lost": lost, "crashed": crashed, "timer": timer, "timed": lambda: alarm(until_s=3, skew_s=1), "real-timers": alarm}
+class Circular(Post):
+    @rule
+    def carry(self):
+        self.letter <~ ((name, w.value) for w in self.write for name in ("b", "c"))
+        self.box <= (l.value for l in self.letter)
+
+
+def partly_sent():
+    model = Model()
+    for name in "abc":
+        model.add(Circular, name)
+    model.input("a", "write", (1,))
+    model.crash("a")
+    model.at_end("all or none", lambda view: view["b"].box.rows() == view["c"].box.rows())
+    return model
+
+
+class Crowded(Post):
+    @invariant
+    def one_at_a_time(self):
+        (l for l in self.letter for other in self.letter if l.value != other.value)
+
+
+def batched():
+    model = Model()
+    model.add(Crowded, "a")
+    model.add(Crowded, "b")
+    model.input("a", "write", (1,), (2,))
+    return model
+
+
+class Fleeting(Bloom):
+    write = interface.input("value")
+    beat = periodic(1.0)
+    soft = table("value", ttl_s=1.0)
+
+    @rule
+    def keep(self):
+        self.soft <+ self.write
+
+    @invariant
+    def never_seen(self):
+        (s for _ in self.beat for s in self.soft)
+
+
+def between_steps():
+    model = Model(until_s=3)
+    model.add(Fleeting, "a")
+    model.input("a", "write", (1,))
+    return model
+
+
+MODELS = {
+    "lost": lost, "crashed": crashed, "timer": timer, "timed": lambda: alarm(until_s=3, skew_s=1), "real-timers": alarm,
+    "partly-sent": partly_sent, "batched": batched, "between-steps": between_steps,
+}
 
 
 @pytest.mark.parametrize("path", KEPT, ids=lambda path: path.stem)

@@ -20,6 +20,7 @@ from bloompy.testing import exhaustive
 from tests.sim.exploring.models import small_races as races
 from tests.sim.exploring.random_models import program
 from tests.sim.exploring.test_models import Dice, Endless, Keeper, Switch
+from tests.sim.exploring.test_symmetry import Alphabetical, borrowers
 
 pytestmark = pytest.mark.filterwarnings("error::bloompy.errors.DoubtfulTest")
 
@@ -187,6 +188,11 @@ def test_a_run_from_the_cause_to_the_effect_is_enough(make, cause, effect):
 # -- what is doubtful
 
 
+def allowing(model, allow=()):
+    model.allow |= Model(allow=allow).allow
+    return model
+
+
 def idle(**options):
     return checked(then(Model(**options), "add", Once, "a"))
 
@@ -211,6 +217,7 @@ DOUBTFUL = {
     "coarse steps": (lambda **options: checked(keeping(Waiting, until_s=2, delay_s=1, **options)), "steps of 1 s, but the rules may compare the clock with term=1.5"),
     "no properties": (talking, "the model has no property and no invariant"),
     "no dead letters": (lambda **options: checked(keeping(races.WatchingDivider, dead_letters="drop", **options)), "dead_letter stays empty: a"),
+    "asymmetry": (lambda **options: allowing(borrowers(lock=Alphabetical), **options), "the rules tell interchangeable nodes apart"),
     "batch": (races.desk, "With larger batches, it fails: one seat"),
     "atomic": (races.slow_lock, "With atomic=False, it fails: one holder"),
     "whole steps": (races.offers, "With events between the steps of time, it fails: never accepted"),

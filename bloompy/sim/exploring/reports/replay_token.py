@@ -60,7 +60,7 @@ class RecordedStep(NamedTuple):
         return cls(action.kind, address, stimuli, None if action.outcome is None else action.outcome.draw, tuple(_details(space, action)))
 
     def matches(self, other: RecordedStep) -> bool:
-        """Return whether two steps are the same, except perhaps for the values of `self.rand`, the order of stimuli, and how a tick is split."""
+        """Return whether two steps are the same, except for the values of `self.rand`, the order of stimuli, and how a tick is split."""
         return self._without_choices() == other._without_choices()
 
     def _without_choices(self) -> tuple[object, ...]:

@@ -482,7 +482,9 @@ class NodeAutomaton:
             self.timers.load_lifetimes(machine, time)
         splits_first = self._splits(before, stimuli, batch)
         arrived = [(self._messages[no].channel, self._messages[no].row) for no in stimuli if no >= 0]
-        return self._step_ticks.run(machine, batch, choices, arrived, splits_first=splits_first, is_atomic=is_atomic, later_draws=later_draws)
+        return self._step_ticks.run(
+            machine, batch, choices, arrived, splits_first=splits_first, is_atomic=is_atomic, later_draws=later_draws
+        )
 
     def _splits(self, before: LocalState, stimuli: Stimuli, batch: TickBatch) -> bool:
         """Return whether the first tick of a step is split if it fails."""

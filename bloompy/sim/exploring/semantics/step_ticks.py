@@ -92,7 +92,8 @@ class StepTicks:
         self,
         machine: Machine,
         batch: TickBatch,
-        choices: SplitChoices, arrived: Sequence[Event],
+        choices: SplitChoices,
+        arrived: Sequence[Event],
         *,
         splits_first: bool,
         is_atomic: bool,
@@ -136,7 +137,12 @@ class StepTicks:
         )
 
     def _ticks_for(
-        self, machine: Machine, batch: TickBatch, choices: SplitChoices | None, arrived: Sequence[Event] = (), units: Sequence[InputUnit] | None = None
+        self,
+        machine: Machine,
+        batch: TickBatch,
+        choices: SplitChoices | None,
+        arrived: Sequence[Event] = (),
+        units: Sequence[InputUnit] | None = None,
     ) -> Iterator[tuple[TickBatch, Tick]]:
         """Run a batch. If it fails and there are `choices`, run its parts. Yield the input and the result of each tick that commits.
 
