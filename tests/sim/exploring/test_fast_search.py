@@ -121,6 +121,7 @@ def test_numpy_finds_the_same_states_in_the_same_order_when_codes_get_longer(mon
 def test_the_table_of_codes_behaves_like_a_dictionary(monkeypatch, word_count, is_crowded, seeds):
     pytest.importorskip("numpy")
     if is_crowded:  # The table then fills up as a large one does, and even further.
+        monkeypatch.setattr("bloompy.sim.exploring.search.numpy_code_table._FIRST_SLOTS", 1024)
         monkeypatch.setattr("bloompy.sim.exploring.search.numpy_code_table._SPARSE_TABLE_SLOTS", 0)
         monkeypatch.setattr("bloompy.sim.exploring.search.numpy_code_table._MAX_LOAD", 1.0)
     for seed in seeds:
@@ -203,6 +204,10 @@ print(model.explore().counterexample)
     assert runs[0].stdout == runs[1].stdout
 
 
+def has_used_numpy(search):
+    return not isinstance(search.breadth_first.codes, list)
+
+
 def assert_numpy_changes_nothing(monkeypatch, make, chunk_states=50, **options):
     """Search a model without numpy and with it, and return the second search."""
     pytest.importorskip("numpy")
@@ -227,7 +232,7 @@ def test_a_reduced_search_finds_the_same_states_in_the_same_order_with_numpy(mon
     for seed in seeds:
         with suppress(UsageError):  # An atomic node never finishes its work.
             search = assert_numpy_changes_nothing(monkeypatch, partial(quiet_cluster, seed), reduce=True, max_states=400)
-            reduced_count += bool(search.reduction.used and search.breadth_first.numpy_search)
+            reduced_count += bool(search.reduction.used) and has_used_numpy(search)
     assert not seeds.are_fixed or reduced_count > seeds.size / 6
 
 
@@ -249,7 +254,7 @@ def gossip(names, network):
 @pytest.mark.parametrize(("names", "network"), [("xy", "fifo"), ("xyz", "bag"), ("wxyz", "set")])
 def test_a_search_with_interchangeable_nodes_finds_the_same_states_in_the_same_order_with_numpy(monkeypatch, names, network, reduce):
     search = assert_numpy_changes_nothing(monkeypatch, partial(gossip, names, network), reduce=reduce, max_states=500)
-    assert search.breadth_first.numpy_search is not None
+    assert has_used_numpy(search)
 
 
 @pytest.mark.slow

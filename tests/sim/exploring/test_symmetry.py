@@ -10,8 +10,10 @@ import pytest
 from bloompy import Bloom, channel, interface, invariant, param, rule, table
 from bloompy.errors import DoubtfulTest, UsageError
 from bloompy.sim.exploring import Model
+from bloompy.sim.exploring.search.model_search import SearchOptions, search_model
 from tests.sim.exploring.models.paxos import ACCEPTORS, paxos
 from tests.sim.exploring.models.two_phase import Hasty, two_phase
+from tests.sim.exploring.random_clusters import random_cluster
 from tests.sim.exploring.random_models import program
 from tests.sim.exploring.test_models import Last, Named, Sender, Two, alone
 
@@ -261,3 +263,18 @@ def test_a_true_property_that_names_nodes_keeps_the_count() -> None:
     model = borrowers()
     model.always("not both", lambda view: not (view["ann"].took and view["cy"].took))
     assert model.explore().states == borrowers().explore().states
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=15)
+def test_random_symmetric_clusters_show_no_asymmetry(seeds: Any) -> None:
+    """A warning would be an error here."""
+    for seed in seeds:
+        clusters = (random_cluster(other, timed=bool(seed % 2), extras=True) for other in range(40 * seed, 40 * seed + 400))
+        model = next(cluster for cluster in clusters if cluster.groups)
+        try:
+            search = search_model(model, SearchOptions(max_states=500, walks=0))
+        except UsageError as error:  # An atomic node never finishes its work, or time cannot pass.
+            assert "interchangeable" not in str(error), seed
+        else:
+            assert search.space.model is model, seed

@@ -276,6 +276,12 @@ class BreadthFirstSearch:
 
     # -- results
 
+    def forget_lookups(self) -> None:
+        """Free the memory that only finds a state by its code. A finished search needs no more of that, and further searches may follow."""
+        self.known = set()
+        self.known_forms = set()
+        self.numpy_search = None
+
     def indexes_to(self, index: int) -> list[int]:
         """Return the indexes of the states on a shortest path from an initial state to this state."""
         backwards = []

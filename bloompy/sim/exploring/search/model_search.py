@@ -10,6 +10,7 @@ from __future__ import annotations
 import importlib
 import math
 import os
+import sys
 import time
 from collections.abc import Callable
 from copy import copy
@@ -42,10 +43,16 @@ PROGRESS_S = 1.0
 """The time between two progress reports, in seconds."""
 
 NUMPY_FROM_STATES = 20_000
-"""numpy takes over when the search has this many states, and a tenth as many wait for expansion. Before that, its import does not pay."""
+"""numpy takes over when the plain loop has done the work for this many ordinary states, and a tenth of that work waits.
+
+Before that, its import does not pay.
+"""
 
 _NUMPY_FROM_WAITING = 200
-"""A search with twice as many states needs only this many waiting ones. With fewer, the fixed cost of numpy's calls exceeds their gain."""
+"""After twice as much work, that of this many waiting states is enough. With less, the fixed cost of numpy's calls exceeds their gain."""
+
+_STATES_PER_KEY = 4
+"""The plain loop takes as long to put together the moves for a new key as for this many ordinary states. numpy needs far fewer keys."""
 
 EAGER_FROM_STATES = 20_000
 """A reduced search with this many states becomes eager, so that numpy can take over. See `single_steps.py`.
@@ -67,8 +74,6 @@ _WALKING_SHARE_OF_LIMIT = 0.1
 
 _PLAIN_SLICE_STATES = 1_024
 """The plain loop expands this many states between two looks at the clock."""
-
-_NUMPY_SLICE_STATES = 8_192
 
 _LIMITED_SLICE_STATES = 4
 """A search with `max_work` expands this many states between two looks at its work."""
@@ -272,6 +277,7 @@ class ModelSearch:
             self._check_whole_graph()
         elif self.failure is None and self._options.walks != 0:
             self._walk_after_limit()
+        self.breadth_first.forget_lookups()
 
     def _expand_all(self) -> None:
         """Run the breadth-first search in slices. Between them, report progress, look at the limits, and make walks."""
@@ -280,7 +286,9 @@ class ModelSearch:
         time_for_walks_s = 0.0 if options.limit_s is None or options.walks == 0 else options.limit_s * _WALKING_SHARE_OF_LIMIT
         expand = search.expand
         slice_states = _PLAIN_SLICE_STATES if options.max_work == math.inf else _LIMITED_SLICE_STATES
-        may_use_numpy = not isinstance(search.forms, SortedSignatures)
+        # With numpy, a search would pass `max_work` at another state.
+        is_short = options.max_work != math.inf or search.max_states <= NUMPY_FROM_STATES
+        may_use_numpy = not is_short and not isinstance(search.forms, SortedSignatures)
         next_review_at = math.inf if search.single_steps is None else _FIRST_REVIEW_AT
         search.start()
         while not search.is_finished:
@@ -296,7 +304,7 @@ class ModelSearch:
                     from bloompy.sim.exploring.search.numpy_search import NumpySearch
 
                     expand = NumpySearch(search).expand
-                    slice_states = _NUMPY_SLICE_STATES
+                    slice_states = sys.maxsize  # numpy returns after each chunk.
             if search.expanded == next_review_at:
                 next_review_at *= 2
                 self._review_reduction()
@@ -319,12 +327,12 @@ class ModelSearch:
     def _suits_numpy(self) -> bool:
         """Return whether the search has become so large that numpy can speed it up."""
         search = self.breadth_first
-        # With interchangeable nodes, this also counts the codes that were merged, which have taken as much work as states.
-        code_count = len(search.known)
-        if code_count < NUMPY_FROM_STATES or (search.single_steps is not None and not search.single_steps.is_eager):
-            return False
-        waiting = len(search.codes) - search.expanded
-        return waiting >= NUMPY_FROM_STATES // 10 or (waiting >= _NUMPY_FROM_WAITING and code_count >= 2 * NUMPY_FROM_STATES)
+        # With interchangeable nodes, `known` also has the codes that were merged, which have taken as much work as states.
+        work = len(search.known) + _STATES_PER_KEY * sum(map(len, search.tables.by_actor))
+        waiting_work = work * (len(search.codes) - search.expanded) // len(search.codes)
+        is_wide = work >= NUMPY_FROM_STATES and waiting_work >= NUMPY_FROM_STATES // 10
+        is_long = work >= 2 * NUMPY_FROM_STATES and waiting_work >= _NUMPY_FROM_WAITING
+        return (is_wide or is_long) and (search.single_steps is None or search.single_steps.is_eager)
 
     def _report_progress(self) -> None:
         """About once a second, call the `progress` function, and look at the memory."""

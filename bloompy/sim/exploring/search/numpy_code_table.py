@@ -26,8 +26,14 @@ _WORD_MASK = (1 << WORD_BITS) - 1
 _GOLDEN_RATIO = 0x9E3779B97F4A7C15
 """2**64 divided by the golden ratio. Multiplying by this odd number spreads all bits into the highest ones (Fibonacci hashing)."""
 
+_FIRST_SLOTS = 1 << 14
+"""A table begins with this many slots. A table of a few hundred keys then has hardly any collision, each of which costs a further round."""
+
 _SPARSE_TABLE_SLOTS = 1 << 20
 """A table of up to this many slots stays nearly empty, so that most lookups need only one probe. A larger table saves memory instead."""
+
+_SPARSE_SLOTS_PER_CODE = 8
+"""Such a sparse table has at least this many slots for each code."""
 
 _FEW_CODES = 24
 """A round of numpy calls takes as long as a plain loop over this many codes. So a plain loop finishes the last lookups of a batch."""
@@ -145,7 +151,7 @@ class CodeTable:
 
     def __init__(self, word_count: int, capacity: int = 1024) -> None:
         self._count = 0
-        self._slots = np.zeros(1024, np.uint32)  # A free slot is 0.
+        self._slots = np.zeros(_FIRST_SLOTS, np.uint32)  # A free slot is 0.
         self.words: Words = [np.zeros(capacity, np.uint64) for _ in range(word_count)]
 
     def __len__(self) -> int:
@@ -157,13 +163,19 @@ class CodeTable:
 
     def find(self, words: Words) -> Positions:
         """Return the number of each code of a batch, or `MISSING`."""
-        hashes = hashes_of(words)
-        slots = _first_slots(hashes, len(self._slots))
-        # Most codes that a sparse table has are in their first slots.
+        if len(self._slots) < _SPARSE_SLOTS_PER_CODE * self._count:
+            return self.find_places(words)[0]
+        # Nearly all lookups in a sparse table end at their first slots, so the tags would save nothing.
+        slots = _first_slots(hashes_of(words), len(self._slots))
         numbers = self._numbers_in(slots)
-        others = differ(select(self.words, numbers), words).nonzero()[0]
-        if len(others):
-            numbers[others] = self._look_up(select(words, others), hashes.take(others))[0]
+        positions = differ(select(self.words, numbers), words).nonzero()[0]
+        distance = 0
+        # A lookup ends at its code or at a free slot. All other lookups have met another code, and must move on.
+        while len(positions) and len(positions := positions.compress(numbers.take(positions) != MISSING)):
+            distance += 1
+            slots[positions] = moved = (slots.take(positions) + distance) & (len(self._slots) - 1)
+            numbers[positions] = probed = self._numbers_in(moved)
+            positions = positions.compress(differ(select(self.words, probed), select(words, positions)))
         return numbers
 
     def find_places(self, words: Words) -> tuple[Positions, Positions]:
@@ -232,7 +244,7 @@ class CodeTable:
         append_words(self.words, begin, words)
         self._count = end - 1
         slot_count = len(self._slots)
-        while slot_count < _SPARSE_TABLE_SLOTS and end > slot_count // 8:
+        while slot_count < _SPARSE_TABLE_SLOTS and end * _SPARSE_SLOTS_PER_CODE > slot_count:
             slot_count *= 4
         while end > slot_count * _MAX_LOAD:
             slot_count *= 2

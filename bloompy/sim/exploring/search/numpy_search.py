@@ -37,8 +37,11 @@ from bloompy.sim.exploring.search.numpy_parent_list import ParentList
 from bloompy.sim.exploring.search.numpy_single_steps import NumpyOffers, chosen_offers
 from bloompy.sim.exploring.search.state_packing import OBSERVED, WORD_BITS, PackingOutgrown
 
-CHUNK_STATES = 8_192
-"""How many states are expanded at once. Their successors should fit into the processor's cache."""
+CHUNK_STATES = 16_384
+"""The most states that are expanded at once."""
+
+_CHUNK_STEPS = 200_000
+"""A chunk has at most about this many steps, which take memory while it is expanded. A smaller one would spend more on numpy's calls."""
 
 _FIRST_CAPACITY = 1 << 18
 """The table of states begins with room for this many. The allocator then maps each array on its own, where it can grow without a copy.
@@ -50,23 +53,23 @@ A small array would begin in the heap, and leave a hole there whenever it moves.
 class _StoredCodes:
     """The codes of all states as an `IntegerList`. They are in arrays, except for those that the plain loop adds in the last chunk.
 
-    Args:
-        table: the table of states, which knows how many there are.
-        words: the codes, by their numbers in that table.
+    Attributes:
+        words: the codes in the arrays. Position 0 is unused, as in a `CodeTable`.
+        stored_count: the number of these codes.
     """
 
-    def __init__(self, table: CodeTable, words: Words) -> None:
-        self._table = table
-        self._words = words
+    def __init__(self, words: Words) -> None:
+        self.words = words
+        self.stored_count = 0
         self._added: list[int] = []
 
     def __len__(self) -> int:
-        return len(self._table) + len(self._added)
+        return self.stored_count + len(self._added)
 
     def __getitem__(self, index: int) -> int:
-        if index >= len(self._table):
-            return self._added[index - len(self._table)]
-        return sum(array.item(index + 1) << (WORD_BITS * i) for i, array in enumerate(self._words))
+        if index >= self.stored_count:
+            return self._added[index - self.stored_count]
+        return sum(array.item(index + 1) << (WORD_BITS * i) for i, array in enumerate(self.words))
 
     def append(self, code: int) -> None:
         """Add the code of a new state."""
@@ -109,7 +112,7 @@ class NumpySearch:
         self._forms = NumpyForms(search.forms) if isinstance(search.forms, LeastImages) else None
         self.states = CodeTable(1, _FIRST_CAPACITY)
         # The codes of all states. If these are the identities, this is the table's own list, and widening it widens the table.
-        self._codes: Words = self.states.words if self._forms is None else []
+        self._codes = _StoredCodes(self.states.words if self._forms is None else [])
         # These three tables hold codes without their unobserved bits. A step is two codes, with their words interleaved.
         self._checked_states = CodeTable(1)
         self._checked_steps = CodeTable(2)
@@ -124,7 +127,7 @@ class NumpySearch:
         self._checked_states.add(to_words(list(search.checked_states), self._word_count))
         codes = to_words([search.codes[index] for index in range(len(search.codes))], self._word_count)
         self._store(codes, self._identities(codes))
-        search.codes = _StoredCodes(self.states, self._codes)
+        search.codes = self._codes
         search.parents = self._parents = ParentList(search.parents)
         search.numpy_search = self
 
@@ -132,8 +135,9 @@ class NumpySearch:
         """Give all arrays as many words as the packing needs now."""
         self._word_count = -(-self._search.packing.bit_count // WORD_BITS)
         self.moves.widen(self._word_count)
-        capacity = len(self._codes[0]) if self._codes else _FIRST_CAPACITY
-        self._codes += [np.zeros(capacity, np.uint64) for _ in range(self._word_count - len(self._codes))]
+        words = self._codes.words
+        capacity = len(words[0]) if words else _FIRST_CAPACITY
+        words += [np.zeros(capacity, np.uint64) for _ in range(self._word_count - len(words))]
         self._checked_states.widen(self._word_count)
         self._checked_steps.widen(2 * self._word_count)
         self._limited_states.widen(self._word_count)
@@ -149,19 +153,21 @@ class NumpySearch:
     def _store(self, codes: Words, identities: Words, places: Positions | None = None) -> None:
         """Add new states."""
         if self._forms is not None:
-            append_words(self._codes, len(self.states) + 1, codes)
+            append_words(self._codes.words, len(self.states) + 1, codes)
         self.states.add(identities, places)
+        self._codes.stored_count = len(self.states)
 
     def expand(self, end: int) -> None:
-        """Expand states in the order of their indexes, until `end` states are expanded or none is left."""
+        """Expand the next chunk of states, but none with an index from `end` on."""
         search = self._search
-        while search.expanded < min(end, len(self.states)):
-            self._expand_chunk(search.expanded, min(end, len(self.states), search.expanded + CHUNK_STATES))
+        steps_per_state = max(1, search.transitions // max(1, search.expanded))
+        chunk_states = min(CHUNK_STATES, 1 + _CHUNK_STEPS // steps_per_state)
+        self._expand_chunk(search.expanded, min(end, len(self.states), search.expanded + chunk_states))
 
     def _expand_chunk(self, begin: int, end: int) -> None:
         """Expand the states with the indexes from `begin` to `end - 1`. If the codes get longer meanwhile, only widen the arrays."""
         search = self._search
-        states = [array[begin + 1 : end + 1].copy() for array in self._codes]
+        states = [array[begin + 1 : end + 1].copy() for array in self._codes.words]
         indexes = np.arange(begin, end)
         outside_counts: dict[str, int] = {}
         outside = indexes[:0]
