@@ -21,7 +21,7 @@ from bloompy.sim.search.evidence import Ledger, gathering
 if TYPE_CHECKING:
     from bloompy.sim.exploring.checks.monitored_histories import MonitoredHistories
 
-MONITOR_FROM_HISTORIES = 300
+MONITOR_FROM_HISTORIES = 100
 """The properties see at least this many histories themselves. That reveals most mistakes in their models."""
 
 
@@ -49,6 +49,7 @@ class HistoryChecker:
         self._replies_in_block = Memo[int, int](lambda no: sum(event.kind in ("ok", "fail") for event in space.histories.blocks[no]))
         self._has_answered_history = False
         self._has_evidence = False  # Whether no further history can change the warnings of the ledger.
+        self._monitor_from = 0 if space.model.relaxed else MONITOR_FROM_HISTORIES  # A first search has preceded a second one.
         self._monitors: Memo[int, MonitoredHistories | None] = Memo(self._monitor_for)  # By the position of the property.
 
     def violation(self, state: State) -> tuple[str, Property] | None:
@@ -61,7 +62,7 @@ class HistoryChecker:
 
     def _doubtful(self, history_numbers: Sequence[int]) -> Sequence[int]:
         """Return those of some histories that a property may have to see."""
-        if len(self._verdicts) < MONITOR_FROM_HISTORIES:
+        if len(self._verdicts) < self._monitor_from:
             return history_numbers
         doubtful: set[int] = set()
         for position in range(len(self._properties)):
@@ -101,7 +102,7 @@ class HistoryChecker:
 
     def _unsure_properties(self, history_no: int) -> Sequence[Property]:
         """Return the properties for which no monitor can vouch in a history."""
-        if len(self._verdicts) < MONITOR_FROM_HISTORIES:
+        if len(self._verdicts) < self._monitor_from:
             return self._properties
         monitors = self._monitors
         return [prop for i, prop in enumerate(self._properties) if (monitor := monitors[i]) is None or history_no in monitor.unknown()]
