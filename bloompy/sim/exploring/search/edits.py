@@ -89,7 +89,8 @@ class Edits:
 
     def _extended_history(self, events: tuple[HistoryEvent, ...], bits: int) -> int:
         field = self._packing.history_field
-        return reduce(self._space.histories.extended, events, field.read(bits)) << field.position
+        history_no: int = reduce(self._space.histories.extended, events, field.read(bits))
+        return history_no << field.position
 
     # -- time
 
