@@ -231,8 +231,8 @@ class Simulator:
             *attempt.key[1:],
             attempt.kind,
             attempt.tracker,
-            attempt.start - submit,
-            end - submit,
+            max(attempt.start - submit, 0.0),  # `submit` is a difference of two times, so rounding can put it after the start.
+            max(end - submit, 0.0),
             attempt.succeeded,
             speculative,
             attempt.work.is_near(attempt),

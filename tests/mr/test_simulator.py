@@ -84,7 +84,7 @@ CHOICES = [(policy, wait_s, speculation) for wait_s, speculation, policy in prod
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=6)
+@pytest.mark.campaign(size=6, regressions=[944942048])
 def test_so_it_is_with_every_policy(seeds: Seeds) -> None:
     for seed in seeds:
         check(*random_run(seed, jobtracker_class(*CHOICES[seed % len(CHOICES)])), fills_slots=seeds.are_fixed)
