@@ -24,11 +24,10 @@ def confused(source: Source) -> Iterator[tuple[str, str]]:
     single = {one.name for one in source.collections if len(one.types) == 1}
     tree = ast.parse(source.text)
     for method in [node for node in ast.walk(tree) if isinstance(node, ast.FunctionDef)]:
-        rows = {
-            node.target.id
-            for node in ast.walk(method)
-            if isinstance(node, ast.comprehension) and isinstance(node.target, ast.Name) and ast.unparse(node.iter).removeprefix("self.") in single
-        }
+        loops = [node for node in ast.walk(method) if isinstance(node, ast.comprehension) and isinstance(node.target, ast.Name)]
+        # A subquery may use the name of a wider row again.
+        wider = {loop.target.id for loop in loops if ast.unparse(loop.iter).removeprefix("self.") not in single}
+        rows = {loop.target.id for loop in loops} - wider
         for parent in ast.walk(method):
             if isinstance(parent, ast.Call | ast.FormattedValue):
                 continue
@@ -50,7 +49,7 @@ def put(parent: ast.AST, name: str, i: int, node: ast.expr) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=20)
+@pytest.mark.campaign(size=20, regressions=[247226605])
 def test_a_row_is_never_taken_for_its_value_in_silence(seeds):
     counts: Counter[str] = Counter()
     for seed in seeds:
