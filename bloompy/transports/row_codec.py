@@ -133,6 +133,9 @@ class RowCodec:
         """Encode the rows value by value. This also handles integers of more than 64 bits, and frozensets that cannot be sorted."""
         try:
             return ENCODER.encode([list(map(_pack_typed, row, self._types)) for row in rows])
+        except OverflowError:
+            message = f"{self.name}: a value that also has dates, enums or other classes cannot hold an integer of more than 64 bits"
+            raise WireError(message, hint=f"give that integer a column of its own; the columns are {self.schema}") from None
         except UNSENDABLE as error:
             raise WireError(f"{self.name}: {error}", hint=f"its columns are {self.schema}") from None
 
