@@ -113,7 +113,7 @@ def then(model, method, *arguments, **options):
 
 
 def checked(model):
-    return then(model, "always", "a is a node", lambda view: "a" in view)
+    return then(model, "always", "there are nodes", lambda view: len(view) > 0)
 
 
 def said(view):
@@ -217,7 +217,7 @@ DOUBTFUL = {
     "coarse steps": (lambda **options: checked(keeping(Waiting, until_s=2, delay_s=1, **options)), "steps of 1 s, but the rules may compare the clock with term=1.5"),
     "no properties": (talking, "the model has no property and no invariant"),
     "no dead letters": (lambda **options: checked(keeping(races.WatchingDivider, dead_letters="drop", **options)), "dead_letter stays empty: a"),
-    "asymmetry": (lambda **options: allowing(borrowers(lock=Alphabetical), **options), "the rules tell interchangeable nodes apart"),
+    "asymmetry": (lambda **options: allowing(checked(borrowers(lock=Alphabetical)), **options), "the rules tell interchangeable nodes apart"),
     "batch": (races.desk, "With larger batches, it fails: one seat"),
     "atomic": (races.slow_lock, "With atomic=False, it fails: one holder"),
     "whole steps": (races.offers, "With events between the steps of time, it fails: never accepted"),

@@ -253,6 +253,7 @@ def _search_without(model: Model, names: tuple[str, ...], options: SearchOptions
     """
     wider = relaxed(model, names)
     wider.properties = [prop for prop in wider.properties if prop.kind != "sometimes"]
+    wider.allow |= {"asymmetry"}  # The first search has warned of it.
     doubt = None
     try:
         search = search_model(wider, options)
