@@ -330,6 +330,47 @@ def test_a_goal_is_asked_once_for_all_states_that_look_the_same_to_it(graph_kind
     assert len(views) == 2
 
 
+def test_a_loop_of_two_states_is_found(graph_kind):
+    model = machines(Model("bag", atomic=True), a=[(0, "beat", 1), (1, "beat", 0)])
+    model.timer("a", "beat", times=None)
+    model.eventually_always("steady", lambda view: mode(view, "a") == 0)
+    assert first_failure(model).what == "steady: it may become false again and again"
+
+
+class Deaf(Machine):
+    """Ignores a message that comes together with an input."""
+
+    heard = table("word")
+
+    @rule
+    def listen(self):
+        self.heard <= (s.word for s in self.say if not any(True for _ in self.poke))
+
+
+def test_a_run_may_rest_if_only_a_batch_changes_nothing(graph_kind):
+    model = machines(Model("set", batch=2, atomic=True), a=[(0, "start", 0, "b", "x")])
+    model.add(Deaf, "b")
+    model.input("b", "poke", (True,), times=None)
+    model.eventually("heard", lambda view: len(view["b"].heard) == 1)
+    assert first_failure(model).what == "heard: it may never happen"
+
+
+@pytest.mark.parametrize("until_s", [6, math.inf])
+@pytest.mark.parametrize("skew_s", [0, 1, 2])
+def test_a_deadline_is_exact(graph_kind, until_s, skew_s):
+    for within_s, is_late in ((1, True), (2, False)):
+        model = machines(Model("bag", atomic=True, until_s=until_s, skew_s=skew_s), a=[(0, "beat", 1), (1, "beat", 2)], b=[], c=[])
+        model.eventually("second beat", lambda view: mode(view, "a") == 2, within_s=within_s)
+        assert (first_failure(model) is not None) == is_late
+
+
+def test_a_deadline_passes_although_time_changes_no_state(graph_kind):
+    model = machines(Model("bag", atomic=True, until_s=math.inf), a=[])
+    model.crash("a", restart=False)
+    model.leads_to("back", lambda view: not view["a"].up, lambda view: view["a"].up, within_s=3)
+    assert first_failure(model).what == "back: it may take more than 3 s"
+
+
 def test_a_timelock_is_never_ruled_out_wrongly(monkeypatch):
     verdicts = Counter()
 
