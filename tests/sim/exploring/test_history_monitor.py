@@ -157,5 +157,5 @@ def test_numpy_and_monitors_find_the_histories_of_the_plain_search(monkeypatch, 
         search = model_search.search_model(model, model_search.SearchOptions(walks=0))
         histories = [search.space.histories.history(state.history) for state in search.breadth_first.states()]
         results.append((histories, search.failure and search.failure.what, search.unchecked))
-    assert search.breadth_first.numpy_search is not None
+    assert not isinstance(search.breadth_first.codes, list), "numpy has taken over"
     assert results[0] == results[1]

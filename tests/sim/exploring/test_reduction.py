@@ -149,6 +149,10 @@ HIDDEN_ORDERS = {
     "rows that fail only together": (
         {"dead_letters": "drop"}, PUTS, [SENDS, KEEPS, "self.view <= ((1 // (s.a - o.b), 0) for s in self.seen for o in self.seen)"],
     ),
+    "inputs that fail only together": (
+        {"dead_letters": "drop"}, PUTS,
+        ["self.seen <= self.put", "self.view <= ((1 // (s.a - o.b), 0) for s in self.seen for o in self.seen)"],
+    ),
     "a message with two causes": (
         {"receiver": ["self.last <+- ((0, self.last.get(0, (0, 0)).b + 1) for t in self.told)"]}, [("x", "put", 1, 2), ("x", "ask", 1, 2)],
         [SENDS, "self.most <= self.put", "self.seen <= self.ask", "self.told <~ ((self.peer, s.a, s.b) for s in self.seen if s.a in self.most)"],
@@ -207,6 +211,13 @@ def test_a_property_that_reads_more_than_it_names_keeps_its_orders() -> None:
     one = cluster(program([SENDS, KEEPS]), PUTS)
     one.always("in order", lambda view: dict(view["y"].content()).get("seen") != {(2, 1)}, reads=["last"])
     assert first_search(one, reduce=True)[0] == "fails"
+
+
+def test_an_input_without_a_limit_does_not_keep_the_search_from_a_near_failure() -> None:
+    one = cluster(program([SENDS, NOTES, ASKS]), [("x", "ask", 1, 1)])
+    one.input("x", "put", (1, 2), times=None)
+    one.always("no note", lambda view: not view["y"].most, reads=["most"])
+    assert first_search(one, reduce=True, max_states=100)[0] == "fails"
 
 
 ODD_RULES = [rule for _, _, rules in HIDDEN_ORDERS.values() for rule in rules] + ["self.stage <= self.seen", "self.most <= self.stage"]

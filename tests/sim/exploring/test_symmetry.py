@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import math
 from itertools import permutations
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -246,6 +248,12 @@ def test_a_property_that_finds_its_node_without_naming_it_fails_too() -> None:
     model = borrowers()
     model.always("never", lambda view: not view[max(NAMES)].took)
     assert model.explore().counterexample is not None
+
+
+def test_a_check_that_runs_out_of_time_warns(monkeypatch: Any) -> None:
+    monkeypatch.setattr("bloompy.sim.exploring.search.mirror_check.time", SimpleNamespace(monotonic=lambda: math.inf))
+    with pytest.warns(DoubtfulTest, match="the time ran out .* although ann has label='ANN'"):
+        borrowers(lambda me: Borrower(me, label=me.upper())).explore(limit_s=3_600)
 
 
 def test_a_cluster_invariant_of_one_node_fails() -> None:

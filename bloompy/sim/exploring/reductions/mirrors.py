@@ -57,7 +57,7 @@ class _Outlines:
     def of_tick(self, automaton: NodeAutomaton, tick: TickTransition) -> Hashable:
         """Return the outline of a tick's result."""
         messages = frozenset(Counter(map(self.of_message, tick.messages)).items())
-        return type(tick.error), self.of_local(automaton, automaton.local_states[tick.local]), messages
+        return type(tick.error).__name__, self.of_local(automaton, automaton.local_states[tick.local]), messages
 
     def _of_value(self, value: Any) -> Any:
         if isinstance(value, str):

@@ -48,8 +48,9 @@ class OrderEvidence:
 
     def _has_dropped_error(self, automaton: NodeAutomaton) -> bool:
         """Return whether a rule of a node has raised an error, in a model that drops the message or input of such a tick."""
-        errors = (tick.error for tick in _ticks_of(automaton) if tick.error is not None)
-        return self._space.model.drops_letters and any(not isinstance(error, Undeliverable) for error in errors)
+        # A node splits a failed tick with several rows, and drops only the rows that fail alone.
+        failed = (tick for tick in _ticks_of(automaton) if tick.error is not None or tick.split_choices)
+        return self._space.model.drops_letters and any(not isinstance(tick.error, Undeliverable) for tick in failed)
 
     # -- at the node
 

@@ -96,11 +96,14 @@ class PartialOrderReduction:
         return [delivery for delivery in deliveries if delivery.source in self._reducible]
 
     def state_after(self, state: State, delivery: Delivery) -> State | None:
-        """Return the state after a delivery. Return None if its tick raises an error, or depends on chance."""
+        """Return the state after a delivery. Return None if its tick raises an error, depends on chance, or can repeat for ever."""
         space = self.space
         node, _ = delivery.source
         outcomes = space.automata[node].outcomes(space.local(state, node), delivery.stimuli)
         if len(outcomes) != 1 or outcomes[0].error is not None:
+            return None
+        # Such an input can fill the network without end. The search would follow only that run, and never come to a failure beside it.
+        if delivery.token is None and outcomes[0].local == state.locals[node] and not space.network.keeps_delivered:
             return None
         net = state.net if delivery.token is None else space.network.deliver(state.net, delivery.token)
         return state.with_node(node, outcomes[0].local, space.network.add(net, outcomes[0].sent))

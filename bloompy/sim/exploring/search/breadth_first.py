@@ -12,7 +12,7 @@ import sys
 from array import array
 from collections import Counter
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Protocol, overload
+from typing import Any, Protocol, overload
 
 from bloompy.sim.exploring.checks.property_checker import PropertyChecker, Violation, failure_by_error
 from bloompy.sim.exploring.reductions.partial_order_reduction import PartialOrderReduction
@@ -22,9 +22,6 @@ from bloompy.sim.exploring.search.move_tables import MoveTables
 from bloompy.sim.exploring.search.single_steps import SingleSteps
 from bloompy.sim.exploring.search.state_packing import OBSERVED, SPECIAL, PackingOutgrown, StatePacking
 from bloompy.sim.exploring.semantics.state import Failure, Run, State
-
-if TYPE_CHECKING:
-    from bloompy.sim.exploring.search.numpy_search import NumpySearch
 
 NO_PARENT = -1
 """The parent of an initial state."""
@@ -74,7 +71,7 @@ class BreadthFirstSearch:
         outside: the indexes of the states outside a limit of `within`. The search does not look for their successors.
         outside_counts: the number of such states, by the name of the limit.
         failure: the failure that has stopped the search, or None.
-        numpy_search: the loop that has taken over, or None if the search is still in plain Python.
+        numpy_search: the `NumpySearch` that has taken over, or None if the search is in plain Python or has ended.
     """
 
     def __init__(
@@ -101,7 +98,7 @@ class BreadthFirstSearch:
         self.outside = array("i")
         self.outside_counts: Counter[str] = Counter()
         self.failure: Failure | None = None
-        self.numpy_search: NumpySearch | None = None
+        self.numpy_search: Any = None
         self.known_forms: set[object] = set()
         self.checked_codes: list[tuple[int, ...]] = []
         # The keys of these three caches are codes without their unobserved bits.

@@ -34,9 +34,6 @@ class MirrorCheck:
     Args:
         search: the search.
         deadline: the value of `time.monotonic()` at which the check gives up.
-
-    Attributes:
-        is_out_of_time: whether the check has given up, although there was a sign of trouble.
     """
 
     def __init__(self, search: BreadthFirstSearch, deadline: float) -> None:
@@ -54,7 +51,7 @@ class MirrorCheck:
         self._is_thorough = self._sign is not None or self._doubts_properties
         max_work = math.inf if self._is_thorough else (SHORT_CHECK_TICKS + space.tick_count() / 2) / len(renamings)
         self._mirrors = [Mirror(space, renaming, max_work) for renaming in renamings]
-        self.is_out_of_time = False
+        self._is_out_of_time = False
 
     def check_ticks(self) -> None:
         """Compare the ticks with their mirror images. If they differ, raise UsageError where a sign explains that, and otherwise warn."""
@@ -84,6 +81,13 @@ class MirrorCheck:
             return False
         # A state stands for all states with the same observed bits only as long as the properties read nothing else.
         return agree and not (self._doubts_properties and not all(reads <= packing.reads for reads in search.checker.read_sets()))
+
+    def warn_if_unfinished(self) -> None:
+        """Warn if the check has given up, although there was a sign of trouble."""
+        if self._is_out_of_time:
+            sign = self._sign or "a property names one of them"
+            message = f"the time ran out before the search could check that the nodes are interchangeable, although {sign}"
+            warn_doubtful(message, hint="raise limit_s, or leave out interchangeable")
 
     def _all_images(
         self,
@@ -120,7 +124,7 @@ class MirrorCheck:
 
     def _has_time(self) -> bool:
         has_time = time.monotonic() < self._deadline
-        self.is_out_of_time |= self._is_thorough and not has_time
+        self._is_out_of_time |= self._is_thorough and not has_time
         return has_time
 
 

@@ -166,7 +166,7 @@ def _with_symmetry_checked(search: ModelSearch, options: SearchOptions, started_
     check = MirrorCheck(search.breadth_first, math.inf if options.limit_s is None else started_at + options.limit_s)
     check.check_ticks()
     if check.properties_agree():
-        search.complete = not check.is_out_of_time
+        check.warn_if_unfinished()
         return search
     model = copy(search.space.model)
     model.groups = []

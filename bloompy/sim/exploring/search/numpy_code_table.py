@@ -102,7 +102,7 @@ def _first_slots(hashes: NDArray[np.uint64], slot_count: int) -> Positions:
 
 def first_occurrences(words: Words) -> Positions:
     """Return the position at which each different code of a batch first occurs, in ascending order."""
-    is_first = _earliest_equals(words) == np.arange(len(words[0]))
+    is_first: NDArray[np.bool_] = _earliest_equals(words) == np.arange(len(words[0]))
     return is_first.nonzero()[0]
 
 
@@ -231,7 +231,7 @@ class CodeTable:
 
     def first_missing(self, words: Words, numbers: Positions) -> Positions:
         """Return the position at which each code that is not in the table first occurs in a batch. `numbers` is the result of `find`."""
-        missing = (numbers == MISSING).nonzero()[0]
+        missing: Positions = (numbers == MISSING).nonzero()[0]
         return missing.take(first_occurrences(select(words, missing))) if len(missing) else missing
 
     def add(self, words: Words, places: Positions | None = None) -> None:
@@ -291,7 +291,8 @@ class CodeTable:
 
 def _other_tags(contents: NDArray[np.uint32], tags: NDArray[np.uint32], last_slot: int) -> Positions:
     """Return the positions of those contents of slots that are occupied, and do not have the wanted tags."""
-    return (((contents ^ tags) > np.uint32(last_slot)) & (contents != 0)).nonzero()[0]
+    is_other: NDArray[np.bool_] = ((contents ^ tags) > np.uint32(last_slot)) & (contents != 0)
+    return is_other.nonzero()[0]
 
 
 def append_words(stored: Words, begin: int, words: Words) -> None:
