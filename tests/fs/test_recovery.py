@@ -11,7 +11,7 @@ from functools import partial
 
 import pytest
 
-from bloompy import Bloom, bootstrap, channel, interface, param, rule, table
+from bloompy import Bloom, bootstrap, channel, interface, param, rule, scratch, table
 from bloompy.sim import Faults, Simulation
 from bloompy.sim.exploring import Model
 from bloompy_fs.common import open_chunk_length
@@ -140,6 +140,7 @@ class PipelineNode(Packets, PipelineMessages):
     fenced = table("-> yes: bool", durable=True, default=False)
     begun = table("-> yes: bool", durable=True, default=False)
     connected = table("-> yes: bool", default=False)
+    writable = scratch("yes")
 
     @bootstrap
     def start(self):
@@ -149,12 +150,14 @@ class PipelineNode(Packets, PipelineMessages):
 
     @rule
     def pass_on(self):
-        taken = (p for p in self.packet if self.connected.yes and not (self.fenced.yes and self.stops_writers))
+        # A DataNode sets its fence before it reads the length. So a packet in the same tick as the request comes too late.
+        self.writable <= (True for _ in self.connected if not (self.stops_writers and (self.fenced.yes or self.recovery_request)))
+        taken = (p for p in self.packet if self.writable)
         self.written <+- (p.length for p in taken)
         self.synced <+- (p.length for p in taken if p.syncs)
         self.packet <~ ((self.below, p.length, p.syncs) for p in taken if self.below)
         self.ack <~ ((self.above, p.length, p.syncs) for p in taken if not self.below)
-        self.ack <~ ((self.above, a.length, a.syncs) for a in self.ack if self.connected.yes and not (self.fenced.yes and self.stops_writers))
+        self.ack <~ ((self.above, a.length, a.syncs) for a in self.ack if self.writable)
 
     @rule
     def recover(self):

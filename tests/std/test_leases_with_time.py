@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from bloompy import std
-from bloompy.errors import CounterexampleFound
+from bloompy.errors import CounterexampleFound, DoubtfulTest
 from bloompy.sim.exploring import Model, View
 from tests.campaigns.seeds import Seeds
 from tests.mutants.table import rows_of
@@ -94,8 +94,8 @@ def release(programs: Any, crashes: bool = False) -> Model:
     return model
 
 
-def takeover(programs: Any, within_s: float = 2, delay_s: float = 0, term_s: float = 2.0, until_s: float = 6) -> Model:
-    """Ann may crash for good. Bob, who asks every second, must then get the lease."""
+def takeover(programs: Any, within_s: float = 3, delay_s: float = 0, term_s: float = 2.0, until_s: float = 6) -> Model:
+    """Ann may crash for good. Bob, who asks every second, must then get the lease when he first asks after the end of her term."""
     model = cluster(Model(atomic=True, until_s=until_s, delay_s=delay_s), programs, term_s=term_s, renew_s=1.0)
     model.crash("ann", restart=False)
     model.leads_to(
@@ -141,6 +141,11 @@ def test_two_nodes_hold_the_lease_if_clocks_differ_by_more_than_the_margin_allow
 def test_a_takeover_may_need_a_whole_term() -> None:
     with pytest.raises(CounterexampleFound, match="bob gets the lease"):
         takeover(std, within_s=1).explore().raise_if_failed()
+
+
+def test_a_takeover_needs_more_than_a_term_if_the_term_ends_between_two_requests() -> None:
+    with pytest.warns(DoubtfulTest, match="between the steps of time, it fails: bob gets the lease"):
+        takeover(std, within_s=2).explore().raise_if_failed()
 
 
 @pytest.mark.parametrize(

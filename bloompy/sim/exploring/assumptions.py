@@ -50,7 +50,7 @@ def relaxed(model: Model, names: Iterable[str]) -> Model:
     if ATOMIC in names:
         wider.atomic = False
         # An `every_step` was written for whole atomic steps, and need not hold for their parts. For the same reason, the search checks
-        # an `always` only while no node has pending work: see `StateSpace.is_within_atomic_step`.
+        # an `always` only while no node has pending work: see `NodeAutomaton.is_within_atomic_step`.
         wider.properties = [prop for prop in wider.properties if prop.kind != "every_step"]
     # Rules that read the clock see only whole steps, so for them we can only make the steps shorter.
     halves_steps = WHOLE_STEPS in names and any(reads_clock(machine_of(member.make())) for member in model.members)

@@ -63,6 +63,14 @@ def test_a_property_that_fails_only_within_an_atomic_step_gives_no_warning():
     assert "also searched with larger batches and atomic=False" in str(model.explore())
 
 
+def test_a_condition_is_not_asked_within_an_atomic_step():
+    model = races.cluster(races.Relayed, "a", atomic=True)
+    for who in (1, 2):
+        model.input("a", "ask", (who,), when=lambda node: not len(node.holder))
+    model.always("one holder", lambda view: len(view["a"].holder) < 2)
+    assert "also searched with larger batches and atomic=False" in str(model.explore())
+
+
 class Newborn(Bloom):
     """Is ready from its second tick on."""
 

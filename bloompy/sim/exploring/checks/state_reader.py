@@ -148,7 +148,7 @@ class CachedPredicate(Generic[T]):
         space: the state space.
         function: takes a `View` of each state.
         allowed: the collections that the views may read, or None if they may read all.
-        within_atomic_step: the answer for a state that `StateSpace.is_within_atomic_step` excuses, or None to ask the function there too.
+        within_atomic_step: the answer for a state that `NodeAutomaton.is_within_atomic_step` excuses, or None to ask the function there too.
 
     Attributes:
         reads: everything that the function has read so far.
@@ -207,4 +207,4 @@ class CachedPredicate(Generic[T]):
 
     def _is_within_atomic_step(self, state: State) -> bool:
         space = self._space
-        return any(space.is_within_atomic_step(space.local(state, node)) for node in range(space.node_count))
+        return any(automaton.is_within_atomic_step(space.local(state, automaton.number)) for automaton in space.automata)

@@ -93,9 +93,9 @@ class NumpyStateGraph(StateGraph):
             chunk = indexes[begin : begin + CHUNK_STATES]
             expansion = self._moves.expand(select(self._words, chunk))
             assert expansion is not None  # The search has taken all these steps, so no code gets longer.
-            found = self._table.find(expansion.successors) - 1
-            changing = np.flatnonzero(found != chunk.take(expansion.origins))
-            targets.append(found.take(changing).astype(np.int32))
+            successors = self._table.find(expansion.successors) - 1
+            changing = np.flatnonzero(successors != chunk.take(expansion.origins))
+            targets.append(successors.take(changing).astype(np.int32))
             counts[chunk] = np.bincount(expansion.origins.take(changing), minlength=len(chunk))
         self._edges = Edges(counts, np.concatenate(targets))
 

@@ -248,8 +248,9 @@ class StatePacking:
 
     def _new_local_code(self, node: int, local_no: int) -> int:
         """Give a local state its bits: the number of its appearance, and its number among the states with this appearance."""
-        local = self.space.automata[node].local_states[local_no]
-        appearance_code = self._appearances[node].codes[self.reads.appearance(node, local), self.space.is_within_atomic_step(local)]
+        automaton = self.space.automata[node]
+        local = automaton.local_states[local_no]
+        appearance_code = self._appearances[node].codes[self.reads.appearance(node, local), automaton.is_within_atomic_step(local)]
         variant = self._variant_counts.get((node, appearance_code), 0)
         self._variant_counts[node, appearance_code] = variant + 1
         code = appearance_code | self._variants[node].codes[variant]

@@ -24,7 +24,7 @@ from bloompy.errors import InvariantViolation
 from bloompy.ir.nodes import Program
 from bloompy.program import machine_of
 from bloompy.runtime.batch_bisection import split_into_units
-from bloompy.sim.exploring.model import REAL_TIMERS, ROW_ORDER, WHOLE_STEPS, Model
+from bloompy.sim.exploring.model import ATOMIC, REAL_TIMERS, ROW_ORDER, WHOLE_STEPS, Model
 from bloompy.sim.exploring.semantics.client_operations import ClientProgress, ClientScript
 from bloompy.sim.exploring.semantics.dense_timers import DenseTimers
 from bloompy.sim.exploring.semantics.local_state import Event, LocalState, TickTransition
@@ -114,6 +114,7 @@ class NodeAutomaton:
         self._messages = address_book.messages
         self._network = network
         self._is_atomic = model.atomic
+        self._was_atomic = ATOMIC in model.relaxed
         # If no rule reads `self.rand`, all draws have the same result, so one draw is enough.
         self._draws = model.draws if reads(self.program, "rand") else model.draws[:1]
         # A second search must not raise a false alarm, so it splits every tick that a real node would split.
@@ -247,9 +248,18 @@ class NodeAutomaton:
             return self.script.may_begin(stimulus, local.progress)
         if isinstance(stimulus, TimerFiring) or stimulus.when is None:
             return True
+        if self.is_within_atomic_step(local):
+            return False
         rows = ReadTrackingRows(local.rows, self.read_by_conditions.add)
         view = NodeView(self.address, self.program, local.up, rows, clock=lambda: self.clock_s(local))
         return is_true_answer(f"the when= of the input {stimulus.collection} at {self.address}", stimulus.when(view))
+
+    def is_within_atomic_step(self, local: LocalState) -> bool:
+        """Return whether a local state exists only because a second search has left out `atomic=True`.
+
+        The model's author has written its properties and each `when=` for whole steps, so they say nothing about such a state.
+        """
+        return self._was_atomic and (bool(local.inbox) or local.program_state.has_pending)
 
     def clock_s(self, local: LocalState) -> float | None:
         """Return the clock of a local state in seconds. Return None if the state has no clock, because no rule reads the time."""

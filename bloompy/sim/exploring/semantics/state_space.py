@@ -16,7 +16,7 @@ from itertools import combinations
 from attrs import evolve
 
 from bloompy.errors import UsageError
-from bloompy.sim.exploring.model import ATOMIC, BATCH, NO_GROUP_COMMIT, Model
+from bloompy.sim.exploring.model import BATCH, NO_GROUP_COMMIT, Model
 from bloompy.sim.exploring.properties import LIVENESS_KINDS
 from bloompy.sim.exploring.semantics.client_operations import HistoryEvent, HistoryTable
 from bloompy.sim.exploring.semantics.intakes import Intake, first_tick_intakes, further_intakes, in_all_orders, single_intakes
@@ -137,10 +137,6 @@ class StateSpace:
     def local(self, state: State, node: int) -> LocalState:
         """Return the local state of one node."""
         return self.automata[node].local_states[state.locals[node]]
-
-    def is_within_atomic_step(self, local: LocalState) -> bool:
-        """Return whether a local state exists only because a second search has left out `atomic=True`. An `always` need not hold there."""
-        return ATOMIC in self.model.relaxed and (bool(local.inbox) or local.program_state.has_pending)
 
     def address_of(self, number: int) -> str:
         """Return the address with this number. It belongs to a node, or is outside the model."""
