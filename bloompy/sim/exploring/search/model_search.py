@@ -30,7 +30,6 @@ from bloompy.sim.exploring.reductions.symmetry import Symmetry
 from bloompy.sim.exploring.search.breadth_first import BreadthFirstSearch, SearchStopped
 from bloompy.sim.exploring.search.canonical_forms import SortedSignatures
 from bloompy.sim.exploring.search.liveness import check_goals
-from bloompy.sim.exploring.search.mirror_check import MirrorCheck
 from bloompy.sim.exploring.search.random_walks import RandomWalker
 from bloompy.sim.exploring.search.state_packing import FIRST_COUNTER_BITS, PackingOutgrown, StatePacking
 from bloompy.sim.exploring.search.time_stops import require_time_passes
@@ -163,6 +162,8 @@ def search_model(model: Model, options: SearchOptions) -> ModelSearch:
 
 def _with_symmetry_checked(search: ModelSearch, options: SearchOptions, started_at: float) -> ModelSearch:
     """Return a complete search if its verdict also holds for the renamed states. Otherwise return a search that tells all nodes apart."""
+    from bloompy.sim.exploring.search.mirror_check import MirrorCheck  # Most models have no interchangeable nodes.
+
     check = MirrorCheck(search.breadth_first, math.inf if options.limit_s is None else started_at + options.limit_s)
     check.check_ticks()
     if check.properties_agree():

@@ -18,11 +18,14 @@ from bloompy.sim.exploring.search.move_tables import MoveTables, progress_bits_o
 from bloompy.sim.exploring.search.numpy_code_table import MISSING, CodeTable, Positions, Words, differ, masked, select, to_codes, to_words
 from bloompy.sim.exploring.search.numpy_edits import CodesGrew, NumpyEdits
 from bloompy.sim.exploring.search.numpy_growing_array import GrowingArray, GrowingWords
-from bloompy.sim.exploring.search.state_packing import WORD_BITS
+from bloompy.sim.exploring.search.state_packing import SPECIAL, WORD_BITS
 
 FREE_WHOLE_KEYS = 500
 WHOLE_KEYS_PER_LANE_KEY = 3
 """A node may have `FREE_WHOLE_KEYS` keys as a whole, and this many more for each key of its lanes."""
+
+_SURE_PROGRESS = 1 << 32
+"""An entry adds this to its number of steps if it makes progress from every state. One sum for each state then tells both."""
 
 
 class Expansion(NamedTuple):
@@ -31,7 +34,7 @@ class Expansion(NamedTuple):
     Attributes:
         successors: the state after each move, in the order of the plain loop. Moves that change nothing may be missing.
         origins: for each successor, the position of the state before it.
-        step_counts: the number of steps from each state, with a row for each state and a column for each actor.
+        step_counts: the number of steps from each state.
         final: the positions of the states after which nothing can happen, except a fault.
     """
 
@@ -120,20 +123,22 @@ class NumpyMoves:
         state_count = len(states[0])
         lookups = [self._lookup(actor, states) for actor in range(len(self._actors))]
         entries = self._entries_of(states, lookups)
-        step_counts = np.empty((state_count, len(lookups)), np.intp)
-        for actor, (lookup, own_entries) in enumerate(zip(lookups, entries, strict=True)):
+        step_counts = np.zeros(state_count, np.intp)
+        for lookup, own_entries in zip(lookups, entries, strict=True):
             counts = self._step_count.items.take(own_entries)
-            step_counts[:, actor] = counts if lookup.origins is None else np.bincount(lookup.origins, counts, state_count)
+            step_counts += counts if lookup.origins is None else np.bincount(lookup.origins, counts, state_count).astype(np.intp)
+        is_final = step_counts < _SURE_PROGRESS
+        step_counts &= _SURE_PROGRESS - 1
         move_numbers, origins = self._moves_of(lookups, entries, state_count)
         successors, is_kept = self._successors(states, move_numbers, origins)
-        is_final = self._lacks_progress(states, lookups, entries)
+        self._rule_out_progress(is_final, states, lookups, entries)
         is_impossible = None if self._edits is None else self._edits.apply(successors, move_numbers)
         if self._actors[-1].by_lanes and self._packing.space.timing is not None:
             # Only the edits tell whether a step of time is possible, and whether it changes anything.
             times = self._is_time.items.take(move_numbers).nonzero()[0]
             is_progress = differ(select(successors, times), select(states, origins.take(times)))
             if is_impossible is not None:
-                step_counts[:, -1] -= np.bincount(origins.compress(is_impossible), minlength=state_count)
+                step_counts -= np.bincount(origins.compress(is_impossible), minlength=state_count)
                 is_progress &= ~is_impossible.take(times)
             is_final[origins.take(times.compress(is_progress))] = False
             is_kept = np.ones(len(origins), np.bool_) if is_kept is None else is_kept
@@ -223,7 +228,7 @@ class NumpyMoves:
         self._actors[actor].entries.extend(np.arange(len(keys)) + self._first_move.length, len(keys))
         self._first_move.extend(self._order.length + counts.cumsum() - counts, len(keys))
         self._move_count.extend(counts, len(keys))
-        self._step_count.extend([entry.step_count for entry in entries], len(keys))
+        self._step_count.extend([entry.step_count + _SURE_PROGRESS * (entry.progress_bits & SPECIAL) for entry in entries], len(keys))
         self._progress_bits.extend([entry.progress_bits for entry in entries])
         before = [key for key, entry in zip(keys, entries, strict=True) for _ in entry.moves]
         moves = [move for entry in entries for move in entry.moves]
@@ -289,14 +294,15 @@ class NumpyMoves:
             successors.append(after)
         return successors, is_changed
 
-    def _lacks_progress(self, states: Words, lookups: Sequence[_Lookup], entries: Sequence[Positions]) -> NDArray[np.bool_]:
-        """Return for each state whether it has all progress bits of its entries."""
-        is_final = np.ones(len(states[0]), np.bool_)
+    def _rule_out_progress(
+        self, is_final: NDArray[np.bool_], states: Words, lookups: Sequence[_Lookup], entries: Sequence[Positions]
+    ) -> None:
+        """Clear `is_final` for each state that lacks a progress bit of its entries."""
         for lookup, own_entries in zip(lookups, entries, strict=True):
-            # Most states drop out at one of the first actors.
+            if not is_final.any():
+                return
             candidates = (is_final if lookup.origins is None else is_final.take(lookup.origins)).nonzero()[0]
             origins = candidates if lookup.origins is None else lookup.origins.take(candidates)
             for array, progress_bits in zip(states, self._progress_bits.words, strict=True):
                 missing_bits = progress_bits.items.take(own_entries.take(candidates)) & ~array.take(origins)
                 is_final[origins.compress(missing_bits != 0)] = False
-        return is_final

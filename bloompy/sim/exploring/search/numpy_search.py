@@ -40,7 +40,7 @@ from bloompy.sim.exploring.search.state_packing import OBSERVED, WORD_BITS, Pack
 CHUNK_STATES = 16_384
 """The most states that are expanded at once."""
 
-_CHUNK_STEPS = 200_000
+_CHUNK_STEPS = 180_000
 """A chunk has at most about this many steps, which take memory while it is expanded. A smaller one would spend more on numpy's calls."""
 
 _FIRST_CAPACITY = 1 << 18
@@ -48,6 +48,17 @@ _FIRST_CAPACITY = 1 << 18
 
 A small array would begin in the heap, and leave a hole there whenever it moves. Room that is never written costs no memory.
 """
+
+_KEPT_HEAP_BYTES = 7_900_000
+"""The allocator should keep this much free memory. Otherwise it returns the arrays of each chunk to the system, and gets them again.
+
+Half of this is less than the largest sparse table of slots, so that table is still mapped on its own, and leaves no hole in the heap.
+"""
+
+
+def _keep_free_memory() -> None:
+    """Make glibc keep `_KEPT_HEAP_BYTES`. It keeps twice the size of the largest mapped block that was freed, so we free such a block."""
+    np.empty(_KEPT_HEAP_BYTES // 2, np.uint8)
 
 
 class _StoredCodes:
@@ -130,6 +141,7 @@ class NumpySearch:
         search.codes = self._codes
         search.parents = self._parents = ParentList(search.parents)
         search.numpy_search = self
+        _keep_free_memory()
 
     def _widen(self) -> None:
         """Give all arrays as many words as the packing needs now."""
@@ -251,7 +263,7 @@ class NumpySearch:
         taken = taken.take(origins.take(taken).argsort(kind="stable"))
         taken = taken.take(first_occurrences([targets.take(taken).astype(np.uint64)]))
         new = targets.take(taken)
-        taken_count = int(expansion.step_counts.compress(takes_all, axis=0).sum()) + len(chosen)
+        taken_count = int(expansion.step_counts.compress(takes_all).sum()) + len(chosen)
         return _Discoveries(select(successors, taken), origins.take(taken), select(identities, new), places.take(new), taken_count)
 
     # -- checks
