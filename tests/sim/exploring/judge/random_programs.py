@@ -1,0 +1,214 @@
+"""Seeded random programs for the judge. Their rules are small, but together they use all that a tick can do."""
+
+from __future__ import annotations
+
+import re
+from functools import lru_cache
+from random import Random
+
+from attrs import frozen
+
+from bloompy import Bloom, exec_source
+
+HEAD = """
+from bloompy import Bloom, agg, bootstrap, channel, expired, interface, invariant, loopback, param, periodic, rule, scratch, table
+
+class {name}(Bloom):
+    peer = param("")
+    others = param(())
+    amount = param(1)
+"""
+
+COLLECTIONS = {
+    "put": 'interface.input("a")',
+    "told": 'channel("@to, a")',
+    "passed": 'channel("@to, a")',
+    "hello": 'channel("@to, who")',
+    "again": 'loopback("a")',
+    "booting": 'scratch("a")',
+    "seen": 'table("a")',
+    "later": 'table("a")',
+    "names": 'table("who")',
+    "last": 'table("-> a")',
+    "hits": 'table("-> n: int", default=0)',
+    "most": 'table("-> a: lmax")',
+    "kept": 'table("a", durable=True)',
+    "epoch": 'table("-> n: int", default=0, durable=True)',
+    "stamp": 'table("-> at")',
+    "beat": "periodic(1)",
+    "heard": 'table("a", ttl_s=1)',
+    "lease": 'table("-> a", ttl_s=2)',
+    "grant": 'table("a", ttl_s=1, durable=True)',
+    "gone": "expired(heard)",
+}
+"""A program declares only those collections that its rules name, and the first few."""
+
+SOFT_TABLES = frozenset(name for name, declaration in COLLECTIONS.items() if "ttl_s" in declaration)
+
+ALWAYS_DECLARED = ("put", "told", "seen", "last")
+
+# A theme is a list of statements that belong together. Values stay between 0 and 3, so most models are finite.
+
+GROUP_COMMIT = ["self.kept <= (p.a for p in self.put)", "self.again <~ (p.a for p in self.put)", "self.kept <= (3 for _ in self.again)"]
+
+RELAY = ["self.passed <~ ((self.peer, t.a) for t in self.told)", "self.seen <= (p.a for p in self.passed)"]
+
+COUNTING = "self.hits <+- (min(self.hits.n + 1, 3) for _ in self.told)"
+
+BOOTING = "bootstrap: self.booting <= (1,)"
+
+GREETING = [BOOTING, "self.told <~ ((name, 2) for _ in self.booting for name in self.others)"]
+
+SENDING = [
+    ["self.told <~ ((self.peer, p.a) for p in self.put)"],
+    ["self.told <~ ((self.peer, p.a) for p in self.put)"],
+    ["self.told <~ ((name, p.a) for p in self.put for name in self.others)"],
+    ["self.told <~ ((self.peer, 1) for _ in self.put)"],
+    ["self.told <~ ((self.peer, self.amount) for _ in self.put)"],
+    ["self.kept <= (p.a for p in self.put)", "self.told <~ ((name, k.a) for k in self.kept for name in self.others)"],
+    ["self.kept <+ (p.a for p in self.put)", "self.told <~ ((self.peer, p.a) for p in self.put)"],
+    [*GROUP_COMMIT, "self.told <~ ((self.peer, p.a) for p in self.put)"],
+    ["self.later <= (p.a for p in self.put)", "self.told <~ ((self.peer, x.a) for x in self.later)"],
+]
+
+STORING = [
+    ["self.seen <= (t.a for t in self.told)"],
+    ["self.seen <= (t.a for t in self.told)"],
+    ["self.most <= (t.a for t in self.told)"],
+    RELAY,
+    RELAY,
+    ["self.hello <~ ((self.peer, self.me) for _ in self.put)", "self.names <= (h.who for h in self.hello)"],
+    ["self.seen <= (self.amount for _ in self.told)"],
+]
+"""The order of the messages does not matter to these rules, so `reduce=True` skips some orders."""
+
+REACTING = [
+    ["self.last <+- (t.a for t in self.told)"],
+    ["self.seen <+ (t.a for t in self.told if not self.seen)"],
+    [COUNTING],
+    ["self.passed <~ ((self.peer, t.a) for t in self.told)", "self.last <+- (p.a for p in self.passed)"],
+    ["self.kept <= (t.a for t in self.told)"],
+    ["self.kept <+ (t.a for t in self.told)", "self.passed <~ ((self.peer, k.a) for k in self.kept)", "self.seen <= (p.a for p in self.passed)"],
+    ["self.later <+ (t.a for t in self.told)", "self.seen <+ (x.a for x in self.later)"],
+    ["self.again <~ (t.a for t in self.told)", "self.seen <= (g.a for g in self.again)"],
+]
+
+EXTRAS = [
+    *STORING,
+    *REACTING,
+    ["self.seen <- (p.a for p in self.put)"],
+    ["self.seen <= (3 for t in self.told for p in self.put if t.a != p.a)"],
+    ["self.seen <= (3 for t in self.told for u in self.told if t.a < u.a)"],
+    ["self.again <~ (p.a for p in self.put)", "self.kept <= (g.a for g in self.again)", "self.told <~ ((self.peer, 0) for _ in self.again)"],
+    ["self.again <~ (p.a for p in self.put)", "self.again <~ (g.a - 1 for g in self.again if g.a > 0)", "self.last <+- (g.a for g in self.again)"],
+    ["self.passed <~ ((self.me, t.a) for t in self.told)", "self.later <= (p.a for p in self.passed if not self.told)"],
+    ["self.passed <~ ((self.peer, s.a) for _ in self.put for s in self.seen)", "self.last <+- (p.a for p in self.passed)"],
+    ["self.last <+- (int(self.rand * 2) for _ in self.put)"],
+    ["self.last <+- (t.a for t in self.told)", "self.later <= (t.a for t in self.told if self.rand > 0.5)"],
+    ["self.again <~ (int(self.rand * 2) for _ in self.put)", "self.later <= (2 * g.a + int(self.rand * 2) for g in self.again)"],
+    ["self.later <= (2 // t.a for t in self.told)"],
+    ["self.later <= (2 // p.a for p in self.put)"],
+    ["self.later <= (2 // (t.a - s.a) for t in self.told for s in self.last)"],
+    ["self.last <= (t.a for t in self.told)"],
+    GREETING,
+    [*GREETING, COUNTING, "self.later <= (2 // self.hits.n for _ in self.put)"],
+    ["bootstrap: self.seen <= (2,)"],
+    [BOOTING, "self.epoch <+- (min(self.epoch.n + 1, 3) for _ in self.booting)", "self.told <~ ((self.peer, e.n) for e in self.epoch)"],
+    ["bootstrap: self.last <+ (int(self.rand * 2),)"],
+]
+
+TIMED = [
+    ["self.heard <+ (t.a for t in self.told)", "self.later <= (h.a for _ in self.beat for h in self.heard)"],
+    ["self.heard <= (t.a for t in self.told)", "self.later <= (h.a for _ in self.beat for h in self.heard)"],
+    ["self.heard <= (p.a for p in self.put)", "self.told <~ ((self.peer, g.a) for g in self.gone)"],
+    ["self.heard <= (t.a for t in self.told)", "self.later <= (g.a for g in self.gone)"],
+    ["self.lease <+- (t.a for t in self.told)", "self.later <= (p.a for p in self.put if not self.lease)"],
+    ["self.told <~ ((self.peer, 1) for b in self.beat if b.no == 1 and self.seen)"],
+    ["self.later <= (s.a for _ in self.beat for s in self.seen)", "self.seen <- (s.a for _ in self.beat for s in self.seen)"],
+    ["self.grant <= (p.a for p in self.put)", "self.told <~ ((self.peer, g.a) for b in self.beat for g in self.grant if b.no == 1)"],
+    ["self.heard <= (t.a for t in self.told)", "self.last <+- (g.a for g in self.gone)"],
+    ["self.kept <= (b.no for b in self.beat if b.no < 3)"],
+    ["self.later <= (3 for _ in self.beat for _t in self.told)"],
+]
+
+READING_THE_CLOCK = [
+    ["self.stamp <+- (self.now for _ in self.told)", "self.later <= (3 for _ in self.beat for s in self.stamp if self.now - s.at > 1)"],
+    ["self.later <= (t.a for t in self.told if self.now >= 1)", "self.seen <- (0 for _ in self.beat)"],
+]
+
+INVARIANTS = [
+    ["invariant: ((s.a, o.a) for s in self.seen for o in self.seen if s.a < o.a)"],
+    ["invariant: (s for s in self.seen if s.a == 3)"],
+    ["invariant: (s for s in self.later if s.a == 2)"],
+    ["invariant: (t for t in self.told for u in self.told if t.a < u.a)"],
+    ["cluster: ((s.a, o.a) for s in self.seen for o in self.seen if s.a + 1 < o.a)"],
+    ["cluster: ((s.a, o.a) for s in self.last for o in self.last if s.a < o.a)"],
+]
+
+SECTIONS = {"bootstrap": "@bootstrap", "rule": "@rule", "invariant": "@invariant", "cluster": '@invariant(scope="cluster")'}
+
+
+@frozen
+class Programs:
+    """Two classes with the same collections. Most nodes run `common`, and the last node of a cluster may run `special`."""
+
+    common: type[Bloom]
+    special: type[Bloom]
+    collections: tuple[str, ...]
+    source: str
+
+    @property
+    def tables(self) -> list[str]:
+        return [name for name in self.collections if COLLECTIONS[name].startswith("table")]
+
+    @property
+    def reads_clock(self) -> bool:
+        return "self.now" in self.source
+
+    @property
+    def depends_on_time(self) -> bool:
+        return "beat" in self.collections or not SOFT_TABLES.isdisjoint(self.collections)
+
+
+@lru_cache(maxsize=8)
+def random_programs(number: int) -> Programs:
+    """Return the programs with this number."""
+    random = Random(f"programs {number}")
+    return _compiled(*_random_statements(random))
+
+
+def _random_statements(random: Random) -> tuple[list[str], list[str]]:
+    """Return the statements of the common class, and those of the special class."""
+    if random.random() < 0.2:
+        themes = [random.choice(SENDING), random.choice(STORING), random.choice(STORING)]
+    else:
+        themes = [random.choice(SENDING), random.choice(STORING + REACTING), *random.sample(EXTRAS, random.randint(1, 2))]
+        if random.random() < 0.4:
+            themes[-1] = random.choice(TIMED + READING_THE_CLOCK)
+        if random.random() < 0.35:
+            themes.append(random.choice(INVARIANTS))
+    common = [statement for theme in themes for statement in theme]
+    if any("self.passed <~ ((self.peer" in statement for statement in common):
+        return common, ["self.last <+- (p.a for p in self.passed)", "self.seen <= (t.a for t in self.told)"]
+    return common, common
+
+
+def _compiled(common: list[str], special: list[str]) -> Programs:
+    named = {*ALWAYS_DECLARED, *re.findall(r"self\.(\w+)", " ".join([*common, *special]))}
+    collections = tuple(name for name in COLLECTIONS if name in named)
+    source = _class_source("Common", collections, common)
+    if special != common:
+        source += _class_source("Special", collections, special)
+    classes = exec_source(source, {"__name__": "random_programs"})
+    return Programs(classes["Common"], classes.get("Special", classes["Common"]), collections, source)
+
+
+def _class_source(name: str, collections: tuple[str, ...], statements: list[str]) -> str:
+    lines = [f"    {collection} = {COLLECTIONS[collection]}" for collection in collections]
+    by_section: dict[str, list[str]] = {}
+    for statement in dict.fromkeys(statements):
+        section, _, text = statement.rpartition(": ")
+        by_section.setdefault(section or "rule", []).append(text)
+    for section, texts in by_section.items():
+        lines += ["", f"    {SECTIONS[section]}", f"    def {section}s(self):", *(f"        {text}" for text in texts)]
+    return HEAD.format(name=name) + "\n".join(lines) + "\n"
