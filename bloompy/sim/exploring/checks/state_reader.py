@@ -148,7 +148,7 @@ class CachedPredicate(Generic[T]):
         space: the state space.
         function: takes a `View` of each state.
         allowed: the collections that the views may read, or None if they may read all.
-        within_atomic_step: the answer for a state that `NodeAutomaton.is_within_atomic_step` excuses, or None to ask the function there too.
+        within_atomic_step: the answer for a state that `NodeAutomaton.is_within_atomic_step` excuses, or None to ask the function.
 
     Attributes:
         reads: everything that the function has read so far.
