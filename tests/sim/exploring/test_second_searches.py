@@ -71,6 +71,26 @@ def test_a_condition_is_not_asked_within_an_atomic_step():
     assert "also searched with larger batches and atomic=False" in str(model.explore())
 
 
+class Voter(Bloom):
+    vote = interface.input("choice")
+    voted = table("choice")
+
+    @rule
+    def keep(self):
+        self.voted <= self.vote
+
+    @invariant
+    def one_vote(self):
+        (a for a in self.voted for b in self.voted if a.choice != b.choice)
+
+
+def test_inputs_that_rule_each_other_out_do_not_share_a_tick_of_a_second_search():
+    model = races.cluster(Voter, "a")
+    for choice in ("yes", "no"):
+        model.input("a", "vote", (choice,), when=lambda node: not len(node.voted))
+    model.explore().raise_if_failed()
+
+
 class Newborn(Bloom):
     """Is ready from its second tick on."""
 

@@ -83,7 +83,7 @@ def stopped_timers(space: StateSpace, state: State) -> Iterator[str]:
             continue
         for timer in used_timers(automaton):
             firings = _firings(automaton, timer)
-            if not all(automaton.is_timer_used_up(local, firing) for firing in firings):
+            if not all(automaton.limits.remaining(local.left, firing.no) == 0 for firing in firings):
                 continue
             count = sum(firing.times or 0 for firing in firings)
             # If the rules read the clock or the timer's row, a later firing may change something although the next firing does not.

@@ -3,7 +3,7 @@
 Begin with `state.py`, and then read `state_space.py`.
 
 - One node: `node_automaton.py` runs and caches its ticks. `local_state.py`, `program_states.py` and `stimuli.py` hold their parts.
-  `intakes.py` says what a tick can take, and `step_ticks.py` which ticks form a step.
+  `input_limits.py` and `intakes.py` say what a tick can take, and `step_ticks.py` which ticks form a step.
 - Messages: `message_routing.py` and `message_numbering.py` turn rows into messages. `network_models.py` keeps them in flight.
 - Time: `timing.py`, `node_timers.py`, `dense_timers.py` and `message_delays.py`.
 - Clients: `client_operations.py`.

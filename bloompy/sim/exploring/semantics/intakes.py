@@ -102,12 +102,16 @@ def first_tick_intakes(network: NetworkModel, net: Net, automaton: NodeAutomaton
         if start.error is None:
             further = further_intakes(network, net, automaton, started, batch, 0)
             for intake in [*single_intakes(network, net, automaton, started), *further]:
-                # A timer first fires after its period, and a client calls a node that runs.
-                if intake.stimuli and all(no >= 0 or type(automaton.inputs[-1 - no]) is ExternalInput for no in intake.stimuli):
+                if intake.stimuli and all(no >= 0 or _may_come_at_start(automaton, no) for no in intake.stimuli):
                     apart = [(tick.local, sorted(start.messages + tick.messages)) for tick in automaton.outcomes(started, intake.stimuli)]
                     if any((tick.local, sorted(tick.messages)) not in apart for tick in automaton.outcomes(down, intake.stimuli)):
                         intakes[intake] = None
     return list(in_all_orders(automaton, down, intakes))
+
+
+def _may_come_at_start(automaton: NodeAutomaton, no: int) -> bool:
+    """Return whether an input can come with a first tick. A timer first waits, and a client or a `when=` needs a node that runs."""
+    return type(automaton.inputs[-1 - no]) is ExternalInput and not automaton.has_condition(no)
 
 
 def without_batches(intakes: list[Intake]) -> list[Intake]:

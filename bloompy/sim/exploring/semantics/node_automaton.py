@@ -24,9 +24,10 @@ from bloompy.errors import InvariantViolation
 from bloompy.ir.nodes import Program
 from bloompy.program import machine_of
 from bloompy.runtime.batch_bisection import split_into_units
-from bloompy.sim.exploring.model import ATOMIC, REAL_TIMERS, ROW_ORDER, WHOLE_STEPS, Model
+from bloompy.sim.exploring.model import ATOMIC, BATCH, REAL_TIMERS, ROW_ORDER, WHOLE_STEPS, Model
 from bloompy.sim.exploring.semantics.client_operations import ClientProgress, ClientScript
 from bloompy.sim.exploring.semantics.dense_timers import DenseTimers
+from bloompy.sim.exploring.semantics.input_limits import InputLimits
 from bloompy.sim.exploring.semantics.local_state import Event, LocalState, TickTransition
 from bloompy.sim.exploring.semantics.message_numbering import Undeliverable
 from bloompy.sim.exploring.semantics.message_routing import AddressBook, MessageRouter, Misuse
@@ -35,7 +36,7 @@ from bloompy.sim.exploring.semantics.node_timers import NodeTime, NodeTimers
 from bloompy.sim.exploring.semantics.program_states import ProgramState, ProgramStates
 from bloompy.sim.exploring.semantics.step_ticks import MAX_TICKS_PER_STEP, SplitChoices, StepTicks, TickRun
 from bloompy.sim.exploring.semantics.stimuli import ClientOperation, ExternalInput, Stimuli, TimerFiring
-from bloompy.sim.exploring.semantics.timing import NUMBER_COLUMN, Timing, timer_columns
+from bloompy.sim.exploring.semantics.timing import Timing
 from bloompy.sim.exploring.view import NodeView, ReadTrackingRows, is_true_answer
 
 
@@ -69,6 +70,7 @@ class NodeAutomaton:
         program: the rules and collections of the node.
         instance: a machine of the program that never ticks. It provides the params, and turns stimuli into batches.
         staged: the collections that inputs and timers fill from outside.
+        limits: counts how often the inputs and timers may still happen.
         has_ordered_links: whether the network is "fifo".
         program_states: the states of the node's program, and machines in these states.
         router: turns the rows that the node sends into messages.
@@ -93,6 +95,7 @@ class NodeAutomaton:
         self.instance = machine_of(member.make())
         self.program: Program = self.instance.program
         self.staged = frozenset(stimulus.collection for stimulus in self.inputs)
+        self.limits = InputLimits(self.inputs, self.program)
         self.has_ordered_links = model.network == "fifo"
         self._keeps_row_order = self.has_ordered_links and ROW_ORDER in model.relaxed
         self.is_hasty = is_hasty and self.has_ordered_links and not self._keeps_row_order
@@ -114,6 +117,7 @@ class NodeAutomaton:
         self._messages = address_book.messages
         self._network = network
         self._is_atomic = model.atomic
+        self._has_wider_batches = BATCH in model.relaxed
         self._was_atomic = ATOMIC in model.relaxed
         # If no rule reads `self.rand`, all draws have the same result, so one draw is enough.
         self._draws = model.draws if reads(self.program, "rand") else model.draws[:1]
@@ -122,19 +126,9 @@ class NodeAutomaton:
         self._step_ticks = StepTicks(self.address, self.router, model.drops_letters, always_splits, self._draws)
         self._batches_by_stimuli: dict[Stimuli, TickBatch] = {}
 
-        # `_limited_inputs`, `_limits` and `LocalState.left` are parallel: each has one item for each input or timer with a limit.
-        self._limited_inputs = [stimulus.no for stimulus in self.inputs if stimulus.times is not None]
-        self._limits = tuple(stimulus.times for stimulus in self.inputs if stimulus.times is not None)
-        firings = [stimulus for stimulus in self.inputs if isinstance(stimulus, TimerFiring)]
-        self._timer_numbers = [timer.no for timer in firings]
-        self._counted_timers = [
-            timer for timer in firings if timer.times is not None and NUMBER_COLUMN in timer_columns(self.program, timer.collection)
-        ]
-        self._counts_seconds = bool(firings) and all(timer.times is not None for timer in firings)
-
         self.local_states: list[LocalState] = []
         self._numbers_by_key: dict[Hashable, int] = {}
-        self.unstarted = self._intern(self.program_states.down({}), (), self._limits, NodeTime(), ClientProgress(), accepts=False)
+        self.unstarted = self._intern(self.program_states.down({}), (), self.limits.at_start, NodeTime(), ClientProgress(), accepts=False)
 
     def _intern(
         self,
@@ -174,14 +168,12 @@ class NodeAutomaton:
     def crashed(self, local: LocalState) -> int:
         """Return the number of the local state after the running node crashes. Only its durable tables and its clock survive."""
         on_disk = self.program_states.down(local.program_state.durable, self._variant((), local.left))
-        time = NodeTime(local.time.clock)
-        # After the restart, the timers of `Model.timer` count from 1 again. So the state must know how often they have fired before.
-        firings = tuple([self._firing_count(local.left, timer) for timer in self._counted_timers])
-        return self._intern(on_disk, (), local.left, time._replace(firings=firings) if any(firings) else time, local.progress.given_up())
+        time = NodeTime(local.time.clock, firings=self.limits.firings_at_crash(local.left))
+        return self._intern(on_disk, (), local.left, time, local.progress.given_up())
 
     def without_inputs(self, local: LocalState, stimuli: Stimuli) -> int:
         """Return the number of the local state after the inputs among some stimuli have been dropped."""
-        left = self._remaining_after(local.left, stimuli)
+        left = self.limits.after(local.left, stimuli)
         return self._intern(local.program_state, local.inbox, left, local.time, local.progress, unheard=local.unheard)
 
     def timed_out(self, local: LocalState) -> int | None:
@@ -215,18 +207,28 @@ class NodeAutomaton:
     def enabled_inputs(self, local: LocalState) -> tuple[Stimuli, ...]:
         """Return the inputs and timers that may happen while the node is running, each as a tuple of one stimulus."""
         if local.enabled_inputs is None:
-            remaining = dict(zip(self._limited_inputs, local.left, strict=True))
-            # An input without a limit is not in `remaining`. The default of 1 keeps such an input enabled.
-            local.enabled_inputs = tuple(
-                (stimulus.no,) for stimulus in self.inputs if remaining.get(stimulus.no, 1) and self._meets_condition(stimulus, local)
-            )
+            possible = (stimulus for stimulus in self.inputs if self.limits.remaining(local.left, stimulus.no) != 0)
+            local.enabled_inputs = tuple((stimulus.no,) for stimulus in possible if self._meets_condition(stimulus, local))
         return local.enabled_inputs
 
     def inputs_beside(self, local: LocalState, taken: Stimuli) -> list[int]:
         """Return the inputs and timers that may come in the same tick as the stimuli in `taken`."""
-        remaining = dict(zip(self._limited_inputs, self._remaining_after(local.left, taken), strict=True))
-        # An input that may happen twice can do so in one tick. That matters only if it has a limit, which it then uses up.
-        return [no for (no,) in self.enabled_inputs(local) if no not in taken or (remaining.get(no) and no not in self._timer_numbers)]
+        left = self.limits.after(local.left, taken)
+        inputs = [no for no in taken if no < 0]
+        beside = []
+        for (no,) in self.enabled_inputs(local):
+            # An input that may happen twice can do so in one tick. That matters only if it has a limit, which it then uses up.
+            may_repeat = isinstance(self.inputs[-1 - no], ExternalInput) and self.limits.remaining(left, no)
+            # A `when=` may be there to rule out two inputs together, as in "only if the node has not voted". A second search respects that.
+            is_ruled_out = self._has_wider_batches and inputs and any(map(self.has_condition, (no, *inputs)))
+            if (no not in inputs or may_repeat) and not is_ruled_out:
+                beside.append(no)
+        return beside
+
+    def has_condition(self, no: int) -> bool:
+        """Return whether the input or timer with this number has a `when=`."""
+        stimulus = self.inputs[-1 - no]
+        return isinstance(stimulus, ExternalInput) and stimulus.when is not None
 
     def depends_on_order(self, outcome: TickTransition) -> bool:
         """Return whether another order of a tick's stimuli could have another result.
@@ -265,19 +267,6 @@ class NodeAutomaton:
         """Return the clock of a local state in seconds. Return None if the state has no clock, because no rule reads the time."""
         return self.timers.timing.seconds(local.time.clock) if self.timers is not None and self.timers.reads_clock else None
 
-    def _remaining_after(self, remaining: tuple[int, ...], stimuli: Stimuli) -> tuple[int, ...]:
-        """Return how often each input and timer with a limit may still happen after a tick has taken the stimuli."""
-        if not self._limited_inputs or not stimuli or min(stimuli) >= 0:
-            return remaining
-        return tuple(count - stimuli.count(no) for no, count in zip(self._limited_inputs, remaining, strict=True))
-
-    def _seconds_by_firings(self, remaining: tuple[int, ...]) -> float:
-        """Return the node's clock in a model without `until_s`: one second for each firing so far. It is 0 if a timer has no limit."""
-        if not self._counts_seconds:
-            return 0.0
-        counts = zip(self._limited_inputs, self._limits, remaining, strict=True)
-        return float(sum(limit - count for no, limit, count in counts if no in self._timer_numbers))
-
     def has_channel(self, name: str) -> bool:
         """Return whether the node has a channel of this name. A real node also rejects messages that name a table or an input."""
         return name in self.program.by_name and self.program.by_name[name].kind == "channel"
@@ -294,14 +283,10 @@ class NodeAutomaton:
         if self.timers is not None:
             events |= {name: (row,) for name, row in self.timers.due_timers(time).items()}
             return TickBatch(step, self.timers.timing.seconds(time.clock), draw, without_timers.changes, events)
-        now = self._seconds_by_firings(self._remaining_after(local.left, stimuli))
+        now = self.limits.seconds(self.limits.after(local.left, stimuli))
         for no in stimuli:
             if no < 0 and isinstance(timer := self.inputs[-1 - no], TimerFiring):
-                # The state does not count the firings of a timer without a limit, so every such firing has the number 1.
-                firing_number = 1 if timer.times is None else self._firing_count(local.left, timer) + 1
-                if local.time.firings and timer in self._counted_timers:
-                    firing_number -= local.time.firings[self._counted_timers.index(timer)]
-                events[timer.collection] = ((firing_number, now),)
+                events[timer.collection] = (self.limits.timer_row(local.left, timer, local.time.firings, now),)
         return TickBatch(step, now, draw, without_timers.changes, events)
 
     def _batch_without_timers(self, stimuli: Stimuli) -> TickBatch:
@@ -431,7 +416,7 @@ class NodeAutomaton:
         time = before.time
         if self.timers is not None:
             time = self.timers.after_ticks(time, machine, is_later_start=not before.up and (before.accepts or self._is_late))
-        left = self._remaining_after(before.left, stimuli)
+        left = self.limits.after(before.left, stimuli)
         program_state = self.program_states.state_after(machine, before.program_state, batches, inbox, self._variant(inbox, left))
         local_no = self._intern(program_state, inbox, left, time, progress, unheard=before.unheard)
         if before.unheard:
@@ -515,17 +500,6 @@ class NodeAutomaton:
                 return True
         return False
 
-    # -- timers that `Model.timer` has limited
-
-    def _firing_count(self, left: tuple[int, ...], timer: TimerFiring) -> int:
-        """Return how often a timer with a limit has fired, in all lives of the node. `left` is as in `LocalState`."""
-        assert timer.times is not None
-        return timer.times - left[self._limited_inputs.index(timer.no)]
-
-    def is_timer_used_up(self, local: LocalState, timer: TimerFiring) -> bool:
-        """Return whether a timer has fired as often as the model allows."""
-        return timer.times is not None and not local.left[self._limited_inputs.index(timer.no)]
-
     def would_react(self, local: LocalState, timer: str, count: int) -> bool:
         """Return whether the node would send or change something if a timer fired now.
 
@@ -538,7 +512,7 @@ class NodeAutomaton:
         """
         # We do not give the machine back, because this tick may lead to a state that the model does not have.
         machine = self.program_states.machine_in(local.program_state)
-        now = self._seconds_by_firings(local.left)
+        now = self.limits.seconds(local.left)
         try:
             tick = machine.run(TickBatch(machine.step + 1, now, self._draws[0], {}, {timer: ((count, now),)}))
         except Exception:  # An error in the program's rules also counts as a reaction.
