@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 
-from attrs import Factory, define, frozen
+from attrs import Factory, define, field, frozen
 
 from bloompy.base.human_readable_text import time_text
 from bloompy.pictures.mirror_payloads import MirrorPayloads
@@ -54,8 +54,9 @@ class MessageArrow:
     source: str
     target: str
     rows: Mapping[str, Sequence[Any]]
-    begin: DiagramMoment | None = None
-    end: DiagramMoment | None = None
+    # Moments and arrows link to each other. A repr that followed the links would print each path through the whole diagram.
+    begin: DiagramMoment | None = field(default=None, repr=False)
+    end: DiagramMoment | None = field(default=None, repr=False)
     fate: Fate = "under way"
     again: bool = False
     was_held: bool = False
@@ -90,7 +91,7 @@ class DiagramMoment:
     arrivals: list[MessageArrow] = Factory(list)
     sends: list[MessageArrow] = Factory(list)
     text: str = ""
-    before: DiagramMoment | None = None
+    before: DiagramMoment | None = field(default=None, repr=False)
     changes: list[str] = Factory(list)
 
     @property

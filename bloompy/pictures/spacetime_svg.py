@@ -92,7 +92,7 @@ class SpaceTimeDrawing:
             *(shape for line in at.lines for shape in self._failure_background(line)),
             *(shape for node in self.story.lanes for shape in self._lifeline(node)),
             *(shape for operation in self.story.operations for shape in self._operation(operation)),
-            *(shape for arrow in self.story.arrows for shape in self._arrow_into_gap(arrow)),
+            *(self._faint_line(arrow, start, end) for arrow, start, end in self._arrows_into_gaps()),
             *(shape for line in at.lines for shape in self._arrow(line)),
             *(self._label(box, f"{self._tone(index)} halo", self._arrow_tooltip(index)) for index, box in self.labels.items()),
             *(shape for line in at.lines for shape in self._mark(line)),
@@ -153,6 +153,8 @@ class SpaceTimeDrawing:
             for start, end in zip(points, points[1:], strict=False):
                 self._collisions.take(start, end)
             self._collisions.take_box(LabelBox("", *points[-1], -7, -7, 7, 7))
+        for _, start, end in self._arrows_into_gaps():
+            self._collisions.take(start, end)
         for line in self.at.lines:
             if line.failed:
                 top = self.at.y(line.index) - 14
@@ -237,16 +239,21 @@ class SpaceTimeDrawing:
 
     # -- messages
 
-    def _arrow_into_gap(self, arrow: MessageArrow) -> Iterator[str]:
-        """Draw a faint line for a message that is sent in a visible moment but ends in an omitted one."""
+    def _arrows_into_gaps(self) -> Iterator[tuple[MessageArrow, Point, Point]]:
+        """Yield each message that is sent in a visible moment but ends in an omitted one, with the ends of its line."""
         shown = {line.moment.index for line in self.at.lines if line.moment is not None}
-        if arrow.begin is None or arrow.end is None or arrow.begin.index not in shown or arrow.end.index in shown:
-            return
-        start = self._moment_y(arrow.begin)
-        end = self._moment_y(arrow.end)
-        if start is not None and end is not None and arrow.source != arrow.target:
-            place = {"x1": self.at.x(arrow.source), "y1": start, "x2": self.at.x(arrow.target), "y2": end}
-            yield element("line", title(self.story.told(arrow)), class_="life-line later", stroke_width=1.25, **place)
+        for arrow in self.story.arrows:
+            if arrow.begin is None or arrow.end is None or arrow.begin.index not in shown or arrow.end.index in shown:
+                continue
+            start = self._moment_y(arrow.begin)
+            end = self._moment_y(arrow.end)
+            if start is not None and end is not None and arrow.source != arrow.target:
+                yield arrow, (self.at.x(arrow.source), start), (self.at.x(arrow.target), end)
+
+    def _faint_line(self, arrow: MessageArrow, start: Point, end: Point) -> str:
+        """Draw the line of a message that ends in a gap."""
+        place = {"x1": start[0], "y1": start[1], "x2": end[0], "y2": end[1]}
+        return element("line", title(self.story.told(arrow)), class_="life-line later", stroke_width=1.25, **place)
 
     def _arrow(self, line: DiagramLine) -> Iterator[str]:
         """Draw the arrow of a line.

@@ -60,12 +60,16 @@ def test_every_frame_is_an_arrow_and_ends_as_the_trace_says(seeds: Seeds) -> Non
         assert all(moment.before is None or moment.before.index < moment.index for moment in found.moments)
 
 
-@pytest.mark.campaign(size=3)
+@pytest.mark.campaign(size=3, regressions=[104589446])
 def test_labels_of_simulated_runs_do_not_cover_each_other(seeds: Seeds) -> None:
     for seed in seeds:
         found = story(run(seed))
         for limit in (10, 1_000):
             assert faults(draw(found, lines_of(found, choose(found, limit)))) == []
+
+
+def test_the_repr_of_a_moment_does_not_grow_with_the_diagram() -> None:
+    assert max(len(repr(moment)) for moment in story(run(0)).moments) < 5_000
 
 
 def test_an_arrow_ends_nearer_to_its_own_tick_than_to_the_one_before() -> None:
