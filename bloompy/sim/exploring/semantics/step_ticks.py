@@ -15,6 +15,7 @@ from attrs import evolve, frozen
 from bloompy.engine.machine import Machine
 from bloompy.engine.tick_types import Expiry, PlainRow, Tick, TickBatch
 from bloompy.errors import InvariantViolation
+from bloompy.recording.values import canonical_text
 from bloompy.runtime.batch_bisection import BatchPart, InputUnit, batch_of, split_into_units
 from bloompy.sim.exploring.semantics.local_state import Event
 from bloompy.sim.exploring.semantics.message_routing import MessageRouter, Misuse
@@ -189,19 +190,27 @@ def _ordered_units(machine: Machine, batch: TickBatch, choices: SplitChoices, ar
     A state does not say when the node's own messages came, but those in `arrived` are in their order already.
     """
 
-    def from_others(units: Sequence[InputUnit]) -> list[InputUnit]:
-        return [unit for unit in units if (unit.collection, unit.row) in arrived]
-
     others: list[InputUnit] = []
-    messages: list[InputUnit] = []
+    own_messages: list[InputUnit] = []
+    foreign_messages: list[InputUnit] = []
     for unit in split_into_units(batch):
-        is_message = machine.program.by_name[unit.collection].kind in ("channel", "loopback")
-        (messages if is_message else others).append(unit)
-    ordered: list[InputUnit] = []
-    for units in (others, messages):
-        orders: list[Sequence[InputUnit]] = list(permutations(units)) if len(units) <= _MAX_PERMUTED_UNITS else [units, units[::-1]]
-        ordered += choices.choose([order for order in orders if from_others(order) == from_others(units)])
-    return ordered
+        if (unit.collection, unit.row) in arrived:
+            foreign_messages.append(unit)
+        elif machine.program.by_name[unit.collection].kind in ("channel", "loopback"):
+            own_messages.append(unit)
+        else:
+            others.append(unit)
+    return [*choices.choose(_orders(others, [])), *choices.choose(_orders(own_messages, foreign_messages))]
+
+
+def _orders(free: Sequence[InputUnit], ordered: Sequence[InputUnit]) -> list[Sequence[InputUnit]]:
+    """Return the orders of some units in which those of `ordered` keep their order."""
+    # A choice is a position in this list, and the step runs again on another machine for the next choice. So the list must not depend on
+    # the order in which a machine happens to hold its rows.
+    free = sorted(free, key=lambda unit: (unit.collection, canonical_text(unit.row)))
+    if len(free) + len(ordered) > _MAX_PERMUTED_UNITS:
+        return [[*free, *ordered], [*ordered, *reversed(free)]]
+    return [order for order in permutations([*free, *ordered]) if [unit for unit in order if unit in ordered] == list(ordered)]
 
 
 def _by_collection(events: Sequence[Event]) -> dict[str, tuple[PlainRow, ...]]:
