@@ -364,6 +364,27 @@ def test_a_deadline_is_exact(graph_kind, until_s, skew_s):
         assert (first_failure(model) is not None) == is_late
 
 
+@pytest.mark.parametrize("until_s", [4, math.inf])
+@pytest.mark.parametrize("skew_s", [1, 2])
+def test_numpy_knows_which_edges_advance_the_slowest_clock(monkeypatch, until_s, skew_s):
+    """A mistake here rarely changes a verdict, because the other clocks advance about as often. So this compares each edge."""
+    graph_class = pytest.importorskip("bloompy.sim.exploring.search.numpy_state_graph").NumpyStateGraph
+    graphs = []
+    monkeypatch.setattr(liveness, "NUMPY_FROM_STATES", 0)
+    monkeypatch.setattr(liveness, "NUMPY_FROM_WIDTH", 0)
+    monkeypatch.setattr(graph_class, "may_wait_longer", lambda graph, *_: graphs.append(graph))
+    model = machines(Model("bag", atomic=True, until_s=until_s, skew_s=skew_s), a=[(0, "beat", 1), (1, "beat", 2)], b=[], c=[])
+    model.eventually("second beat", lambda view: mode(view, "a") == 2, within_s=2)
+    first_failure(model)
+    (graph,) = graphs
+    codes = graph.codes_of(range(len(graph.search.codes)))
+    sources = [code for code, count in zip(codes, graph._edges.counts, strict=True) for _ in range(count)]
+    edges = zip(sources, graph._edges.targets, graph._moves_slowest_clock(), strict=True)
+    # The graph has the edges of only those states in which the goal waits.
+    expected = {(code, target) for code in sources for action, target in graph.search.tables.successors(code) if action.moves_slowest}
+    assert {(source, codes[target]) for source, target, advances in edges if advances} == expected != set()
+
+
 def test_a_deadline_passes_although_time_changes_no_state(graph_kind):
     model = machines(Model("bag", atomic=True, until_s=math.inf), a=[])
     model.crash("a", restart=False)
