@@ -58,6 +58,7 @@ class Problem:
         size: the argument of the model, such as the number of resource managers or ballots. The models of Raft have none.
         states: how many states a complete search must count, if that is known.
         spin: how Spin searches the model.
+        reduce: whether bloompy searches with `reduce=True`.
         reduced: the same problem with a reduction that only bloompy has, or None.
     """
 
@@ -66,6 +67,7 @@ class Problem:
     size: int | None = None
     states: int | None = None
     spin: SpinSettings = SpinSettings()
+    reduce: bool = False
     reduced: Problem | None = None
 
     @property
@@ -151,6 +153,8 @@ def run_bloompy(problem: Problem, *, numpy: bool, sources: Path = ROOT, **option
         numpy: whether the search may import numpy.
         sources: the directory that holds the package `bloompy`. The models always come from this checkout.
     """
+    if problem.reduce:
+        options["reduce"] = True
     request = {"model": problem.model, "size": problem.size, "numpy": numpy, "options": options}
     # -P keeps the working directory out of the path, so PYTHONPATH alone decides which bloompy runs.
     command = [sys.executable, "-P", "-m", "benchmarks.explore_once", json.dumps(request)]

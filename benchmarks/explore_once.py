@@ -21,6 +21,8 @@ SIZED_MODELS = {
     "cache_coherence": ("cache_coherence", "cache_coherence", {"interchangeable": False}),
     "interchangeable_caches": ("cache_coherence", "cache_coherence", {"interchangeable": True}),
     "replicated_register": ("replicated_register", "register", {}),
+    "go_back_n": ("go_back_n", "go_back_n", {}),
+    "reliable_broadcast": ("reliable_broadcast", "reliable_broadcast", {}),
 }
 """For each model that has a size: its module, the function that builds it, and the further arguments of that function."""
 

@@ -68,6 +68,9 @@ DETECTOR = Problem("timed failure detector", "failure_detector", spin=SpinSettin
 CACHES = Problem("cache coherence", "cache_coherence", spin=SpinSettings(depth=100_000))
 EQUAL_CACHES = Problem("cache coherence with interchangeable caches", "interchangeable_caches")
 REGISTER = Problem("linearizable register", "replicated_register")
+GO_BACK_N = Problem("timed Go-Back-N", "go_back_n")
+BROADCAST = Problem("reliable broadcast", "reliable_broadcast")
+REDUCED_BROADCAST = Problem("reliable broadcast with reduce=True", "reliable_broadcast", reduce=True)
 
 
 def sized(problem: Problem, size: int, states: int, reduced: Problem | None = None) -> Problem:
@@ -82,6 +85,8 @@ SMALL_FEATURES = [
     sized(DETECTOR, 2, 154),
     sized(CACHES, 3, 1_956, reduced=sized(EQUAL_CACHES, 3, 378)),
     sized(REGISTER, 3, 440),
+    sized(GO_BACK_N, 1, 317),
+    sized(BROADCAST, 3, 231, reduced=sized(REDUCED_BROADCAST, 3, 231)),
 ]
 FEATURES = [
     sized(MUTEX, 6, 869_742),
@@ -90,6 +95,8 @@ FEATURES = [
     sized(DETECTOR, 4, 4_586_218),
     sized(CACHES, 6, 2_539_350, reduced=sized(EQUAL_CACHES, 6, 9_184)),
     sized(REGISTER, 7, 1_176_453),
+    sized(GO_BACK_N, 6, 275_643),
+    sized(BROADCAST, 6, 1_075_359, reduced=sized(REDUCED_BROADCAST, 6, 1_075_359)),
 ]
 
 Checker = Callable[[Problem], Search]

@@ -17,7 +17,9 @@ from benchmarks.measure import WrongResult
 from bloompy.sim.exploring import Model
 from tests.sim.exploring.models.cache_coherence import Impatient, cache_coherence
 from tests.sim.exploring.models.failure_detector import failure_detector
+from tests.sim.exploring.models.go_back_n import AcksGaps, go_back_n
 from tests.sim.exploring.models.lamport_mutex import IgnoresTies, mutex, mutex_with_crash
+from tests.sim.exploring.models.reliable_broadcast import BestEffort, reliable_broadcast
 from tests.sim.exploring.models.replicated_register import Stale, register
 from tests.sim.exploring.models.token_ring import SkipsFirst, token_ring
 
@@ -73,7 +75,7 @@ def test_the_measuring_process_stays_small() -> None:
 @pytest.mark.filterwarnings("error")
 @pytest.mark.parametrize("problem", [*SMALL_FEATURES.values(), *REDUCED], ids=lambda problem: problem.title)
 def test_a_small_model_passes_with_its_count_of_states(problem: Problem) -> None:
-    exploration = build_model(problem.model, problem.size).explore()
+    exploration = build_model(problem.model, problem.size).explore(reduce=problem.reduce)
     exploration.raise_if_failed()
     assert exploration.states == problem.states
 
@@ -88,6 +90,8 @@ def test_a_small_model_passes_with_its_count_of_states(problem: Problem) -> None
         (lambda: cache_coherence(2, Impatient), "coherent"),
         (lambda: cache_coherence(2, Impatient, interchangeable=False), "coherent"),
         (lambda: register(3, Stale), "linearizable"),
+        (lambda: go_back_n(2, AcksGaps), "confirmed packets have arrived"),
+        (lambda: reliable_broadcast(3, BestEffort), "all or none"),
     ],
 )
 def test_bloompy_finds_a_mistake_in_its_model(build: Callable[[], Model], broken: str) -> None:
@@ -141,6 +145,8 @@ def write_mutant(file_name: str, right: str, wrong: str, directory: Path) -> Non
         (SMALL_FEATURES["failure_detector"], "left0 = left1;", "left0 = left2;"),
         (SMALL_FEATURES["cache_coherence"], "wants_write || holder_writes", "wants_write"),
         (SMALL_FEATURES["replicated_register"], ":: DIRTY ->", ":: false ->"),
+        (model_checkers.sized(model_checkers.GO_BACK_N, 2, 10_000), "append(young_acks, received)", "append(young_acks, taken + 1)"),
+        (SMALL_FEATURES["reliable_broadcast"], "see(node, RELAYED(node))", "see(node, 0)"),
     ],
 )
 def test_spin_finds_a_mistake_in_its_model(problem: Problem, right: str, wrong: str, tmp_path: Path) -> None:
