@@ -103,8 +103,10 @@ def first_tick_intakes(network: NetworkModel, net: Net, automaton: NodeAutomaton
             further = further_intakes(network, net, automaton, started, batch, 0)
             for intake in [*single_intakes(network, net, automaton, started), *further]:
                 if intake.stimuli and all(no >= 0 or _may_come_at_start(automaton, no) for no in intake.stimuli):
-                    apart = [(tick.local, sorted(start.messages + tick.messages)) for tick in automaton.outcomes(started, intake.stimuli)]
-                    if any((tick.local, sorted(tick.messages)) not in apart for tick in automaton.outcomes(down, intake.stimuli)):
+                    # The network's encoding keeps the order of the messages just where that order matters.
+                    second_ticks = automaton.outcomes(started, intake.stimuli)
+                    apart = [(tick.local, network.encode(automaton.number, start.messages + tick.messages)) for tick in second_ticks]
+                    if any((tick.local, tick.sent) not in apart for tick in automaton.outcomes(down, intake.stimuli)):
                         intakes[intake] = None
     return list(in_all_orders(automaton, down, intakes))
 
