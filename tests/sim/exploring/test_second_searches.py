@@ -8,7 +8,7 @@ import re
 
 import pytest
 
-from bloompy import Bloom, bootstrap, interface, invariant, periodic, rule, table
+from bloompy import Bloom, agg, bootstrap, channel, interface, invariant, periodic, rule, scratch, table
 from bloompy.errors import DoubtfulTest, UsageError
 from bloompy.sim.exploring import Model
 from bloompy.sim.exploring.assumptions import relaxed
@@ -169,3 +169,44 @@ def test_only_the_timers_of_a_node_that_starts_later_fire_between_two_steps(is_l
     example = relaxed(model, ["whole steps"]).explore().example("twice")
     assert ("timer beat is due at a" in str(example)) == is_late
     assert [event.batch.events["beat"] for event in example.trace().events if event.tick and event.batch.events] == [((1, 1.0),), ((2, 2.0),)]
+
+
+class TwoBeats(Phases):
+    @invariant
+    def few(self):
+        (b for b in self.beats if b.no > 2)
+
+
+def test_a_pass_names_the_limit_of_a_timer_and_a_thorough_search_goes_beyond_it():
+    model = races.cluster(TwoBeats, "a")
+    model.timer("a", "beat", times=2)
+    result = model.explore()
+    assert result.ok
+    assert result.assumptions.endswith("no passing of time, with at most 2 firings of beat at a node.")
+    assert "few" in model.explore(thorough=True).counterexample.what
+
+
+class Greeter(Bloom):
+    """In one tick, it sends the row of an input before that of its start."""
+
+    put = interface.input("word")
+    started = scratch("word")
+    tell = channel("@to, word")
+    first = table("-> word")
+
+    @bootstrap
+    def start(self):
+        self.started <= [("start",)]
+
+    @rule
+    def greet(self):
+        self.tell <~ (("b", p.word) for p in self.put)
+        self.tell <~ (("b", s.word) for s in self.started if self.me == "a")
+        self.first <+ (agg.min(t.word) for t in self.tell if not self.first)
+
+
+def test_a_first_tick_with_an_input_may_differ_only_in_the_order_of_its_messages():
+    model = races.cluster(Greeter, "ab", ("a", "put", ("word",)), network="fifo", atomic=True, allow="no properties")
+    for searched, first_words in ((model, {"start"}), (relaxed(model, ["batch"]), {"start", "word"})):
+        views = searched.explore().views()
+        assert {row.word for view in views for row in view["b"].first} == first_words

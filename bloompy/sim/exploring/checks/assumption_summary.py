@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from bloompy.base.human_readable_text import counted
+from bloompy.sim.exploring.checks.unmodeled_features import limited_timers
 from bloompy.sim.exploring.semantics.state_space import StateSpace
 
 
@@ -40,7 +41,8 @@ def _time(space: StateSpace) -> str:
     """Return a phrase that says how time passes."""
     timing = space.timing
     if timing is None:
-        return "no passing of time"
+        firings = [f"{counted(times, 'firing')} of {timer}" for timer, times in limited_timers(space).items()]
+        return f"no passing of time, with at most {' and '.join(firings)} at a node" if firings else "no passing of time"
     end = "without end" if timing.until is None else f"until {timing.seconds(timing.until):g} s"
     if timing.skew is None:
         clocks = "clocks any time apart"

@@ -75,6 +75,16 @@ def _unmodeled_time(automata: Sequence[NodeAutomaton]) -> Iterator[UnmodeledFeat
         yield UnmodeledFeature("no clock", f"clocks that do not show the time: {', '.join(clocks)}", _LET_TIME_PASS)
 
 
+def limited_timers(space: StateSpace) -> dict[str, int]:
+    """Return the timers of `Model.timer` that may fire only so often, by name, each with its highest limit at any node."""
+    limits: dict[str, int] = {}
+    for automaton in space.automata:
+        for stimulus in automaton.inputs:
+            if isinstance(stimulus, TimerFiring) and stimulus.times is not None:
+                limits[stimulus.collection] = max(stimulus.times, limits.get(stimulus.collection, 0))
+    return limits
+
+
 def stopped_timers(space: StateSpace, state: State) -> Iterator[str]:
     """Yield a note for each timer that cannot fire in a state, although a firing could change something."""
     for automaton in space.automata:

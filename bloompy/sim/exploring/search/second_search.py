@@ -19,7 +19,7 @@ from attrs import define, evolve, field, frozen
 from bloompy.base.human_readable_text import counted
 from bloompy.errors import UsageError
 from bloompy.sim.exploring.assumptions import ASSUMPTIONS, relaxed, with_only_limits
-from bloompy.sim.exploring.checks.unmodeled_features import TIME_FEATURES, unmodeled_features
+from bloompy.sim.exploring.checks.unmodeled_features import TIME_FEATURES, limited_timers, unmodeled_features
 from bloompy.sim.exploring.model import ATOMIC, BATCH, NO_GROUP_COMMIT, REAL_TIMERS, ROW_ORDER, WHOLE_STEPS, Model
 from bloompy.sim.exploring.search.model_search import ModelSearch, SearchOptions, search_model
 from bloompy.sim.exploring.semantics.state import Failure
@@ -129,7 +129,7 @@ def run_second_searches(first: ModelSearch, options: SearchOptions) -> SecondSea
         first: a complete search that has passed.
         options: the options of that search. Its `limit_s` is the time that remains.
     """
-    singles, together = _assumptions_that_matter(first.space)
+    singles, together = _assumptions_that_matter(first.space, options.thorough)
     runner = _Runner(first, options)
     attempts = [runner.attempt((REAL_TIMERS,))] if REAL_TIMERS in singles else []
     singles = [name for name in singles if name != REAL_TIMERS]
@@ -213,7 +213,7 @@ class _Runner:
         return evolve(options, max_states=None, walks=walks, max_work=max_work, walk_work=self._walk_work)
 
 
-def _assumptions_that_matter(space: StateSpace) -> tuple[list[str], tuple[str, ...]]:
+def _assumptions_that_matter(space: StateSpace, is_thorough: bool) -> tuple[list[str], tuple[str, ...]]:
     """Return the assumptions that hold back some step in the states of the first search.
 
     Also return them together with those that may do so in the states that a second search finds.
@@ -223,6 +223,8 @@ def _assumptions_that_matter(space: StateSpace) -> tuple[list[str], tuple[str, .
         return [], ()
     automata = space.automata
     has_real_timers = any(feature.name in TIME_FEATURES and feature.name not in model.allow for feature in unmodeled_features(space))
+    # The author has chosen the `times` of a timer, like those of an input. Only a thorough search goes beyond them.
+    has_real_timers |= is_thorough and REAL_TIMERS not in model.allow and bool(limited_timers(space))
     matters = {
         REAL_TIMERS: has_real_timers,
         BATCH: bool(space.messages) or any(automaton.inputs for automaton in automata),
