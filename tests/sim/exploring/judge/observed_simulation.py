@@ -107,17 +107,17 @@ class ObservedSimulation(Simulation):
         waiting.arrived += 1
         waiting.taken[message] += not is_duplicate
 
-    def note_loss(self, message: Message) -> None:
-        """Note that a message is lost, in the network or because its receiver is down."""
-        address = message[1][0]
+    def note_loss(self, *messages: Message) -> None:
+        """Note that some messages to one node are lost, in the network or because that node is down."""
+        address = messages[0][1][0]
         waiting = self.waiting[address]
         if waiting.arrived or self.is_splitting(address):
-            # Earlier messages still wait in the mailbox. A "fifo" link cannot lose this one before they are taken.
-            waiting.taken[message] += 1
-            waiting.lost += 1
+            # Earlier messages still wait in the mailbox. A "fifo" link cannot lose these before they are taken.
+            waiting.taken.update(messages)
+            waiting.lost += len(messages)
         else:
             latest = self._latest[address]
-            self._record(Move(address, self.clocks(), latest.up, latest.tables, Counter([message]), is_busy=latest.is_busy))
+            self._record(Move(address, self.clocks(), latest.up, latest.tables, Counter(messages), steps=len(messages), is_busy=latest.is_busy))
 
     def advance(self) -> None:
         """Run the next event."""

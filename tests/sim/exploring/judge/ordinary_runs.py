@@ -112,8 +112,7 @@ class _OrdinarySimulation(ObservedSimulation):
         messages = self.messages_of(frame)
         has_ticked = self.hosts[frame.destination].tick_count > 0
         if not self.is_up(frame.destination) or (has_ticked and self._strikes("loss", len(messages))):
-            for message in messages:
-                self.note_loss(message)
+            self.note_loss(*messages)
             return
         is_duplicated = self._strikes("duplication", len(messages))
         for message in messages:

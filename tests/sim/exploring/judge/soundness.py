@@ -9,13 +9,13 @@ from __future__ import annotations
 import copy
 import warnings
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from random import Random
 from typing import NamedTuple
 
 from attrs import evolve
 
-from bloompy.errors import DoubtfulTest
+from bloompy.errors import DoubtfulTest, UsageError
 from bloompy.sim import EvaluatorPool
 from bloompy.sim.exploring import Exploration
 from bloompy.sim.exploring.assumptions import relaxed
@@ -24,7 +24,7 @@ from bloompy.sim.exploring.semantics.state_space import StateSpace
 from tests.sim.exploring.judge.following import Follower, Snapshot, snapshots_of
 from tests.sim.exploring.judge.moves import SimulatedRun, Tables, atomic_moves, kept_prefix
 from tests.sim.exploring.judge.ordinary_runs import ordinary_run
-from tests.sim.exploring.judge.scenarios import Requirement, Scenario
+from tests.sim.exploring.judge.scenarios import Requirement, Scenario, random_scenario
 from tests.sim.exploring.judge.steered_runs import steered_run
 
 STEERED_RUNS = 5
@@ -45,6 +45,16 @@ class Disagreement(AssertionError):
 
     def __init__(self, scenario: Scenario, headline: str, *details: object) -> None:
         super().__init__("\n".join([f"seed {scenario.seed}: {headline}", *map(str, details), str(scenario)]))
+
+
+def judge_seed(judge: Callable[[Scenario, Counter[str]], None], seed: int, counts: Counter[str]) -> None:
+    """Let a judge compare the scenario of a seed. The search may refuse a program that never finishes its pending work."""
+    try:
+        judge(random_scenario(seed), counts)
+    except UsageError as error:
+        if "has pending changes" not in error.message and "Time cannot pass" not in error.message:
+            raise
+        counts["models that are refused"] += 1
 
 
 def search_once(model, **options) -> Exploration:

@@ -21,6 +21,9 @@ from tests.sim.exploring.judge.scenarios import Scenario
 MAX_CHOICES = 60
 """A random run ends after this many decisions."""
 
+MAX_ATOMIC_TURNS = 30
+"""A few random programs never finish their pending work."""
+
 MIXED_FRAME = "a frame of several ticks and channels that arrives row by row"
 """No model claims to have this on a "fifo" link, so the judge cuts a run there."""
 
@@ -208,9 +211,10 @@ class _RandomSteering:
 
     def _tick(self, address: str) -> None:
         sim = self.sim
-        sim.take_turn(address)
-        while self.scenario.atomic and not sim.has_failed and sim.has_work(address):
+        for _ in range(MAX_ATOMIC_TURNS if self.scenario.atomic else 1):
             sim.take_turn(address)
+            if sim.has_failed or not sim.has_work(address):
+                break
 
     def _spend(self, kind: str, fault: Callable[[], None]) -> None:
         self.faults_left[kind] -= 1

@@ -15,8 +15,7 @@ import pytest
 
 from tests.sim.exploring.judge.counterexamples import judge_counterexample
 from tests.sim.exploring.judge.fair_cycles import judge_liveness
-from tests.sim.exploring.judge.scenarios import random_scenario
-from tests.sim.exploring.judge.soundness import judge_soundness
+from tests.sim.exploring.judge.soundness import judge_seed, judge_soundness
 from tests.sim.exploring.judge.variants import judge_variants, summaries_of
 
 ROOT = Path(__file__).parents[4]
@@ -26,7 +25,7 @@ def judged(judge, seeds) -> Counter[str]:
     """Let a judge compare the scenario of each seed, and return its counts."""
     counts = Counter()
     for seed in seeds:
-        judge(random_scenario(seed), counts)
+        judge_seed(judge, seed, counts)
     print(*(f"\n{count:9,} {name}" for name, count in sorted(counts.items())))
     return counts
 
@@ -37,11 +36,12 @@ def test_a_few_scenarios():
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=100)
+@pytest.mark.campaign(size=100, regressions=[2018, 100740, 100777])
 def test_the_search_has_all_that_simulations_reach(seeds):
     counts = judged(judge_soundness, seeds)
     if seeds.are_fixed:
         models = counts["models"]
+        assert counts["models that are refused"] < models / 50
         assert counts["models that pass"] > models / 2
         assert counts["models that fail"] > models / 10
         assert counts["models that are too large"] < models / 4

@@ -7,8 +7,7 @@ from collections import Counter
 import pytest
 
 from tests.sim.exploring.judge.planted_mistakes import FORMER_MISTAKES, FURTHER_MISTAKES, Mistake
-from tests.sim.exploring.judge.scenarios import random_scenario
-from tests.sim.exploring.judge.soundness import Disagreement
+from tests.sim.exploring.judge.soundness import Disagreement, judge_seed
 
 MISTAKES = FORMER_MISTAKES | FURTHER_MISTAKES
 
@@ -21,7 +20,7 @@ def finding_seed(mistake: Mistake) -> int | None:
     with mistake.plant:
         for seed in range(mistake.seed, mistake.seed + MAX_SEEDS):
             try:
-                mistake.judge(random_scenario(seed), Counter())
+                judge_seed(mistake.judge, seed, Counter())
             except Disagreement:
                 return seed
     return None
@@ -35,4 +34,4 @@ def test_a_planted_mistake_is_found(name):
     assert seed is not None
     print(f"{name}: seed {seed}")
     # Without the mistake, the judge must have no complaint about this scenario.
-    mistake.judge(random_scenario(seed), Counter())
+    judge_seed(mistake.judge, seed, Counter())
