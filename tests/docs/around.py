@@ -224,6 +224,19 @@ asyncio.run(main())
 """,
     "bloompy.stores.embedded.EmbeddedStore": f"{_SHOP}\n    item = table('name', durable=True)\nfrom bloompy.stores import EmbeddedStore\nprogram = Shop()\nSAMPLE\n",
     "bloompy.sim.exploring.model.Model": f"{_COMMIT}\nSAMPLE\n",
+    "bloompy.sim.exploring.model.Model.eventually_always": """
+from bloompy import Bloom, bootstrap, table
+from bloompy.sim.exploring import Model
+class Alone(Bloom):
+    leader = table("name")
+    @bootstrap
+    def lead(self):
+        self.leader <+ [(self.me,)]
+model = Model()
+model.add(Alone, "a")
+SAMPLE
+assert model.explore().ok
+""",
     "bloompy.testing.decorators.exhaustive": f"{_COMMIT}\nSAMPLE\n",
     "bloompy.testing.decorators": "from bloompy.sim import Faults\nfrom bloompy.testing import random_faults\nSAMPLE\n",
     "bloompy.sim.simulation.Simulation": """
