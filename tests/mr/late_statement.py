@@ -51,6 +51,7 @@ def late_choices(
                 category = {key: a for key, a in running.items() if key[0] == jobid and a.kind == kind}
                 finish = {(e.jobid, e.taskid, e.n): e.finish for e in jt.ended}
                 took = [max(finish[key] - a.start, 1e-6) for key, a in succeeded.items() if key[0] == jobid and a.kind == kind]
+                took = [float(f"{seconds:.2g}") for seconds in took]  # The JobTracker keeps two digits of each duration.
                 outrun = {
                     a.tracker for key, a in attempts.items()
                     if key[0] == jobid and key[:2] in done and ended.get(key) == "KILLED" and not a.speculative and count_finished

@@ -76,11 +76,18 @@ OUT_OF_ATTEMPTS = (
 )  # fmt: skip
 """A task fails for the last time in the tick in which a tracker asks. That task does not wait for a slot."""
 
+ROUNDED_DURATION = (
+    2, [(6, 2, 0)], [0.0, 0.03, 0.0, 0.01],
+    [*[(seconds, set(), set(), 0, False) for seconds in (0, 0, 0, 0, 0, 61, 0, 0, 25, 25, 61, 7, 25, 25)], (0.0, {1}, set(), 0, False)],
+)  # fmt: skip
+"""A task takes 168 s, which counts as 170 s. So another task that has run for 168 s is not late yet."""
+
 
 @pytest.mark.parametrize("kind", [pytest.param("late", marks=pytest.mark.slow), "default"])
 @settings(max_examples=6)
 @example(stream=LOST_BEFORE_IT_BEGAN)
 @example(stream=OUT_OF_ATTEMPTS)
+@example(stream=ROUNDED_DURATION)
 @given(stream=streams())
 def test_rules_and_statement_choose_the_same_in_every_tick(kind: str, stream: Any) -> None:
     play(kind, stream)
