@@ -141,7 +141,7 @@ def restored_and_disturbed(seed: int, is_fenced: bool) -> list[dict[object, obje
     old = SimulatedGroup(sim=sim, members="abcde")
     connections = Connections(sim, is_fenced)
     old.put("ann", "before", 0)
-    sim.run(for_s=1)
+    sim.run(for_s=2)  # A member that has missed the vote keeps the entry only in delayed tables, which take a second to reach its disk.
     new, rest = old.replicas[:2], old.replicas[2:]
     for node in new:
         node.crash()
@@ -172,7 +172,7 @@ def restored_and_disturbed(seed: int, is_fenced: bool) -> list[dict[object, obje
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=4)
+@pytest.mark.campaign(size=4, regressions=[345578353])
 @pytest.mark.usefixtures("two_groups")
 def test_old_members_and_late_messages_do_not_reach_a_group_at_their_addresses(seeds: Seeds) -> None:
     for seed in seeds:
