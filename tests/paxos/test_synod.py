@@ -161,9 +161,9 @@ ORDERS = {
     "all messages lost and repeated at will": (agents, 38_933),
     "one message lost": (lambda: agents("bag", alike=False, loss=1), 126_346),
     "acceptors told apart": (lambda: agents(alike=False), 223_993),
-    "a crash of each proposer": (lambda: agents(crash=tuple(PROPOSERS)), 242_192),
     "a crash of each acceptor": (lambda: agents(crash=MEMBERS), 391_347),
     "one message lost and one repeated": (lambda: agents("bag", loss=1, duplication=1), 410_555),
+    "a crash of each proposer": (lambda: agents(crash=tuple(PROPOSERS)), 476_889),
     "changes that wait for the next tick": (lambda: agents(alike=False, atomic=False), 863_166),
     "three nodes that are all in one": (nodes, 1_235_197),
 }
