@@ -86,7 +86,7 @@ def two_candidates(program: type[MultiPaxos], **options: Any) -> Model:
     return model
 
 
-def failover(program: type[MultiPaxos], within_s: float = 6, until_s: float = 14) -> Model:
+def failover(program: type[MultiPaxos], within_s: float = 7, until_s: float = 14) -> Model:
     """`a` may crash for good: before its election, during it, or as the leader. No connection closes, so only timeouts help."""
     model = group(program, STAGGERED_S, until_s=until_s)
     model.crash("a", restart=False)
@@ -118,7 +118,8 @@ MODELS: dict[str, MakeModel] = {
 
 TOO_SHORT: list[tuple[MakeModel, str]] = [
     (partial(first_election, loss=1), "all follow one leader"),
-    (partial(failover, within_s=5), "a is replaced"),  # This is less than the timeout of b.
+    # If `a` crashes when it has asked only `c` for a promise, `c` refuses the first try of `b`.
+    (partial(failover, within_s=6), "a is replaced"),
 ]
 """Models whose deadline is too short, each with the property that it breaks."""
 
