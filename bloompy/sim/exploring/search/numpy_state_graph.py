@@ -239,12 +239,12 @@ def _numbered(words: Words) -> tuple[Vertices, Positions]:
     firsts = [np.zeros(0, np.intp)]
     for begin in range(0, len(numbers), _NUMBERING_BATCH):
         batch = [array[begin : begin + _NUMBERING_BATCH] for array in words]
-        found = table.find(batch)
-        new = table.first_missing(batch, found)
+        positions = table.find(batch)
+        new = table.first_missing(batch, positions)
         if len(new):
             table.add(select(batch, new))
             firsts.append(new + begin)
-            missing = np.flatnonzero(found == MISSING)
-            found[missing] = table.find(select(batch, missing))
-        numbers[begin : begin + _NUMBERING_BATCH] = found - 1
+            missing = np.flatnonzero(positions == MISSING)
+            positions[missing] = table.find(select(batch, missing))
+        numbers[begin : begin + _NUMBERING_BATCH] = positions - 1
     return numbers, np.concatenate(firsts)
