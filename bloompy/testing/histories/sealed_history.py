@@ -90,7 +90,7 @@ def sealed_questions(check: Callable[[History], Any]) -> list[Question] | None:
     reference = weakref.ref(history)
     try:
         answer = check(history)
-    except Exception:
+    except Exception:  # The caller then runs the check on each real history, where an error of the check shows.
         return None
     del history
     has_passed = answer is True or isinstance(answer, _SealedVerdict)

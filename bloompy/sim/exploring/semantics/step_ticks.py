@@ -174,6 +174,7 @@ class StepTicks:
         try:
             yield from self._ticks_for(machine, self._part_of(machine, failed, [suspect], choices), None)
         except Exception as error:
+            # As on a real node, any error of the rules makes the row a dead letter. A broken invariant always fails the model.
             if not self.drops_letters or isinstance(error, InvariantViolation):
                 raise
             if isinstance(suspect.change, Expiry):
