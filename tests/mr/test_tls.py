@@ -54,6 +54,13 @@ def secured(certificates: Certificates, homes: FsCluster) -> Iterator[LocalClust
 
 
 @pytest.fixture
+def unsecured() -> Iterator[LocalCluster]:
+    """A cluster without TLS for the tap. The shared one would not do: another file of tests may have started it on uvloop."""
+    with LocalCluster(2, map_slots=1, reduce_slots=1, heartbeat_s=0.2) as cluster:
+        yield cluster
+
+
+@pytest.fixture
 def client_of(secured: LocalCluster, certificates: Certificates) -> Iterator[Callable[..., Client]]:
     with ExitStack() as stack:
         yield lambda *user: stack.enter_context(Client(secured.address, tls=certificates.user(*user), timeout_s=120))
@@ -105,7 +112,7 @@ def traffic(monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
 @pytest.mark.parametrize("with_tls", [True, False])
 def test_no_port_has_data_in_clear(with_tls: bool, request: pytest.FixtureRequest, traffic: list[bytes], tmp_path: Path) -> None:
     """Without TLS, the tap finds each of the words. So it listens in the right places."""
-    client = request.getfixturevalue("client_of")("ann") if with_tls else request.getfixturevalue("cluster").client
+    client = request.getfixturevalue("client_of")("ann") if with_tls else request.getfixturevalue("unsecured").client
     (tmp_path / "in").write_text(f"{WORD}-record\n" * 40)
     job = evolve(printing_job(), name=f"{WORD}-name")
     status = client.run(job, str(tmp_path / "in"), str(tmp_path / "out"), split_bytes=100)

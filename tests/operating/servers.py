@@ -44,14 +44,18 @@ class Server:
         except OSError:
             return 0, ""
 
-    def until(self, healthy: bool, timeout_s: float = 120.0) -> str:
-        """Wait until it is healthy, or not; returns why."""
+    def until(self, healthy: bool, because: str = "", timeout_s: float = 120.0) -> None:
+        """Wait until it is healthy, or not, with a reason that has the words `because`.
+
+        The first reason may be another one: a server learns of its troubles one by one.
+        """
         deadline = time.monotonic() + timeout_s
         while time.monotonic() < deadline:
             status, said = self.asked("health")
             if status and (status == 200) is healthy:
                 assert json.loads(said)["healthy"] is healthy
-                return str(json.loads(said)["why"])
+                if because in json.loads(said)["why"]:
+                    return
             assert self.process.poll() is None, self.log.read_text()
             time.sleep(0.2)
         raise TimeoutError(f"{said}\n{self.log.read_text()}")

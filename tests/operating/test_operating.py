@@ -106,7 +106,7 @@ def test_the_page_has_the_metrics_of_all_servers_and_no_others(all_servers: Serv
 @pytest.mark.slow
 def test_a_tasktracker_without_its_jobtracker_says_so(all_servers: Servers) -> None:
     all_servers.running["jobtracker"].process.kill()
-    assert "JobTracker" in all_servers.running["tasktracker"].until(healthy=False)
+    all_servers.running["tasktracker"].until(healthy=False, because="JobTracker")
 
 
 def test_alerts_are_about_metrics_that_there_are() -> None:
@@ -130,4 +130,4 @@ def test_a_majority_that_is_gone_is_noticed() -> None:
     with _started(["namenode1", "namenode2"]) as found:  # of three: so both are needed
         first, last = found.running.values()
         first.process.kill()
-        assert "majority" in last.until(healthy=False)
+        last.until(healthy=False, because="majority")
