@@ -104,7 +104,8 @@ def alias_large_reads(rule: nodes.Rule, driver: nodes.Scan, large: frozenset[str
     names: dict[str, str] = {}
 
     def change(node: Any) -> Any:
-        if isinstance(node, nodes.Scan | nodes.Member | nodes.Lookup | nodes.Get) and node.collection in large and node != driver:
+        # A scan in a subquery equals the driver if its variable has the same name. It is another read, so we compare by identity.
+        if isinstance(node, nodes.Scan | nodes.Member | nodes.Lookup | nodes.Get) and node.collection in large and node is not driver:
             name = f"{node.collection}'{len(names)}"
             names[name] = node.collection
             return evolve(node, collection=name)

@@ -70,7 +70,7 @@ def comparable(row: tuple[Any, ...]) -> tuple[Any, ...]:
     return tuple("NaN" if value != value else value for value in row)
 
 
-@pytest.mark.campaign(size=12, regressions=[223, 917, 1334])
+@pytest.mark.campaign(size=12, regressions=[223, 917, 1334, 245177562])
 def test_jobs_give_what_ticks_give(seeds: Seeds, tmp_path: Path) -> None:
     for seed in seeds:
         random, directory = Random(seed), tmp_path / f"{seed}"
