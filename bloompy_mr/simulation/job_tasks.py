@@ -36,6 +36,7 @@ class SimulatedAttempt:
         works_since: when the attempt began to compute. A reduce begins only after the shuffle.
         takes_s: how long the computation takes.
         end: when the attempt finished, was killed, or died with its tracker.
+        state: what the tracker reports of the attempt: "RUNNING", then "DONE", and then "COMMITTED".
         succeeded: whether the JobTracker accepted the attempt's result.
     """
 
@@ -48,6 +49,7 @@ class SimulatedAttempt:
     works_since: float | None = None
     takes_s: float = 0.0
     end: float | None = None
+    state: str = "RUNNING"
     succeeded: bool = False
 
     def progress(self, now: float) -> float:

@@ -74,7 +74,11 @@ class SimulatedTracker:
         self.heartbeat()
 
     def heartbeat(self) -> None:
-        """Send a heartbeat, and the progress of all attempts."""
+        """Send a heartbeat, and the state of all attempts.
+
+        A finished attempt is reported until it is released. The JobTracker ignores it while another attempt of the task may commit, and
+        needs it if that one is lost.
+        """
         if not self.alive:
             return
         slots = self._cluster.map_slots, self._cluster.reduce_slots
@@ -82,6 +86,8 @@ class SimulatedTracker:
         for attempt in self._attempts.values():
             if attempt.end is None:
                 self._report(attempt, "RUNNING", WAITING if attempt.start is None else "", attempt.progress(self._agenda.now))
+            else:
+                self._report(attempt, attempt.state)
 
     # -- messages from the JobTracker
 
@@ -163,4 +169,5 @@ class SimulatedTracker:
 
     def _report(self, attempt: SimulatedAttempt, state: str, phase: str = "", progress: float = 1.0) -> None:
         """Send the attempt's state and progress to the JobTracker."""
+        attempt.state = state
         self._send("report", (JOBTRACKER, self.name, *attempt.key, next(self._seq), state, phase, progress, (), ""))

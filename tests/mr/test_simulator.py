@@ -14,6 +14,9 @@ from bloompy_mr.jobtracker import FcfsJobTracker, JobTracker
 from bloompy_mr.policies import POLICIES, SPECULATIONS, jobtracker_class
 from bloompy_mr.simulation import JobResult, SimulatedCluster, SimulatedJob, Simulator, simulate
 from bloompy_mr.simulation import simulator as running
+from bloompy_mr.simulation.event_queue import SimulatedEventQueue
+from bloompy_mr.simulation.job_tasks import SimulatedTasks
+from bloompy_mr.simulation.trackers import SimulatedTracker
 from tests.campaigns.seeds import Seeds
 from tests.mr.simulated import run_job
 
@@ -53,6 +56,21 @@ def test_a_reduce_that_starts_after_a_death_waits_for_the_lost_output() -> None:
     assert result.took_s == pytest.approx(15 + 10 + 10 + 30, abs=1.5)  # the death, the expiry, the maps again, the reduce
 
 
+def test_a_tracker_repeats_the_end_of_an_attempt_until_it_is_released() -> None:
+    """The JobTracker ignores DONE while a rival may commit. If the rival dies, only a repeated report lets the task succeed."""
+    sent = []
+    agenda, cluster = SimulatedEventQueue(), SimulatedCluster(trackers=1, **EVEN)
+    tracker = SimulatedTracker("t0", cluster, agenda, lambda channel, row: sent.append(row[6]) if channel == "report" else None)
+    tracker.launch((1, 0, 1), "map", SimulatedTasks(SimulatedJob(maps=1, map_s=10), cluster, ["t0"], "seed"))
+    agenda.run_until(20)
+    tracker.heartbeat()
+    tracker.commit((1, 0, 1))
+    tracker.heartbeat()
+    tracker.release((1, 0, 1), "SUCCEEDED")
+    tracker.heartbeat()
+    assert sent == ["DONE", "DONE", "COMMITTED", "COMMITTED"]
+
+
 def test_idle_time_costs_no_ticks() -> None:
     jobs = [SimulatedJob(maps=2, map_s=10, submit_s=days * 86_400) for days in (7, 0, 3)]
     simulator = Simulator(JobTracker, jobs, SimulatedCluster(trackers=2, **EVEN))
@@ -84,7 +102,7 @@ CHOICES = [(policy, wait_s, speculation) for wait_s, speculation, policy in prod
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=6, regressions=[944942048])
+@pytest.mark.campaign(size=6, regressions=[944942048, 944942065])
 def test_so_it_is_with_every_policy(seeds: Seeds) -> None:
     for seed in seeds:
         check(*random_run(seed, jobtracker_class(*CHOICES[seed % len(CHOICES)])), fills_slots=seeds.are_fixed)
