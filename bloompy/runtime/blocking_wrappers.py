@@ -9,6 +9,7 @@ Example:
 from __future__ import annotations
 
 import asyncio
+import weakref
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
 from contextlib import suppress
 from functools import partial, wraps
@@ -18,6 +19,19 @@ from bloompy.errors import ClientClosed
 
 P = ParamSpec("P")
 T = TypeVar("T")
+
+_open_generators: set[AsyncGenerator[Any, None]] = set()
+"""Keeps the generators of unfinished iterators from the garbage collector; see `keep_from_collector` for the reason."""
+
+
+def keep_from_collector(generator: AsyncGenerator[Any, None], reader: object) -> Callable[[], object]:
+    """Keep a generator that runs in a client's event loop reachable until `reader` is gone. Return a function that lets go of it earlier.
+
+    A generator often reads from an inner one, and the garbage collector would finalize both. The first finalizer makes the event loop
+    close the inner generator. The second closes it in the collector's thread, perhaps at the same time. With this function, only the
+    outer generator loses its last reference, and so only the event loop closes the two.
+    """
+    return weakref.finalize(reader, lambda kept: None, generator)
 
 
 def blocking_method(operation: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]) -> Callable[Concatenate[Any, P], T]:
@@ -45,10 +59,12 @@ def blocking_iterator(
     def call(self: Any, /, *args: P.args, **options: P.kwargs) -> Iterator[T]:
         generator = getattr(self._client, operation.__name__)(*args, **options)
         in_use = asyncio.Lock()
+        _open_generators.add(generator)
         try:
             while items := self._run(_next_items, generator, in_use, at_once):
                 yield from items
         finally:
+            _open_generators.discard(generator)
             with suppress(ClientClosed):  # The end of the client's event loop has closed the generator.
                 self._run(_close, generator, in_use)
 

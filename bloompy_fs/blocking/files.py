@@ -12,6 +12,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from bloompy.errors import ClientClosed
+from bloompy.runtime.blocking_wrappers import keep_from_collector
 from bloompy_fs.blocking.exception_exit_detection import current_exception_id, is_left_by_exception
 from bloompy_fs.errors import ChunkLost
 from bloompy_fs.files import Layout
@@ -44,6 +45,7 @@ class RawFileReader(io.RawIOBase):
         self._size = layout.size
         self._position = 0
         self._stream: AsyncGenerator[bytes, None] | None = None  # the open stream of blocks, if any
+        self._release_stream: Callable[[], object] = lambda: None
         self._stream_in_use = asyncio.Lock()
         self._unread = memoryview(b"")  # the part of the stream's last block that has not been returned yet
         self._last_read_end = -1  # where the last successful read ended; -1 before the first read and after a failure
@@ -127,12 +129,15 @@ class RawFileReader(io.RawIOBase):
 
     def _open_stream(self, length: int) -> AsyncGenerator[bytes, None]:
         """Return a new stream of `length` bytes that starts at the current position."""
-        return self._client._client.blocks_in(self.layout, self._position, length)
+        stream = self._client._client.blocks_in(self.layout, self._position, length)
+        self._release_stream = keep_from_collector(stream, self)
+        return stream
 
     async def _close_stream(self) -> None:
         """Close the stream, and drop the bytes that were read ahead."""
         if self._stream is not None:
             await self._stream.aclose()
+            self._release_stream()
         self._stream = None
         self._unread = memoryview(b"")
 

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import io
 import random
 import signal
+import sys
 import threading
 import time
+import weakref
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -320,6 +323,42 @@ def test_ctrl_c_closes_a_stream_only_after_its_read_has_ended(fs: Client, monkey
         patch.setattr("bloompy_fs.dataport.client._next_batch", interrupted_batch)
         read(fs)
     assert fs.read("/file") == NEW
+
+
+def abandon_blocks(fs: Client) -> Any:
+    blocks = fs.blocks("/file")
+    next(blocks)
+    return blocks
+
+
+def abandon_file(fs: Client) -> Any:
+    file = fs.open("/file").detach()
+    file.read(1)
+    file.read(1)  # The second read opens a stream.
+    return file
+
+
+@pytest.mark.parametrize("abandon", [abandon_blocks, abandon_file])
+def test_the_collector_finalizes_no_inner_generator_of_an_abandoned_reader(fs: Client, abandon: Callable[..., Any]) -> None:
+    """The client's event loop closes the outer generator, and with it the inner ones. The collector would do so at the same time."""
+    fs.put(NEW, "/file")
+    started, finalized = [], []
+
+    async def watch_generators() -> None:
+        begin, finalize = sys.get_asyncgen_hooks()
+        sys.set_asyncgen_hooks(
+            lambda generator: (started.append(weakref.ref(generator)), begin(generator)),
+            lambda generator: (finalized.append(generator.__name__), finalize(generator)),
+        )
+
+    fs._run(watch_generators)
+    cycle = [abandon(fs)]
+    cycle.append(cycle)
+    del cycle
+    gc.collect()
+    wait_for(lambda: not any(generator() and generator().ag_frame for generator in started), "the generators to be closed")
+    assert len(started) >= 4
+    assert set(finalized) <= {"blocks_in"}
 
 
 def test_a_writer_that_failed_does_not_end_as_if_all_were_well(cluster: LocalCluster) -> None:
