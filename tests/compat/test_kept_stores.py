@@ -81,6 +81,7 @@ def test_a_file_system(kept: Any) -> None:
         has_all(client, replicas=2)
 
 
+@pytest.mark.slow
 @needs_loopback
 @pytest.mark.parametrize("kind", MEMBERS)
 def test_a_file_system_of_several_namenodes(kept: Any, kind: str) -> None:
@@ -98,6 +99,7 @@ def test_namenodes_that_have_adopted_a_feature(tmp_path: Path) -> None:
         has_all(client, replicas=1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("release", sorted(path.parent.name for path in STORES.glob("*/open-log.tar.xz")))
 def test_logs_that_were_open_keep_all_that_was_synced(release: str, tmp_path: Path) -> None:
     with LocalCluster(1, unpacked(release, "open-log", tmp_path)) as cluster, cluster.client() as client:

@@ -92,6 +92,7 @@ def register(reader: type[read.Reader], reads: int = 1) -> Model:
     return model
 
 
+@pytest.mark.slow
 def test_the_repaired_register_is_linearizable_although_requests_arrive_twice() -> None:
     # Two reads have too many states for a test. The second property covers what a later read could see.
     model = register(RepairedOnRequest)

@@ -35,7 +35,8 @@ def _within(node: ast.AST, name: str) -> Iterator[tuple[str, str]]:
             yield from _within(below, f"{name}.{below.name}" if isinstance(below, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef) else name)
 
 
-@pytest.mark.parametrize("package", [pytest.param(name, marks=pytest.mark.slow) if name == "bloompy_mr" else name for name in PACKAGES])
+@pytest.mark.slow
+@pytest.mark.parametrize("package", PACKAGES)
 def test_the_samples_of_a_package_run(package: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     names = set()
     for name, sample in shown(package):

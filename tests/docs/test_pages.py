@@ -13,8 +13,8 @@ RUN = [page for page in PAGES if page.name != "explain.md" and {"python", "sh"} 
 """But for the page whose output is times; test_docs.py has it."""
 
 SLOW = {
-    "asyncio", "backups", "file-servers", "groups", "incidents", "mapreduce", "namenodes", "networks", "pytest", "recipes", "replicated",
-    "scheduling", "testing", "tour",
+    "asyncio", "backups", "exploration", "file-servers", "files", "flows", "groups", "incidents", "job", "mapreduce", "namenodes",
+    "networks", "paxos", "protocol", "pytest", "recipes", "replicated", "scheduling", "testing", "tour",
 }
 """These pages start many processes, or simulate for long, so the README's command leaves them out."""
 

@@ -42,6 +42,7 @@ def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("title", STORIES)
 def test_commands_print_what_is_written(run: Callable[..., Result], cluster: LocalCluster, title: str) -> None:
     assert differing(run, [line.replace("NAMENODE", cluster.namenode) for line in STORIES[title]]) == []

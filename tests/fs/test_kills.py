@@ -46,6 +46,7 @@ class Work(Thread):
         return {f"/d{self.done % 4}/f": b"moved"} | {f"/d{number % 4}/{number}": b"%d" % number for number in range(self.done)}
 
 
+@pytest.mark.slow
 def test_a_client_goes_on_over_a_kill_of_the_namenode(tmp_path: Path) -> None:
     work_through_kills(tmp_path, ALONE, processes=False, kills=1)
 

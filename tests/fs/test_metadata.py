@@ -33,6 +33,7 @@ async def asked(*answers: Answer, timeout_s: float = 20.0, secret: bytes | None 
         yield await stack.enter_async_context(NameNodeSession([fake.address for fake in fakes], secret, timeout_s)), *fakes
 
 
+@pytest.mark.slow
 async def test_the_search_of_silent_namenodes_never_slows_down_further(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(namenode_session, "PATIENCE", evolve(namenode_session.PATIENCE, searches=3))
     async with asked(silent, silent, timeout_s=4.0) as (asking, one, two):
@@ -43,6 +44,7 @@ async def test_the_search_of_silent_namenodes_never_slows_down_further(monkeypat
         assert len({row.reqid for row in one.asked + two.asked}) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [1, 3])
 async def test_a_client_is_served_soon_after_an_outage(monkeypatch: pytest.MonkeyPatch, count: int) -> None:
     monkeypatch.setattr(namenode_session, "PATIENCE", evolve(namenode_session.PATIENCE, searches=3))
@@ -198,6 +200,7 @@ async def test_replicas_that_were_named_as_partitions_are_told_from_them(op: str
             await routing.ask(op, "/a")
 
 
+@pytest.mark.slow
 async def test_the_partition_that_is_down_is_named() -> None:
     def waits_for_the_other(row: Any) -> tuple[str, tuple[Any, ...]] | None:
         return None if row.op == "mkdir" else done(row)

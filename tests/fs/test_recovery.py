@@ -45,6 +45,7 @@ def two_writers_of_a_log(members: int, sim: Simulation) -> None:
     history.check()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "members",
     [
@@ -202,6 +203,7 @@ def recovery_model(crashing: tuple[str, ...], sweeps: int, stops_writers: bool =
     return model
 
 
+@pytest.mark.slow
 def test_every_order_of_events_keeps_what_was_acknowledged() -> None:
     recovery_model((), sweeps=0).explore().raise_if_failed()
 

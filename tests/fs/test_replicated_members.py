@@ -63,6 +63,7 @@ def test_all_namenodes_are_replaced_under_a_client_and_datanodes_that_know_the_f
         wait_for_roles(cluster, others, {leader: "follower"})  # who names too few
 
 
+@pytest.mark.slow
 def test_what_cannot_be_a_member_is_refused(tmp_path: Path) -> None:
     member, nobody = free_addresses(2)
     with namenode_server(member, tmp_path / "names.db", "secret", members=member), Client(member, "secret") as client:

@@ -30,6 +30,7 @@ OF_ONE = "retention_s=-1 retention_s=0 sweep_s=0 repair_s=nan claim_s=-1 streams
 OF_SEVERAL = "window=0 election_s=-1 election_s=0.05 pulse_s=0 keep=-5 lease_s=-1 election_s=nan"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("members", "settings", "said"), [
     ("", OF_ONE, "[BLM305] {}="), (MEMBERS, OF_SEVERAL, "[BLM305]"), ("", "=1 ".join(STRUCTURE) + "=1", "{} is not a parameter for --set"),
 ])  # fmt: skip

@@ -26,6 +26,7 @@ def rows(told: Result) -> dict[str, list[str]]:
     return {found[0]: found[1:] for found in words if found[1] in ("leader", "follower", "silent", "candidate", "alone", "removed")}
 
 
+@pytest.mark.slow
 def test_three_replicas_and_two_of_them(tmp_path: Path) -> None:
     # Threads keep each other waiting: elections would be called for no reason.
     with LocalCluster(0, tmp_path, namenodes=3, pulse_s=0.2, election_s=1.0) as cluster, cluster.client() as client:
@@ -47,6 +48,7 @@ def test_three_replicas_and_two_of_them(tmp_path: Path) -> None:
         assert "0 chunks" in told.stdout
 
 
+@pytest.mark.slow
 def test_partitions_are_told_apart(tmp_path: Path) -> None:
     with LocalCluster(0, tmp_path, partitions=2) as cluster:
         told = health(cluster.namenode, cluster.secret)

@@ -81,6 +81,7 @@ def test_no_acknowledged_byte_is_lost_and_replicas_agree_across_the_adoption(see
     check_under_faults(upgraded_while_hdfs_writes, FAULTS, seeds, allow="unknown nodes")
 
 
+@pytest.mark.slow
 def test_a_quota_that_the_earlier_version_would_misread_waits():
     sim, versions = Simulation(faults=Faults(), allow="unknown nodes"), Versions()
     world = World(sim, 1, 3, versions.greet)

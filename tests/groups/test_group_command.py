@@ -62,6 +62,7 @@ def test_status_shows_who_leads_and_who_is_down(replicas: Group) -> None:
     assert "no member of the group answers" in refused("group", "status", "--group", replicas.address)
 
 
+@pytest.mark.slow
 def test_a_new_replica_takes_the_place_of_a_lost_one(replicas: Group, monkeypatch: pytest.MonkeyPatch) -> None:
     first, second, third = replicas.members
     [new] = free_addresses(1, but=replicas.members)
@@ -123,6 +124,7 @@ def test_a_group_of_one_grows_and_warns_when_its_address_is_stale(tmp_path: Path
 # --- other versions ---------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_a_sealed_group_goes_on_with_other_params_and_then_with_a_migration(replicas: Group) -> None:
     done("group", "seal", "--group", replicas.address)
     assert all("sealed" in member["role"] for member in status_of(replicas.address).values())

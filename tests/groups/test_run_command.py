@@ -64,6 +64,7 @@ def printed(directory: Path, process: subprocess.Popen[bytes], pattern: str, tim
 # --- a single node ----------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_a_server_with_a_configuration_from_its_start_to_sigterm(tmp_path: Path) -> None:
     listen, web = free_addresses(2)
     (tmp_path / "secret").write_text("a secret\n")

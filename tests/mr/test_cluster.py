@@ -185,6 +185,7 @@ def test_a_tracker_that_dies_and_output_that_rots_cost_nothing_but_time(cluster:
 # -- what waits or errs
 
 
+@pytest.mark.slow
 def test_a_question_whose_answer_is_lost_is_sent_again_and_counts_once(
     cluster: LocalCluster, text: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -207,6 +208,7 @@ def test_a_question_whose_answer_is_lost_is_sent_again_and_counts_once(
         assert {job.jobid for job in cluster.client.jobs()} - before == {jobid}
 
 
+@pytest.mark.slow
 def test_an_absent_jobtracker_and_a_wrong_secret(cluster: LocalCluster, caplog: pytest.LogCaptureFixture) -> None:
     with socket.socket() as held:  # an address of this test's own at which nobody listens
         held.bind(("127.0.0.1", 0))
@@ -255,6 +257,7 @@ def full_disk(key: Any, line: str) -> Iterator[tuple[str, int]]:
     yield from ((f"{key} {number} {line}", 1) for number in range(50))
 
 
+@pytest.mark.slow
 def test_a_full_disk_names_itself(cluster: LocalCluster, text: Path, tmp_path: Path) -> None:
     output = tmp_path / "out"
     with pytest.raises(JobFailed, match=rf"cannot write output to {output} from {socket.gethostname()}: File too large"):

@@ -289,6 +289,7 @@ ENDS: dict[str, tuple[Callable[[], Any], str]] = {
 }
 
 
+@pytest.mark.slow
 def test_every_end_is_told_with_its_reason(bench: Bench) -> None:
     """All at once, some at a time: none waits for a time limit of its own, which is ten minutes here."""
     wrong, names = {}, list(ENDS)

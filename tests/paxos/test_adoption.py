@@ -123,6 +123,7 @@ async def test_a_replica_stops_at_a_command_that_it_does_not_understand_and_goes
     await until(lambda: group.guests_at(2) == {"bob"})
 
 
+@pytest.mark.slow
 async def test_a_feature_is_used_when_all_members_have_it_and_then_there_is_no_way_back(group):
     for number in (0, 1):
         await group.start(number, LaterGuests)

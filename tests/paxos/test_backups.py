@@ -175,6 +175,7 @@ def test_without_a_majority_a_backup_fails_and_names_the_way_out(saved: Path, tm
     assert (failed.exit_code, "use --from" in failed.stderr, (tmp_path / "backup").exists()) == (1, True, False)
 
 
+@pytest.mark.slow
 def test_with_tls_a_backup_needs_the_certificate_of_a_server(tmp_path: Path) -> None:
     pytest.importorskip("cryptography")
     certificates = Certificates(tmp_path / "certificates")

@@ -76,6 +76,7 @@ async def leader_of(cluster: LocalCluster) -> str:
     return await asyncio.to_thread(cluster.leader)
 
 
+@pytest.mark.slow
 async def test_a_leader_killed_while_clients_write_costs_nothing_that_was_acknowledged(tmp_path: Path) -> None:
     with LocalCluster(3, tmp_path, **CALM) as cluster:
         work = Work(cluster)

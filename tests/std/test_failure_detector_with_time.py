@@ -91,6 +91,7 @@ def short_timeout(programs: Any = std) -> Model:
     return model
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("network", NETWORKS)
 def test_only_a_crashed_node_is_suspected_and_in_time(network: Network) -> None:
     crash_of_b(network, network.longest_silence_s, network.detection_s).explore().raise_if_failed()
@@ -108,6 +109,7 @@ def test_detection_may_need_the_whole_bound(network: Network) -> None:
         crash_of_b(network, network.longest_silence_s, network.detection_s - 1).explore().raise_if_failed()
 
 
+@pytest.mark.slow
 def test_false_suspicions_end_when_the_timeout_has_grown() -> None:
     short_timeout().explore().raise_if_failed()
 

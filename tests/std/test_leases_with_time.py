@@ -108,6 +108,7 @@ def takeover(programs: Any, within_s: float = 3, delay_s: float = 0, term_s: flo
     return model
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("make_model", [pytest.param(growing_tokens, marks=pytest.mark.slow), takeover], ids=["any delay", "takeover"])
 def test_leases_keep_their_guarantees(make_model: Callable[[Any], Model]) -> None:
     make_model(std).explore().raise_if_failed()
@@ -143,6 +144,7 @@ def test_a_takeover_may_need_a_whole_term() -> None:
         takeover(std, within_s=1).explore().raise_if_failed()
 
 
+@pytest.mark.slow
 def test_a_takeover_needs_more_than_a_term_if_the_term_ends_between_two_requests() -> None:
     with pytest.warns(DoubtfulTest, match="between the steps of time, it fails: bob gets the lease"):
         takeover(std, within_s=2).explore().raise_if_failed()

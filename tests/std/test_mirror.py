@@ -240,6 +240,7 @@ def test_heartbeats_must_come_in_time() -> None:
         Showing(beat_s=5).tick()
 
 
+@pytest.mark.slow
 def test_every_order_of_changes_and_messages_ends_right() -> None:
     """Two rows come and one goes, at any time; messages overtake each other, and one arrives twice."""
 

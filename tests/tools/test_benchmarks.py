@@ -81,6 +81,7 @@ def skip_if_something_is_missing(name: str) -> None:
         pytest.skip("it takes Node.js")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [name if name in QUICK else pytest.param(name, marks=pytest.mark.slow) for name in CHEAP])
 def test_benchmark_runs(name: str, capfd: pytest.CaptureFixture[str]) -> None:
     skip_if_something_is_missing(name)

@@ -72,6 +72,7 @@ def test_the_measuring_process_stays_small() -> None:
     assert subprocess.run([sys.executable, "-c", code], cwd=ROOT, check=True, capture_output=True, text=True).stdout == "[]\n"
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("error")
 @pytest.mark.parametrize("problem", [*SMALL_FEATURES.values(), *REDUCED], ids=lambda problem: problem.title)
 def test_a_small_model_passes_with_its_count_of_states(problem: Problem) -> None:
@@ -80,6 +81,7 @@ def test_a_small_model_passes_with_its_count_of_states(problem: Problem) -> None
     assert exploration.states == problem.states
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("build", "broken"),
     [

@@ -51,6 +51,7 @@ def replace_as_told(output: str) -> None:
     Path(path).write_text("\n".join(lines) + "\n", encoding="utf-8")
 
 
+@pytest.mark.slow
 def test_it_breaks_is_repaired_as_told_and_then_stands_crashes_too(monkeypatch: pytest.MonkeyPatch) -> None:
     shown: list[str] = []
     monkeypatch.setattr(browser_launcher.webbrowser, "open", lambda address: shown.append(address) or True)

@@ -132,6 +132,7 @@ def test_who_was_down_before_anybody_looked_is_told_by_those_who_miss_it() -> No
         assert downs == {f"till-{port}": [{"since": pytest.approx(time.time() - ago_s, abs=30), "until": None}] for port, ago_s in ((1, 60), (2, 86_400))}
 
 
+@pytest.mark.slow
 def test_whom_a_program_knows_is_found_though_nobody_sends_to_them() -> None:
     class Knows(Bloom):
         __known__ = {"Till": "till", "": "group"}

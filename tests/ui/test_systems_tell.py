@@ -55,6 +55,7 @@ def test_each_command_checks_its_name_before_it_starts(command: str, tmp_path: P
     assert not list(tmp_path.iterdir())
 
 
+@pytest.mark.slow
 @pytest.mark.anyio
 async def test_a_namenode_counts_requests_by_webhdfs_and_tells_which_chunks_are_in_danger(tmp_path: Path) -> None:
     quick = {"retention_s": 2.0, "sweep_s": 0.05, "repair_s": 0.05}

@@ -85,6 +85,7 @@ def test_a_counterexample_is_the_same_whatever_the_hash_seed() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_a_state_whose_machine_is_gone_is_reached_again_by_the_inputs_that_led_there(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(program_states, "MAX_SPARE_MACHINES", 0)
     assert paxos(1).explore().states == 140

@@ -491,6 +491,7 @@ def judge(monkeypatch, seed):
     return "late" if failure.loop is None else "rests" if failure.loop == len(failure.run.steps) else "loops"
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=100)
 def test_goals_agree_with_the_plain_judge(monkeypatch, seeds):
     monkeypatch.setattr(liveness, "NUMPY_FROM_WIDTH", 0)

@@ -48,6 +48,7 @@ def random_events(random, calls):
             yield "invoke", client, function, argument
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=150)
 @pytest.mark.filterwarnings("ignore::bloompy.errors.DoubtfulTest")
 @pytest.mark.parametrize("kind", KINDS)

@@ -51,6 +51,7 @@ def told(found: Exploration) -> Any:
     return found.states, found.transitions, found.ends, found.complete, what
 
 
+@pytest.mark.slow
 @settings(QUIET, max_examples=12)
 @given(RULE_SETS, INPUTS, NETWORKS, st.booleans(), st.sets(st.sampled_from(["seen", "last", "most"]), max_size=2))
 def test_leaving_out_orders_changes_no_verdict(rules: list[str], inputs: Any, network: str, atomic: bool, reads: set[str]) -> None:

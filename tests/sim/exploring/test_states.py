@@ -83,6 +83,7 @@ def test_all_ways_to_begin_an_election_have_as_many_states_as_tlc_finds(size: in
     assert sum(each.states for each in found) == states
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("evaluator", ["codegen", "naive"])
 def test_each_evaluator_finds_the_same(evaluator: str) -> None:
     found = two_phase(3, evaluator=evaluator).explore()

@@ -45,6 +45,7 @@ def told(value: Any) -> str:
     return f"({', '.join(map(told, value))})" if isinstance(value, tuple) else repr(value)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("make", "names", "states"), [
     (lambda: two_phase(2), ("rm1", "rm2"), 34), (lambda: paxos(1), ACCEPTORS, 43),
 ])  # fmt: skip

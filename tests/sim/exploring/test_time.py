@@ -228,6 +228,7 @@ def test_a_deadline_after_the_horizon_checks_nothing():
 # -- guards
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("program", [ByClock, ByLifetime])
 def test_a_horizon_that_hides_a_bug_warns(program):
     with pytest.warns(DoubtfulTest, match=r"passes only because it ends at until_s=1\. At 1\.\d+ s, it fails: .*one_primary"):

@@ -226,6 +226,7 @@ DOUBTFUL = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", MODEL_ALLOWS)
 def test_each_doubt_gives_one_warning_that_names_the_way_to_allow_it(name):
     make, words = DOUBTFUL[name]
