@@ -354,6 +354,7 @@ def test_the_collector_finalizes_no_inner_generator_of_an_abandoned_reader(fs: C
     fs._run(watch_generators)
     cycle = [abandon(fs)]
     cycle.append(cycle)
+    fs.stat("/file")  # The event loop lets go of its last task, which refers to the reader.
     del cycle
     gc.collect()
     wait_for(lambda: not any(generator() and generator().ag_frame for generator in started), "the generators to be closed")
