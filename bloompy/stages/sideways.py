@@ -87,11 +87,9 @@ class Sideways:
             body = ()
             taken = frozenset()
         if isinstance(node, Exists) and self._reads_lazy_view(node):
-            # Analyse the body of the `any` as a continuation of the outer body. Leave out the outer conditions and loops that read a lazy
-            # view themselves.
-            outer = tuple(
-                clause if isinstance(clause, Scan) or not self._reads_lazy_view(_expression_of(clause)) else _UNTESTED for clause in body
-            )
+            # Analyse the body of the `any` as a continuation of the outer body.
+            inner_names = {name for clause in node.body for name in _names_bound_by(clause)}
+            outer = tuple(clause if self._can_precede_subquery(clause, inner_names) else _UNTESTED for clause in body)
             yield from self.reads((), (*outer, _UNTESTED, *node.body), taken)
         elif isinstance(node, Member | Lookup | Get) and node.collection in self.lazy:
             key_indexes = self.program.schemas[node.collection].key_indexes
@@ -99,6 +97,19 @@ class Sideways:
             yield self._read(node.collection, dict(zip(key_indexes, key_values, strict=False)), body, taken)
         for part in parts(node):
             yield from self._reads_in_expression(part, body, taken, shadowed)
+
+    def _can_precede_subquery(self, clause: Clause, inner_names: set[str]) -> bool:
+        """Return whether a clause of the outer query may be part of a question that an `any` asks.
+
+        It may not if it reads a lazy view in a condition or loop. Nor may it use a name that the `any` binds again, because the question
+        would take the two variables for one.
+        """
+        if not inner_names.isdisjoint(_names_bound_by(clause)):
+            return False
+        if isinstance(clause, Scan):
+            return True
+        expression = _expression_of(clause)
+        return inner_names.isdisjoint(free_names(expression)) and not self._reads_lazy_view(expression)
 
     def _priority(self, read: Read) -> tuple[bool, bool, int]:
         """Return the sort key that chooses the next scan. The least key goes first.
@@ -157,7 +168,7 @@ class Sideways:
                 is_protected = is_protected and isinstance(clause, Scan)
                 continue
             clauses.append(clause if is_protected or isinstance(clause, Scan) else _ignoring_errors(clause))
-            bound.update(() if isinstance(clause, Condition) else target_names(clause.target))
+            bound.update(_names_bound_by(clause))
         return clauses, bound
 
     def _is_evaluable(self, value: Expression, bound: set[str], is_protected: bool = False) -> bool:
@@ -218,6 +229,10 @@ def _ignoring_errors(clause: Iterate | Condition) -> Clause:
         return clause
     # `tried` returns (True,) if the test is false, (False,) if it is true, and () if it raises.
     return evolve(clause, test=Python("True not in _0", (_call_tried("(not _0,)", clause.test),), clause.span))
+
+
+def _names_bound_by(clause: Clause) -> Iterable[str]:
+    return () if isinstance(clause, Condition) else target_names(clause.target)
 
 
 def _expression_of(clause: Iterate | Condition) -> Expression:

@@ -71,7 +71,7 @@ def check(seed, counts):
 
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::SyntaxWarning")  # A stage checks the doubtful rules of a random program again.
-@pytest.mark.campaign(size=6, regressions=[108])
+@pytest.mark.campaign(size=6, regressions=[108, 230303380])
 def test_random_programs_give_the_answers_of_their_full_views(seeds):
     counts = Counter()
     for seed in seeds:

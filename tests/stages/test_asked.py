@@ -371,3 +371,27 @@ def test_a_question_that_fails_leaves_the_others_their_answers(tmp_path):
 def test_ask_sync():
     with Node(filled(Gate())) as node:
         assert node.ask_sync("may", who="ann", thing="book") == {("ann", "book")}
+
+
+class Shadowing(Bloom):
+    """The `any` uses the name of an outer variable again."""
+
+    wish = table("a, b")
+    pair = table("a, b")
+    both = scratch("a, b")
+    granted = scratch("a")
+
+    @rule
+    def grant(self):
+        self.both <= self.pair
+        self.granted <= (x.a for x in self.wish for y in self.wish if any(x.a == y.b for x in self.both))
+
+
+@pytest.mark.parametrize("evaluator", EVALUATORS)
+@pytest.mark.parametrize("column", ["a", "b"])
+def test_a_subquery_that_binds_an_outer_name_asks_for_its_own_row(evaluator, column):
+    program = staged(Shadowing, asked("both", column))(evaluator=evaluator)
+    program.wish.insert((1, 2))
+    program.pair.insert((2, 3))
+    program.tick()
+    assert list(program.granted) == [(1,)]
