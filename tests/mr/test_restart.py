@@ -97,7 +97,7 @@ def test_no_task_runs_again_because_the_jobtracker_has_crashed(seed: int) -> Non
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=len(SCHEDULING))
+@pytest.mark.campaign(size=len(SCHEDULING), regressions=[711336363])
 def test_no_task_runs_again_with_any_scheduling(seeds: Seeds) -> None:
     for seed in seeds:
         search_with_faults(partial(no_task_runs_again, SCHEDULING[seed % len(SCHEDULING)]), FAULTS, seeds, runs=6)
@@ -118,14 +118,17 @@ def no_task_runs_again(scheduling: tuple[str, float, str], sim: Simulation) -> N
     assert jobs == [1, 2] == sorted(one.jobid for one in jobtracker.job)
     assert {one.status for one in jobtracker.over} == {"SUCCEEDED"}
     living = {life.node.program.incarnation for life in lives}  # a launch for a TaskTracker that has crashed may reach its successor
-    extra = {tuple(one[:3]) for one in jobtracker.attempt if one.speculative or one.incarnation not in living}
+    of_crashed = {tuple(one[:3]) for one in jobtracker.attempt if one.incarnation not in living}
+    extra = of_crashed | {tuple(one[:3]) for one in jobtracker.attempt if one.speculative}
     lost = {one[:2] for one in jobtracker.attempt if one.speculative and one.incarnation not in living}
     outrun = {tuple(one[:3]) for one in jobtracker.ended if one.error == "another attempt finished first"}
     extra |= {attempt for attempt in outrun if attempt[:2] in lost}  # the output of the faster attempt was lost with its TaskTracker
     started = Counter(attempt for life in lives for attempt in life.started if life.lasts)
     assert set(started.values()) <= {1}, "two attempts have one number"
     assert set(Counter(one[:2] for one in started if one not in extra).values()) <= {1}, "a task ran again"
-    assert set(Counter(one[:2] for life in lives if life.lasts for one in life.committed).values()) <= {1}, "two attempts have committed"
+    # The JobTracker takes such an attempt for lost when it hears of the crash, even if the successor has been told to commit it.
+    committed = [attempt for life in lives if life.lasts for attempt in life.committed if attempt not in of_crashed]
+    assert set(Counter(one[:2] for one in committed).values()) <= {1}, "two attempts have committed"
     assert {tuple(one) for one in jobtracker.total} == {(jobid, "tasks", MAPS + REDUCES + 1) for jobid in jobs}
 
 

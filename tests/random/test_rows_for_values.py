@@ -49,7 +49,7 @@ def put(parent: ast.AST, name: str, i: int, node: ast.expr) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=20, regressions=[247226605])
+@pytest.mark.campaign(size=20, regressions=[247226605, 247226623])
 def test_a_row_is_never_taken_for_its_value_in_silence(seeds):
     counts: Counter[str] = Counter()
     for seed in seeds:
@@ -64,7 +64,8 @@ def test_a_row_is_never_taken_for_its_value_in_silence(seeds):
                     continue
             counts["warning" if caught else "silence"] += 1
             if not caught:
-                outcome = compare(source.text, stream[:4], ("codegen", "codegen"), second=text)
+                # A temporary is named after its text, and may hold the rows that `len` counts.
+                outcome = compare(source.text, stream[:4], ("codegen", "codegen"), second=text, temporaries=False)
                 assert outcome.difference is None, f"seed {seed}: {place}\n{text}\n{outcome.difference}"
     if seeds.are_fixed:
         assert counts["RowForValue"] > 5
