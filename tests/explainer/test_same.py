@@ -68,6 +68,9 @@ def compare(known: Prover, witness: RecordedNodeWorld, facts: list[Fact]) -> Cou
             continue
         if found and found[0].how == "earlier":
             assert fact.tick == witness.replay.first or expected[0].premises[0].tick <= witness.replay.first, fact
+        elif found and found[0].how == "received" and expected[0].how == "message":
+            # The node has sent this row to itself, in a tick whose file the ring has lost.
+            assert expected[0].message.tick <= witness.replay.first, fact
         else:
             assert gist(found, chosen_from) == gist(expected, chosen_from), fact
             # The gist leaves out the row that an `any(…)` has met, but that row must have been there.
@@ -138,7 +141,7 @@ def cramped(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("cramped")
-@pytest.mark.campaign(size=4, regressions=[56, 982945140])
+@pytest.mark.campaign(size=4, regressions=[56, 982945140, 962128723])
 @pytest.mark.parametrize("family", ["programs", "views", "growing"])
 def test_random_programs(family: str, seeds: Seeds, tmp_path: Path) -> None:
     counts = Counter[str]()
