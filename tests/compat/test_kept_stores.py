@@ -67,6 +67,7 @@ def test_every_store_opens_whole(archive: Path, tmp_path: Path) -> None:
     assert found or archive.name == "failure.tar.xz"
 
 
+@pytest.mark.slow
 @needs_loopback
 def test_replicas_of_the_key_value_store(kept: Any) -> None:
     with Replicas(directory=kept("replicas")) as cluster, cluster.client() as client:
@@ -89,6 +90,7 @@ def test_a_file_system_of_several_namenodes(kept: Any, kind: str) -> None:
         has_all(client, replicas=1)
 
 
+@pytest.mark.slow
 @needs_loopback
 def test_namenodes_that_have_adopted_a_feature(tmp_path: Path) -> None:
     directory = unpacked("6295190", "replicated-file-system", tmp_path)

@@ -12,20 +12,9 @@ PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 RUN = [page for page in PAGES if page.name != "explain.md" and {"python", "sh"} & {block.language for block in blocks(page.read_text("utf-8"))}]
 """But for the page whose output is times; test_docs.py has it."""
 
-SLOW = {
-    "asyncio", "backups", "exploration", "file-servers", "files", "flows", "groups", "incidents", "job", "mapreduce", "namenodes",
-    "networks", "paxos", "protocol", "pytest", "recipes", "replicated", "scheduling", "testing", "tour",
-}
-"""These pages start many processes, or simulate for long, so the README's command leaves them out."""
 
-
-def parameter_of(page: Path) -> object:
-    """Return a page as a parameter of the test."""
-    marks = [pytest.mark.slow] if page.stem in SLOW else []
-    return pytest.param(page, id=str(page.relative_to(ROOT)), marks=marks)
-
-
-@pytest.mark.parametrize("page", [parameter_of(page) for page in RUN])
+@pytest.mark.slow
+@pytest.mark.parametrize("page", RUN, ids=lambda page: str(page.relative_to(ROOT)))
 def test_what_a_page_says_is_printed(page: Path, tmp_path: Path) -> None:
     text = page.read_text(encoding="utf-8")
     for one in run_page(text, tmp_path):

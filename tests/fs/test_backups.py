@@ -80,6 +80,7 @@ def collect_garbage(fs: Client, directory: Path) -> None:
     wait_for(lambda: chunk_files(directory) < before, "the garbage to go")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [0, 2], ids=["single", "replicated"])
 def test_newer_chunks_stay_and_a_newer_backup_brings_their_files_back(copy: Path, size: int) -> None:
     chunks = chunk_files(copy)
@@ -130,6 +131,7 @@ def test_old_namenodes_that_come_back_neither_get_a_datanode_nor_end_it(copy: Pa
         assert (theirs.datanodes(), ours.read("/a"), chunk_files(copy)) == ([], b"before", chunks)
 
 
+@pytest.mark.slow
 def test_a_running_single_namenode_is_backed_up_from_its_store(tmp_path: Path) -> None:
     with LocalCluster(0, tmp_path / "fs", processes=True, secret="s") as cluster, cluster.client() as fs:
         fs.mkdir("/a")

@@ -92,6 +92,7 @@ def test_namenodes_keep_their_ports_while_others_come_and_go() -> None:
         assert [(one.served.web, one.served.hdfs) for one in servers] == list(zip(cluster.web, cluster.hdfs, strict=True))
 
 
+@pytest.mark.slow
 def test_hdfs_with_partitions_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="several partitions, and this LocalCluster has 2"):
         LocalCluster(hdfs=True, partitions=2)
@@ -216,6 +217,7 @@ def without_collector() -> Iterator[None]:
     gc.enable()
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("without_collector")
 def test_a_killed_thread_drops_its_connections_and_frees_its_ports(caplog: pytest.LogCaptureFixture) -> None:
     size = 64 * 2**20  # more than the buffers of a connection hold

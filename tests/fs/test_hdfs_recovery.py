@@ -138,6 +138,7 @@ def test_each_way_of_recovery_keeps_the_flushes_and_stops_the_writer(way: str, s
     assert (fs.read("/log"), fs.stat("/log").is_open) == (b"a" * 4_096, way == "append over hdfs://")
 
 
+@pytest.mark.slow
 def test_a_block_keeps_its_id_and_its_readers_through_appends_and_recoveries(served: ServedDirectory, fs: Client) -> None:
     fs.put(b"first", "/log", replication=2)
     seen = blocks(served)

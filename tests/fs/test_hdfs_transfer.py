@@ -408,6 +408,7 @@ def cut_connections(port: Port) -> None:
     from_thread.run_sync(lambda: [guest.send_away() for guest in [*port.plane._admission._slots]])
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=5)
 async def test_whatever_breaks_what_was_acknowledged_is_there(tmp_path: Path, seeds: Seeds) -> None:
     for seed in seeds:

@@ -122,6 +122,7 @@ def test_every_two_requests_in_one_tick_are_applied_in_order() -> None:
     check([beginning, pairs], repeat=False)
 
 
+@pytest.mark.slow
 @settings(max_examples=15)
 @given(BATCHES, st.booleans())
 def test_batches_of_requests_are_applied_as_one_by_one_in_order(batches: Any, repeat: bool) -> None:

@@ -184,6 +184,7 @@ def put_back(partitions: int, members: int, sim: Simulation) -> None:
     sim.sometimes("chunks were newer than the names", world.orphans > 0)
 
 
+@pytest.mark.slow
 @pytest.mark.bloompy(faults=FAULTS, trace=False, seed=5)
 def test_an_older_store_costs_nothing_that_was_not_given_up(sim: Simulation) -> None:
     put_back(1, 1, sim)
@@ -196,6 +197,7 @@ def test_older_stores_cost_nothing_under_random_faults(partitions: int, members:
     check_under_faults(partial(put_back, partitions, members), FAULTS, seeds)
 
 
+@pytest.mark.slow
 def test_what_is_decided_together_with_a_leap_has_no_number_of_another_history() -> None:
     node, now = Replica("n0", members=("n0",), safe_share=0.0, leap=1_000), itertools.count(1_000.0, 0.05)
     for _ in range(60):

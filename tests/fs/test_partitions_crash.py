@@ -109,6 +109,7 @@ def harm(case: Case, decisions: tuple[Decision, ...], before: Any, after: Any, *
     return sim.counts
 
 
+@pytest.mark.slow
 def test_one_crash_or_lost_message_at_some_places() -> None:
     case = MOVE_A_FILE
     before, after, decisions = calm(case)

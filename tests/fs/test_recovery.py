@@ -220,6 +220,7 @@ def test_every_order_of_events_with_a_sweep_and_crashes_keeps_what_was_acknowled
         recovery_model(crashing, sweeps=1).explore().raise_if_failed()
 
 
+@pytest.mark.slow
 def test_the_exhaustive_search_finds_a_writer_that_is_not_stopped() -> None:
     assert "a closed file has all" in str(recovery_model((), 0, stops_writers=False).explore().counterexample)
 

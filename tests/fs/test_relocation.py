@@ -81,6 +81,7 @@ def test_it_starts_again_with_the_namenodes_that_it_had_by_then(copy: Path) -> N
         assert (added in cluster.namenodes, removed in cluster.namenodes) == (True, False)
 
 
+@pytest.mark.slow
 def test_where_the_namenodes_are_is_known_of_one_that_an_earlier_version_made_too(copy: Path) -> None:
     plan = read_layout(copy)
     (copy / "cluster.json").unlink()  # which there was none of

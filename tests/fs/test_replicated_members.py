@@ -86,6 +86,7 @@ def test_only_replicas_of_one_partition_have_members_that_change(options: dict[s
         client.add_namenode(cluster.namenode.split(";")[0])
 
 
+@pytest.mark.slow
 def test_the_store_of_one_that_was_added_is_its_own(tmp_path: Path) -> None:
     store, [address, other] = tmp_path / "names.db", free_addresses(2)
     with namenode_server(address, store, join=True):

@@ -241,6 +241,7 @@ def test_the_page_shows_racks_and_who_goes_and_who_writes(shown: Page, tmp_path:
     expect(shown.locator("table", has_text="open files")).to_contain_text("ann <b>")
 
 
+@pytest.mark.slow
 def test_partitions_tell_all_files_together() -> None:
     wanted = {f"/{name}/file": (1, 0) for name in "abc"}
     found = Shown(wanted, partitions=2)

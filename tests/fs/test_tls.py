@@ -93,6 +93,7 @@ def secured(certificates: Certificates) -> Iterator[Secured]:
 # --- it works
 
 
+@pytest.mark.slow
 def test_a_user_writes_appends_and_reads(secured: Secured) -> None:
     ann = secured.ann
     ann.put(DATA, "/ann/large")

@@ -67,6 +67,7 @@ SHAPES = [(1, 1), (2, 1), (3, 1), (1, 3), (2, 3)]
 """Partitions, and replicas of each."""
 
 
+@pytest.mark.slow
 @pytest.mark.bloompy(faults=FAULTS, trace=False, allow="unknown nodes")  # a run has only some of the clients
 @pytest.mark.parametrize(
     ("partitions", "members", "sim"),

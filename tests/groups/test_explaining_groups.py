@@ -89,6 +89,7 @@ def test_pictures_and_the_page_show_the_log_only_when_asked(show_log, tmp_path):
     assert "shop.2" in spacetime_svg(sim.trace)
 
 
+@pytest.mark.slow
 def test_the_report_names_the_lost_message_and_says_how_to_see_the_log():
     def test(sim):
         _, buyer = ordered(sim, "replicated")

@@ -50,6 +50,7 @@ def items_in(path: Path, program: Any) -> dict[str, Any]:
 # --- members ----------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_status_shows_who_leads_and_who_is_down(replicas: Group) -> None:
     first, second, third = replicas.members
     replicas.stop(third)

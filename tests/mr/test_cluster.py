@@ -312,6 +312,7 @@ class Kept:
         yield "end", None
 
 
+@pytest.mark.slow
 def test_a_job_with_a_begin_and_an_end_side_files_named_outputs_and_logs(
     cluster: LocalCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:

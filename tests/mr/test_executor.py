@@ -239,6 +239,7 @@ def test_a_message_that_is_not_as_it_was_sent_is_rejected(changed: Any) -> None:
             far.receive()
 
 
+@pytest.mark.slow
 def test_asyncio_uses_it(executor: Executor) -> None:
     async def main() -> list[int]:
         return await asyncio.gather(*(asyncio.get_running_loop().run_in_executor(executor, pow, x, 2) for x in range(5)))

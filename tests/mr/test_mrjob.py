@@ -245,6 +245,7 @@ def test_a_protocol_writes_and_reads_as_that_of_mrjob(name: str) -> None:
         assert ours.read(line) == theirs.read(line) == ours.read(theirs.write(value, value)) == (None if "Value" in name else value, value)
 
 
+@pytest.mark.slow
 def test_small_functions() -> None:
     assert list(to_lines([b"a", b"b\nc\n\nd", b"", b"e"])) == [b"ab\n", b"c\n", b"\n", b"d", b"e"]
     assert [file_ext(name) for name in ("a.txt.gz", ".hidden", "plain")] == [".txt.gz", "", ""]

@@ -50,6 +50,7 @@ def unmet_clauses(choice: Choice, seen: Counter[str]) -> set[str]:
     return {event for event in needed if needed[event] and not seen[event]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("choice", QUICK, ids=str)
 def test_two_streams_meet_each_clause_of_a_statement(choice: Choice) -> None:
     """A stream compares rules and statement in every tick. If streams were too tame, that would prove nothing."""

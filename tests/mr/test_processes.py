@@ -404,6 +404,7 @@ def test_limits_name_themselves_and_nothing_is_left_of_a_closed_pool(tmp_path: P
 # -- the process of which workers are forks
 
 
+@pytest.mark.slow
 def test_workers_start_again_after_what_makes_them_has_ended(bench: Bench, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """As long as no other one can be started, each attempt fails."""
     for number in range(bench.jobs + 1):

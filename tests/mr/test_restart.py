@@ -91,6 +91,7 @@ def submitted(sim: Simulation, client: Any, request: int) -> int:
     return int(answers[0].jobid)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [0, 4])
 def test_no_task_runs_again_because_the_jobtracker_has_crashed(seed: int) -> None:
     no_task_runs_again(SCHEDULING[0], Simulation(seed, faults=FAULTS, trace=False))

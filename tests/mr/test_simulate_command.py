@@ -28,6 +28,7 @@ def jobs(tmp_path: Path) -> Path:
     return path
 
 
+@pytest.mark.slow
 def test_policies_are_compared_in_a_table_in_json_and_in_a_picture(jobs: Path, tmp_path: Path) -> None:
     words = ("simulate", jobs, *SMALL, "--no-speculation", "--versus", "fair")
     assert invoke(*words, "--seeds", 2, "--svg", tmp_path / "p.svg").output.splitlines() == [

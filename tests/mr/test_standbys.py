@@ -90,6 +90,7 @@ def no_task_runs_again(scheduling: tuple[str, float, str], sim: Simulation) -> N
     assert set(Counter(attempt[:2] for life in lives for attempt in life.committed).values()) == {1}, "two attempts have committed"
 
 
+@pytest.mark.slow
 def test_no_task_runs_again_because_the_leader_has_crashed() -> None:
     no_task_runs_again(SCHEDULING[0], Simulation(1, faults=FAULTS, trace=False))
 

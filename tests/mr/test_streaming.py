@@ -273,6 +273,7 @@ def test_wrong_options_of_keys_are_rejected(options: str) -> None:
         parts_of(options, "the.property")
 
 
+@pytest.mark.slow
 def test_a_line_with_too_few_fields_is_all_key() -> None:
     split = [KeyFields(b"::", 2).split(line, b"\t") for line in (b"a", b"a::b", b"a::b::", b"a::b::c::d")]
     assert split == [(b"a", b""), (b"a::b", b""), (b"a::b", b"\t"), (b"a::b", b"\tc::d")]

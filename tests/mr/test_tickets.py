@@ -120,6 +120,7 @@ def kill_some_attempts(bench: Bench, directory: Path) -> None:
     assert {tuple(map(type, ends(bench, key))) for key in keys if key not in killed} == {(tracker_protocol.Done,)}
 
 
+@pytest.mark.slow
 def test_attempts_behind_a_long_one_are_killed_alone_or_move_to_a_free_slot(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     bench, unchecked = Bench(tmp_path), threading.Event()
     monkeypatch.setattr(bench.pool, "_check", unchecked.set)  # a check would take them back, too

@@ -143,6 +143,7 @@ def test_a_user_runs_flows_with_a_certificate_alone(client_of: Callable[..., Cli
     assert dict(map(tuple, flow.counts)) == {"a": 1, "b": 2, "c": 1}
 
 
+@pytest.mark.slow
 def test_only_submitters_submit(client_of: Callable[..., Client], secured: LocalCluster, text: Path, tmp_path: Path) -> None:
     before = secured.client.jobs()
     for user in [("eve",), ("analysts",), ("eve", "ann")]:

@@ -111,6 +111,7 @@ def marks(cell: Shown) -> list[str]:
     return re.findall("<p class='said[^>]*>(.) ", cell.html)
 
 
+@pytest.mark.slow
 def test_results_begin_with_their_verdict(shown: dict[str, Shown]) -> None:
     for mark, names in (("✗", FAILED), ("✓", PASSED), ("?", UNDECIDED)):
         assert {name: marks(shown[name]) for name in names} == {name: [mark] for name in names}

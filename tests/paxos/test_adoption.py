@@ -156,6 +156,7 @@ async def test_a_member_that_went_back_before_it_heard_of_the_adoption_is_refuse
     assert group.guests_at(2) == {"ann"}
 
 
+@pytest.mark.slow
 async def test_a_replica_of_the_first_version_is_refused_whenever_it_has_connected(group):
     """It would not stop by itself. So it must not get a snapshot over a connection from before the adoption, or before it was a member."""
     await group.start(0, LaterGuests)

@@ -103,6 +103,7 @@ CRASHED_AFTER_ITS_VOTE = (
 """A run in which a node votes, and crashes before its own program hears of it."""
 
 
+@pytest.mark.slow
 def test_a_node_crashes_after_its_vote() -> None:
     outcome = replay(group_under_faults(0.0), CRASHED_AFTER_ITS_VOTE)
     assert not outcome.failed, outcome.error

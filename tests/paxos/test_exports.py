@@ -101,6 +101,7 @@ def test_a_prefix_of_another_type_is_an_error(store: Client, prefix: object) -> 
         list(store.keys(prefix))
 
 
+@pytest.mark.slow
 def test_a_replica_that_cannot_list_is_named_as_too_old() -> None:
     class Earlier(ReplicatedKeyValueStore):
         def fits(self, kind: str, command: object) -> bool:

@@ -24,6 +24,7 @@ POOL = EvaluatorPool()
 """All stories have the same replicas."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("story", [pytest.param(one, marks=pytest.mark.slow) if one in SLOW else one for one in STORIES])
 def test_replicas_answer_agree_and_go_on(story: str) -> None:
     sim = Simulation(0, trace=False, pool=POOL, allow="undeliverable" if story in WITH_A_MISSING_MEMBER else None)

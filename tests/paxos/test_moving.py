@@ -115,6 +115,7 @@ def test_a_copied_local_group_starts_beside_the_original(stopped: tuple[list[str
             move_group(tmp_path / "old")
 
 
+@pytest.mark.slow
 def test_replicas_move_one_by_one_by_a_common_token(three: tuple[list[str], list[Path]]) -> None:
     old, directories = three
     new = free_addresses(3, but=old)

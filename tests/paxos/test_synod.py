@@ -92,6 +92,7 @@ def decide(sim: Simulation, members: tuple[str, ...], proposers: tuple[str, ...]
     assert observer.chosen <= observer.proposed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "members",
     [

@@ -196,6 +196,7 @@ print(json.dumps([module.__file__ for name, module in sys.modules.items() if nam
 """
 
 
+@pytest.mark.slow
 def test_it_needs_no_threads_no_servers_and_nothing_that_the_build_leaves_out() -> None:
     story = {"place": "run/story"}
     files = [

@@ -212,6 +212,7 @@ def test_start_after_ctrl_c_has_interrupted_stop():
     assert node_threads() == []
 
 
+@pytest.mark.slow
 def test_ticks_that_the_store_has_missed_prevent_a_restart():
     node = Node(Notes(), LOCAL, store=MemoryStore()).start().stop()
     with pytest.warns(RuntimeWarning, match="has stopped"):

@@ -353,6 +353,7 @@ def run(pytester):
     return run
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("story", STORIES.strip().split("\n\n"), ids=lambda story: story[2:].partition("\n")[0])
 def test_stories(run, story, monkeypatch):
     monkeypatch.setattr("bloompy.testing.pytest_plugin.PROGRESS_S", 0.0)

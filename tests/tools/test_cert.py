@@ -59,6 +59,7 @@ def test_an_empty_secret_file_is_an_error(run, tmp_path, option, content):
     assert "the secret file secret is empty" in said
 
 
+@pytest.mark.slow
 def test_users_of_a_store_use_its_keys_and_servers_change_its_members(run, tmp_path):
     run("cert server 127.0.0.1 --authority ca --out server")
     run("cert user ann --authority ca --out ann")

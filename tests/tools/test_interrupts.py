@@ -52,6 +52,7 @@ MOMENTS = [(signal.SIGINT, 0), (signal.SIGTERM, 0.1), (signal.SIGINT, 0.7)]
 """The signals of the first seeds, each with the seconds after which it is sent. Later seeds draw both."""
 
 
+@pytest.mark.slow
 def test_a_signal_ends_a_cluster_that_starts(tmp_path: Path) -> None:
     check_interrupted_start("from bloompy_mr.cluster import LocalCluster; cluster = LocalCluster(1)", tmp_path / "cluster", signal.SIGTERM, 0.1)
 

@@ -29,6 +29,7 @@ def test_a_handle_shows_its_first_rows_and_no_html_of_theirs() -> None:
     assert not re.search("x{201}", re.sub("title='[^']*'", "", html))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", [pytest.param(path, id=path.name, marks=[pytest.mark.slow] * (number > 0)) for number, path in enumerate(NOTEBOOKS)])
 def test_the_notebook_runs_and_shows_what_it_says(path: Path) -> None:
     for cell, outputs in zip(code_cells(path), outputs_of(path), strict=True):

@@ -289,6 +289,7 @@ def test_a_property_is_asked_once_for_each_content_of_what_it_reads():
     assert len(answers) == len(set(answers)) == 4
 
 
+@pytest.mark.slow
 def test_seven_interchangeable_nodes_need_no_renaming():
     model = two_phase(7)
     model.interchangeable(*(f"rm{number}" for number in range(1, 8)))

@@ -38,6 +38,7 @@ def test_a_terminal_has_one_line_that_is_erased_at_the_end(monkeypatch):
     assert ("\n" in output, last) == (False, " " * len(updates[-1].rstrip()))
 
 
+@pytest.mark.slow
 def test_nothing_is_shown_in_a_file_or_if_the_caller_decides(monkeypatch):
     reports = []
     assert written_to(io.StringIO(), monkeypatch) == ""

@@ -48,6 +48,7 @@ def in_doubt(crash: str | None, *timers: str, loss: int = 0) -> Model:
     return model
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("make", "states"), [
     *((partial(two_phase, managers), states) for managers, states in enumerate((12, 56, 288), 1)),
     pytest.param(partial(two_phase, 4), 1_568, marks=pytest.mark.slow),

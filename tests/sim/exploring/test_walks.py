@@ -36,6 +36,7 @@ def test_a_large_search_walks_without_being_asked(monkeypatch):
     assert result.counterexample is not None
 
 
+@pytest.mark.slow
 def test_walks_change_no_count_of_a_complete_search(monkeypatch):
     monkeypatch.setattr(model_search, "FIRST_WALKS_AT", 20)
     walked, plain = (two_phase(4).explore(walks=walks) for walks in (None, 0))
