@@ -43,7 +43,9 @@ def call_held(name):
     return [HELD[one] for one in (name,)][0]
 """
 
-_INTEGER = re.compile(r""""[^"]*"|'[^']*'|(?P<before>(?:%|//) ?)?(?<![\w.])(?P<value>\d)(?![\w.])""")
+_GUARDS = r"!= 0(?= and 4 //)|// \(\S+ \+ 1\)"
+"""These keep a condition from dividing by zero. They stay, because it is undefined for which rows a condition is tested at all."""
+_INTEGER = re.compile(_GUARDS + r"""|"[^"]*"|'[^']*'|(?P<before>(?:%|//) ?)?(?<![\w.])(?P<value>\d)(?![\w.])""")
 
 
 def with_changes(random: Random, source: Source, stream: tuple[Input, ...]) -> tuple[Source, tuple[Input, ...]]:

@@ -11,9 +11,10 @@ from tests.random.campaign import run_block
 
 SIZES = {"programs": 10, "views": 6, "growing": 8, "changing": 5, "shapes": 6, "named": 8}
 """How many programs of each family CI compares."""
+REGRESSIONS = {"changing": [951033078]}
 
 
-@pytest.mark.parametrize("family", [pytest.param(family, marks=pytest.mark.campaign(size=size)) for family, size in SIZES.items()])
+@pytest.mark.parametrize("family", [pytest.param(family, marks=pytest.mark.campaign(size=size, regressions=REGRESSIONS.get(family, []))) for family, size in SIZES.items()])
 def test_evaluators_agree(family: str, seeds: Seeds) -> None:
     """On rules of every kind, views under small changes, lattices, names that change, conditions on time, ranks, and names for values."""
     counts = Counter[str]()
