@@ -7,6 +7,11 @@ import math
 from collections.abc import Callable
 
 
+def just_after(now: float) -> float:
+    """Return a time in whole microseconds that is slightly later than `now`, and so later than all events of this moment."""
+    return round(now + 1.5e-6, 6)
+
+
 class Call:
     """A call that the simulation will make at some time. `Simulation.at` returns one.
 

@@ -80,6 +80,8 @@ class Faults:
         pause_s: how long a pause lasts: the shortest and the longest time.
         skew_s: the largest error of a clock, in seconds.
         drift: the largest error of a clock's speed. 0.01 means that a clock may gain or lose one second in a hundred.
+        clock_jumps: how often a clock is set in a run at most, forwards or backwards. The clock gets another error within `skew_s`, and
+            another speed within `drift`. With 0, each clock keeps the error and the speed that it has at the start.
         disk_errors: the maximum number of failing fsyncs in a run. Each stops its node, which restarts after `down_s`.
         rot: the share of the restarts that find a flipped bit on the disk. The node then cannot start.
         until_s: no new fault begins after this time.
@@ -106,11 +108,17 @@ class Faults:
     pause_s: Range = _range_field(0.01, 2.0)
     skew_s: float = _checked_field(check_seconds, 0.0)
     drift: float = field(default=0.0, validator=[validators.ge(0), validators.lt(1)])
+    clock_jumps: int = _count_field()
     disk_errors: int = _count_field()
     rot: float = _share_field()
     until_s: float | None = None
     spare: frozenset[str] = field(default=frozenset(), converter=_addresses)
     long_tail: frozenset[str] = field(default=frozenset(), converter=_range_names)
+
+    def __attrs_post_init__(self) -> None:
+        if self.clock_jumps and not self.skew_s:
+            hint = "also give skew_s, the largest error of a clock, such as skew_s=60"
+            raise UsageError(f"clock_jumps={self.clock_jumps}: a clock cannot jump if it must always be right", hint=hint)
 
     @classmethod
     def mix(cls, **changes: Any) -> Faults:
@@ -145,6 +153,7 @@ class Faults:
             "pause": self.pauses,
             "skew": self.skew_s,
             "drift": self.drift,
+            "jump": self.clock_jumps,
             "disk": self.disk_errors,
             "rot": self.rot and self.crashes,
         }
@@ -163,8 +172,10 @@ class Faults:
         for name in ("drop", "duplicate", "delay", "corrupt"):
             factor = _SWARM_FACTORS[int(random.random() * len(_SWARM_FACTORS))]
             changes[name] = min(1.0, getattr(self, name) * factor)
-        for name in ("partitions", "crashes", "pauses", "disk_errors"):
+        for name in ("partitions", "crashes", "pauses", "disk_errors", "clock_jumps"):
             limit = getattr(self, name)
+            if name == "clock_jumps" and not limit:
+                continue  # A draw would change the runs that earlier releases gave for a seed.
             # Adding 0.5 favours faults. Compared with any other count, 0 is half as likely, and the limit is 1.5 times as likely.
             count = int(random.random() * (limit + 1) + 0.5)
             changes[name] = min(count, limit)

@@ -176,16 +176,14 @@ class SimNode:
 
     def skew(self, seconds: float) -> None:
         """Move the clock of the node forward. Negative seconds move it back."""
-        self.own_clock.set(skew_s=seconds)
-        self._reset_timer()
+        self._host.set_clock(seconds)
         self._note_fault(f"the clock of {self.address} jumps by {time_text(seconds)}")
 
     def drift(self, rate: float) -> None:
         """Let the clock of the node run faster or slower from now on: 1.01 gains one second in a hundred."""
         if not rate > 0:
             raise UsageError(f"drift({rate!r})", hint="give a rate such as 1.01, for one second more in a hundred")
-        self.own_clock.set(rate=rate)
-        self._reset_timer()
+        self._host.set_clock(rate=rate)
         self._note_fault(f"the clock of {self.address} runs {rate:g} times as fast")
 
     # -- requests
@@ -235,12 +233,6 @@ class SimNode:
         if not self.up:
             raise NodeStopped(f"{self.address} is down", hint="restart() it first")
         return self._host
-
-    def _reset_timer(self) -> None:
-        """Wake the driver after a change of the clock, so that it sets its timer again for the new clock."""
-        if self.up:
-            self._host.driver.wake()
-            self._host.front.wake()
 
     def _note_fault(self, fault: str) -> None:
         self._host.sim.note_fault(fault, self.address)

@@ -1,4 +1,4 @@
-"""`NodeFaults`: decides the crashes, disk errors, clock errors and pauses of simulated nodes.
+"""`NodeFaults`: decides the crashes, disk errors and pauses of simulated nodes, and when their clocks jump.
 
 A random run draws these faults, and a replay reads them from its schedule. Both use the `DecisionLog`.
 A node can crash only at a *crash point*: after a tick, around an fsync, or before it sends a frame. A seed must always give the same run.
@@ -14,8 +14,9 @@ from typing import TYPE_CHECKING, Any
 
 from bloompy.base.human_readable_text import time_text
 from bloompy.errors import StoreError
-from bloompy.sim.clock import CallQueue
-from bloompy.sim.faults import NO_FAULTS, Faults, between
+from bloompy.sim.clock import CallQueue, just_after
+from bloompy.sim.clock_faults import ClockFaults
+from bloompy.sim.faults import Faults, between
 from bloompy.sim.schedule import DecisionLog
 
 if TYPE_CHECKING:
@@ -23,8 +24,8 @@ if TYPE_CHECKING:
 
 _CRASH_CHANCES = (0.3, 0.1, 0.03)
 """The possible probabilities of a crash at a crash point. Each run picks one value, so some runs crash early, and others later."""
-_PAUSE_OR_DISK_CHANCE = 0.05
-"""The probability of a pause after a tick, and of an error in an fsync.
+_FAULT_CHANCE = 0.05
+"""The probability of a pause or a jump of the clock after a tick, and of an error in an fsync.
 
 It applies until the run has had its maximum number of such faults.
 """
@@ -41,6 +42,7 @@ class NodeFaults:
 
     Attributes:
         crashes: whether any node can still crash. If not, callers can skip the crash points.
+        clocks: sets the clocks wrong.
     """
 
     def __init__(self, agenda: CallQueue, decisions: DecisionLog, mix: Faults, counts: Counter[str]) -> None:
@@ -49,7 +51,8 @@ class NodeFaults:
         self._mix = mix
         self._counts = counts
         # How many more random faults of each kind this run may have.
-        self._faults_left = Counter(crash=mix.crashes, pause=mix.pauses, disk=mix.disk_errors)
+        self._faults_left = Counter(crash=mix.crashes, pause=mix.pauses, disk=mix.disk_errors, jump=mix.clock_jumps)
+        self.clocks = ClockFaults(agenda, decisions, mix, counts)
         draws = decisions.draws
         self._crash_chance = _CRASH_CHANCES[int(draws.random() * len(_CRASH_CHANCES))] if draws is not None else 0.0
         self.crashes = decisions.may("crash") and (draws is None or mix.crashes > 0)
@@ -57,7 +60,7 @@ class NodeFaults:
         self._pause_places: dict[str, int] = {}  # by address, the sequence number that `set_pauses` reserved in the agenda
 
     def calm(self) -> None:
-        """Allow no more random crashes, pauses or disk errors."""
+        """Allow no more random crashes, pauses, disk errors or jumps of clocks."""
         self._faults_left.clear()
         self.crashes = False
 
@@ -116,15 +119,6 @@ class NodeFaults:
             if position is not None and node.disk.rot(int(position)):
                 self._counts["rot"] += 1
 
-    def set_clock(self, node: SimHost) -> None:
-        """Decide the skew and drift of a new node's clock, and apply them."""
-        address = node.address
-        mix = NO_FAULTS if node.sim.is_spared(address, self._mix.spare) or node.stand_in else self._mix
-        skew = self._decisions.decide("skew", (address,), lambda random: _draw_skew(random, mix.skew_s))
-        drift = self._decisions.decide("drift", (address,), lambda random: _draw_drift(random, mix.drift))
-        self._counts.update(kind for kind, value in (("skew", skew), ("drift", drift)) if value is not None)
-        node.own_clock.set(float(skew or 0.0), float(drift or 1.0))
-
     def set_pauses(self, node: SimHost) -> None:
         """Prepare the pauses of a new node. In a replay, schedule all the node's pauses now."""
         # A replay schedules all pauses now, and a random run draws them later. The agenda runs simultaneous calls in the order of their
@@ -135,14 +129,17 @@ class NodeFaults:
                 self._add_pause(node, start=float(decision.value[0]), seconds=float(decision.value[1]))
 
     def after_tick(self, node: SimHost) -> None:
-        """With a small probability, pause a node that has just ticked."""
+        """With a small probability, pause a node that has just ticked, or let its clock jump."""
         random = self._decisions.draws
-        if self._faults_left["pause"] and random is not None and self._may_hit("pause", node) and random.random() < _PAUSE_OR_DISK_CHANCE:
+        if self._faults_left["pause"] and random is not None and self._may_hit("pause", node) and random.random() < _FAULT_CHANCE:
             self._faults_left["pause"] -= 1
             # Begin just after now. A replay knows the pause in advance. If the pause began exactly now, the replay would postpone the tick
             # that has just run.
             start = round(self._agenda.now + 1e-6, 6)
             self.begin_pause(node, len(node.pauses), start, between(random, self._mix.pause_s))
+        if self._faults_left["jump"] and random is not None and self._may_jump(node) and random.random() < _FAULT_CHANCE:
+            self._faults_left["jump"] -= 1
+            self.clocks.begin_jump(node, just_after(self._agenda.now), random)
 
     def begin_pause(self, node: SimHost, number: int, start: float, seconds: float) -> None:
         """Add a random pause, and record it in the schedule as the node's pause with this number."""
@@ -167,6 +164,9 @@ class NodeFaults:
         spared = node.sim.is_spared(node.address, self._mix.spare) or node.stand_in
         return self._faults_left[kind] > 0 and not spared and self._is_before_end()
 
+    def _may_jump(self, node: SimHost) -> bool:
+        return self._may_hit("jump", node) and not self.clocks.is_about_to_jump(node)
+
     def _is_before_end(self) -> bool:
         """Return whether random faults may still happen: they stop at `Faults.until_s`."""
         return self._mix.until_s is None or self._agenda.now < self._mix.until_s
@@ -182,7 +182,7 @@ class NodeFaults:
 
     def _draw_disk_error(self, node: SimHost, random: Random) -> Any:
         """Draw whether an fsync fails. Return [reason, seconds until the restart], or None."""
-        if not self._may_hit("disk", node) or random.random() >= _PAUSE_OR_DISK_CHANCE:
+        if not self._may_hit("disk", node) or random.random() >= _FAULT_CHANCE:
             return None
         self._faults_left["disk"] -= 1
         return [way_to_fail(random), between(random, self._mix.down_s)]
@@ -207,17 +207,3 @@ def way_to_crash(node: SimHost, mix: Faults, random: Random) -> str:
 def way_to_fail(random: Random) -> str:
     """Choose the error message of a failing fsync."""
     return "input/output error" if random.random() < 0.5 else "no space left"
-
-
-def _draw_skew(random: Random, max_skew_s: float) -> float | None:
-    """Draw by how many seconds a clock is ahead; a negative number means behind. Return None for no skew."""
-    if not max_skew_s:
-        return None
-    return round((2 * random.random() - 1) * max_skew_s, 6) or None
-
-
-def _draw_drift(random: Random, max_drift: float) -> float | None:
-    """Draw the speed of a clock, within `max_drift` of 1. Return None if no drift is allowed."""
-    if not max_drift:
-        return None
-    return round(1 + (2 * random.random() - 1) * max_drift, 6)

@@ -185,7 +185,7 @@ class SimHost:
         self.insert_sites = InsertSites()
         self._loop: SimulatedLoop | None = None  # the event loop of this incarnation, once it has needed one
 
-    # -- starting and pausing
+    # -- starting, pausing and the clock
 
     def begin(self) -> None:
         """Start the node: create a new program instance, restore its durable tables from the disk, and schedule its first tick.
@@ -271,6 +271,14 @@ class SimHost:
         if not self.pauses:
             return None
         return max((end for start, end in self.pauses if start <= now < end), default=None)
+
+    def set_clock(self, forward_s: float = 0.0, rate: float | None = None) -> None:
+        """Move the node's clock forward, or back for negative seconds. If a rate is given, let the clock run at that rate from now on."""
+        self.own_clock.set(forward_s, rate)
+        if self.up:
+            # The drivers must look at the new time, because it may make a timer due.
+            self.driver.wake()
+            self.front.wake()
 
     # -- coroutines
 

@@ -19,6 +19,7 @@ Saved replay tokens contain `kind`, `at` and `value` of each decision, so these 
 | crash                  | node, crash point, number of point  | [seconds down or None, "crash" or "power" or "wipe"]     |
 | pause                  | node, number of pause               | [start, seconds]                                         |
 | skew, drift            | node                                | seconds for skew, speed of the clock for drift           |
+| jump                   | node, number of jump                | [time, skew after the jump, new speed or None]           |
 | rot                    | node, incarnation                   | position of the byte                                     |
 | disk                   | node, number of fsync               | [error message, seconds down or None]                    |
 | draw                   | number of the test's random choice  | the chosen integer                                       |
@@ -60,8 +61,8 @@ class Decision:
     """One fault of a run, or one random choice of the test.
 
     Attributes:
-        kind: "drop", "duplicate", "delay", "corrupt", "link", "partition", "crash", "pause", "skew", "drift", "rot", "disk", "draw" or
-            "skip".
+        kind: "drop", "duplicate", "delay", "corrupt", "link", "partition", "crash", "pause", "skew", "drift", "jump", "rot", "disk",
+            "draw" or "skip".
         at: the point in the run. For the first four kinds, this is the sender, the receiver, and the frame's number on their link, from 1.
             The module docstring lists the points of the other kinds.
         value: the details, such as the length of a pause.
@@ -263,8 +264,8 @@ class DecisionLog:
     def given(self, kind: str) -> list[Decision]:
         """Return all decisions of this kind from the replayed schedule, and record them as made.
 
-        This is for partitions and pauses. They begin at a given time rather than at a frame or tick, so the run never calls `decide` for
-        them.
+        This is for partitions, pauses and jumps of clocks. They begin at a given time rather than at a frame or tick, so the run never
+        calls `decide` for them.
         """
         decisions = [decision for decision in self._given.values() if decision.kind == kind]
         self._taken.update(((kind, decision.at), decision) for decision in decisions)
@@ -343,6 +344,18 @@ def _disk_error_text(at: Point, value: Any) -> str:
     return f"the {nth(at[1])} fsync of {at[0]} fails ({why}); {at[0]} stops and {restart_text}"
 
 
+def _skew_text(skew_s: float) -> str:
+    """Describe the error of a clock, such as "2 s slow"."""
+    return f"{time_text(abs(skew_s))} {'fast' if skew_s > 0 else 'slow'}" if skew_s else "right"
+
+
+def _jump_text(at: Point, value: Any) -> str:
+    """Describe a jump of a clock. The point is (node, number of the jump)."""
+    time_s, skew_s, rate = value
+    speed_text = "" if rate is None else f" and runs {float(rate):.6g} times as fast"
+    return f"the clock of {at[0]} jumps at {time_text(time_s)}, and then is {_skew_text(skew_s)}{speed_text}"
+
+
 _DESCRIBERS: dict[str, Callable[[Point, Any], str]] = {
     "drop": lambda at, value: f"{_frame_text(at)} is lost",
     "duplicate": lambda at, value: f"{_frame_text(at)} arrives a second time, {time_text(value)} later",
@@ -352,8 +365,9 @@ _DESCRIBERS: dict[str, Callable[[Point, Any], str]] = {
     "partition": _partition_text,
     "crash": _crash_text,
     "pause": lambda at, value: f"{at[0]} pauses for {time_text(value[1])} at {time_text(value[0])}",
-    "skew": lambda at, value: f"the clock of {at[0]} is {time_text(abs(value))} {'fast' if value > 0 else 'slow'}",
+    "skew": lambda at, value: f"the clock of {at[0]} is {_skew_text(value)}",
     "drift": lambda at, value: f"the clock of {at[0]} runs {float(value):.6g} times as fast",
+    "jump": _jump_text,
     "rot": lambda at, value: f"a bit flips on the disk of {at[0]} before its {nth(int(at[1]) - 1)} restart",
     "disk": _disk_error_text,
     "draw": lambda at, value: f"draw {at[0]} of the test gives {value}",

@@ -45,7 +45,7 @@ A time means the moment before anything happens at that time. A tick means the m
 _KINDS_ALWAYS_KEPT = frozenset({"draw", "skip", "link"})
 """The kinds of decisions that every fork keeps. They are not faults, but choices of the test and latencies of links."""
 
-_TIMED_KINDS = frozenset({"partition", "pause"})
+_TIMED_KINDS = frozenset({"partition", "pause", "jump"})
 """The kinds of decisions that begin at a given time, rather than at a frame or tick. The first item of their value is that time."""
 
 
@@ -192,7 +192,7 @@ def _decided_before(test: Test, plan: Plan, moment: Moment) -> tuple[Decision, .
         unwrap(test)(sim)
     except _MomentReached:
         now = moment if isinstance(moment, float | int) else sim.now
-        # A replay records all its partitions and pauses in advance, so keep only those that start before the moment.
+        # A replay records all its partitions, pauses and jumps in advance, so keep only those that start before the moment.
         return tuple(decision for decision in sim.schedule.decisions if decision.kind not in _TIMED_KINDS or _start_time(decision) < now)
     except Exception as error:
         hint = f"it ended at {time_text(sim.now)} by {type(error).__name__}"

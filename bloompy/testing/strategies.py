@@ -239,6 +239,8 @@ _TIMES = st.integers(0, 40).map(lambda n: n / 20)
 """Times from 0 to 2 seconds, in steps of 50 ms."""
 _DURATIONS = st.integers(1, 40).map(lambda n: n / 20)
 """Durations from 50 ms to 2 seconds."""
+_SKEWS = st.integers(-20, 20).filter(bool).map(lambda n: n / 10)
+"""Errors of a clock of up to 2 seconds in either direction, in steps of 100 ms."""
 
 
 def schedules(*, nodes: Sequence[str] = NODES, kinds: Sequence[str] = USUAL, most: int = 4) -> SearchStrategy[Schedule]:
@@ -246,7 +248,7 @@ def schedules(*, nodes: Sequence[str] = NODES, kinds: Sequence[str] = USUAL, mos
 
     Args:
         nodes: the addresses of the nodes.
-        kinds: the kinds of faults: "drop", "delay", "duplicate", "corrupt", "partition", "crash", "pause" or "skew".
+        kinds: the kinds of faults: "drop", "delay", "duplicate", "corrupt", "partition", "crash", "pause", "skew" or "jump".
         most: the greatest number of faults.
     """
     unknown = [kind for kind in kinds if kind not in _FAULT_STRATEGIES]
@@ -308,8 +310,11 @@ _FAULT_STRATEGIES: Mapping[str, Callable[[list[str]], SearchStrategy[Decision]]]
     "pause": lambda nodes: _decision(
         "pause", st.tuples(st.sampled_from(nodes), st.integers(0, 3)), st.tuples(_TIMES, _DURATIONS).map(list)
     ),
-    "skew": lambda nodes: _decision("skew", st.tuples(st.sampled_from(nodes)), st.integers(-20, 20).filter(bool).map(lambda n: n / 10)),
+    "skew": lambda nodes: _decision("skew", st.tuples(st.sampled_from(nodes)), _SKEWS),
+    "jump": lambda nodes: _decision(
+        "jump", st.tuples(st.sampled_from(nodes), st.integers(0, 3)), st.tuples(_TIMES, _SKEWS, st.none()).map(list)
+    ),
 }
 """For each kind of fault, a function that takes the addresses and returns the strategy for such a fault."""
-_SINGLE_NODE_FAULTS = frozenset({"crash", "pause", "skew"})
+_SINGLE_NODE_FAULTS = frozenset({"crash", "pause", "skew", "jump"})
 """The kinds of faults that need only one node."""

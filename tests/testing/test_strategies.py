@@ -133,7 +133,7 @@ def test_feeding_calls_back_after_each_tick():
     assert steps == [6.0, 8.0]
 
 
-@given(bst.schedules(kinds=[*bst.USUAL, "corrupt", "skew"]))
+@given(bst.schedules(kinds=[*bst.USUAL, "corrupt", "skew", "jump"]))
 def test_schedules_can_be_said_and_kept(schedule):
     assert Schedule.decode(schedule.encode()) == schedule
     assert len(schedule.words()) == len(schedule) <= 4

@@ -86,7 +86,7 @@ class ManualFaults(VirtualCluster):
         """End all faults, and restart the nodes that are down.
 
         In a random fault campaign, this also ends the pauses that the campaign injected, and delivers the frames that it delayed.
-        Any other pause that has begun continues to its end. Clocks keep their skew and drift.
+        Any other pause that has begun continues to its end. Clocks keep their skew and drift, but no longer jump.
 
         Args:
             restart: restart only these nodes. By default, all except those with a damaged disk.

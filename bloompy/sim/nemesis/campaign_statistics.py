@@ -27,7 +27,7 @@ class RunStatistics:
         ticks: the number of ticks with each signature while the run was exposed.
         later: the signatures of the ticks after the test ended the faults.
         frames: the number of frames on each channel while the run was exposed.
-        faults: for each crash, pause, partition and disk error, its kind and the number of ticks before this fault.
+        faults: for each crash, pause, partition, disk error and jump, its kind and the number of ticks before this fault.
         ticks_until_calm: the number of ticks until the test ended the faults, or the run ended.
         exposed_s: for how many seconds the run was exposed.
         length_s: how many virtual seconds the run took.

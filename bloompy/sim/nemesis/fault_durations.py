@@ -24,7 +24,7 @@ RANGE_OF: dict[Kind, str] = {
     "duplicate": "delay_s",
     "stall": "delay_s",
 }
-"""For each kind of fault, the attribute of `Faults` that has the range of its length."""
+"""For each kind of fault, the attribute of `Faults` that has the range of its length. The jump of a clock takes no time."""
 
 _LATE_FRAME_S = 2.0
 """If delays have a long tail, the nemesis may delay a frame by this many seconds, even in a short test.
@@ -64,6 +64,8 @@ class FaultDurations:
 
     def range_of(self, kind: Kind) -> Range:
         """Return the shortest and the longest length that the test has set for this kind of fault."""
+        if kind == "jump":
+            return 0.0, 0.0
         low, high = getattr(self._mix, RANGE_OF[kind])
         return low, high
 
@@ -73,7 +75,7 @@ class FaultDurations:
         A blackout loses all frames of a link or channel for a while. It never exceeds its range, because it may drop only a limited share
         of the run's frames.
         """
-        return RANGE_OF[kind] in self._mix.long_tail and kind != "blackout" and not self.is_strict
+        return RANGE_OF.get(kind) in self._mix.long_tail and kind != "blackout" and not self.is_strict
 
     def draw(self, kind: Kind, length: Length, now: float) -> float:
         """Return the length in seconds of a fault that begins now. `length` says from which part of the range to draw."""

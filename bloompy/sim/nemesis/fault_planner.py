@@ -8,7 +8,8 @@ Most bugs need one fault at the right moment, or a second fault while the system
 - Lagging: one receiver of a multicast misses the multicast messages for a long time. Meanwhile, other nodes crash and restart at once.
   Each of these nodes crashes just after a change to its in-memory state.
 
-An *outage* is a crash, a pause, a partition or a disk error. All other faults hit *frames*, the packets that carry messages.
+An *outage* is a crash, a pause, a partition or a disk error. A *jump* sets a node's clock. It takes no time, and fits into each
+shape. All other faults hit *frames*, the packets that carry messages.
 The *mix* is the test's `Faults` object, which says which faults are allowed.
 
 A plan has no times. Instead, each tick has a weight (`fault_timing_weights.py`), and each fault has a threshold.
@@ -34,8 +35,8 @@ from bloompy.sim.nemesis.fault_timing_weights import Scale, TickWeights
 
 T = TypeVar("T")
 
-Kind: TypeAlias = Literal["crash", "pause", "partition", "disk", "drop", "delay", "duplicate", "blackout", "stall"]
-"""The kinds of faults. The first four are outages, and the last five hit frames.
+Kind: TypeAlias = Literal["crash", "pause", "partition", "disk", "jump", "drop", "delay", "duplicate", "blackout", "stall"]
+"""The kinds of faults. The first four are outages, a jump sets a clock, and the last five hit frames.
 
 A drop, a delay or a duplicate hits the frames of one tick. A blackout loses all frames of one link or channel for a while.
 A stall delays all frames of one link or channel for a while.
@@ -78,7 +79,7 @@ End: TypeAlias = Literal["on time", "reaction", "handover"]
 - "handover": it ends when the next long outage begins.
 """
 
-SCALE_OF: dict[Kind, Scale] = {"crash": "crash", "disk": "crash", "pause": "outage", "partition": "outage"}
+SCALE_OF: dict[Kind, Scale] = {"crash": "crash", "disk": "crash", "pause": "outage", "partition": "outage", "jump": "outage"}
 SCALE_OF |= dict.fromkeys(("drop", "delay", "duplicate", "blackout", "stall"), "frame")
 """For each kind of fault, its usual scale. A scale is one way to weigh ticks."""
 
@@ -89,7 +90,7 @@ _LEAVE_OUT_CHANCE = 0.07
 """The probability that a run skips an outage that the mix allows."""
 
 _FOLLOW_CHANCE = 0.5
-"""The chance that an outage of a scattered run follows the previous outage."""
+"""The chance that an outage of a scattered run follows the previous outage, and that a jump of a clock follows another fault."""
 
 _SHARED_FATE_CHANCE = 0.25
 """The chance that all crashes of a scattered run come at once, as when a rack loses power."""
@@ -230,12 +231,8 @@ class FaultPlanner:
             missing = ()
         if any(kind in missing for kind in SCALE_OF):
             faults = self._plan_one_of_each([kind for kind in SCALE_OF if kind in missing])
-        elif shape == "rolling" and len(outages) > 1:
-            faults = self._plan_rolling(outages)
-        elif shape == "lagging" and "crash" in outages and "partition" in outages:
-            faults = self._plan_lagging(outages)
         else:
-            faults = self._plan_scattered(outages)
+            faults = self._with_jumps(self._plan_shape(shape, outages))
         background, focus = self._spread_rates(missing)
         return FaultPlan(
             faults=tuple(faults),
@@ -257,6 +254,36 @@ class FaultPlanner:
         return sorted(kinds, key=lambda kind: random.random())
 
     # -- the shapes of a run
+
+    def _plan_shape(self, shape: str, outages: list[Kind]) -> list[PlannedFault]:
+        """Plan the outages of a run in one of the `_SHAPES`. The run is scattered if it lacks the outages for that shape."""
+        if shape == "rolling" and len(outages) > 1:
+            return self._plan_rolling(outages)
+        if shape == "lagging" and "crash" in outages and "partition" in outages:
+            return self._plan_lagging(outages)
+        return self._plan_scattered(outages)
+
+    def _with_jumps(self, faults: list[PlannedFault]) -> list[PlannedFault]:
+        """Return the faults together with the jumps of clocks that the mix allows.
+
+        Some jumps follow another fault, because a clock matters most while a node waits for a peer that is cut off or down.
+        """
+        random = self._random
+        faults = list(faults)
+        for _ in range(int(self._mix.clock_jumps)):
+            if random.random() < _LEAVE_OUT_CHANCE:
+                continue
+            if faults and random.random() < _FOLLOW_CHANCE:
+                position = int(random.random() * len(faults))
+                jump = self._draw_jump(pick(random, _STARTS))
+                faults[position] = evolve(faults[position], followers=(*faults[position].followers, jump))
+            else:
+                faults.append(self._draw_jump("alone"))
+        return faults
+
+    def _draw_jump(self, start: Start) -> PlannedFault:
+        # A short fault never ends the outage that it follows.
+        return evolve(self._draw_fault("jump", start), length="short", end="on time")
 
     def _plan_one_of_each(self, kinds: list[Kind]) -> list[PlannedFault]:
         """Plan one fault of each of these kinds, so that each is nearly certain to happen.
@@ -424,8 +451,8 @@ class FaultPlanner:
             elif spread != "none":
                 factor = pick(random, {0.3: 1, 1.0: 2, 3.0: 1})
                 even_rates[kind] = min(1.0, rate * factor)
-        # All outages are planned, so the background has none.
-        background = evolve(mix, crashes=0, pauses=0, partitions=0, disk_errors=0, **even_rates)  # type: ignore[arg-type]
+        # All outages and jumps are planned, so the background has none.
+        background = evolve(mix, crashes=0, pauses=0, partitions=0, disk_errors=0, clock_jumps=0, **even_rates)  # type: ignore[arg-type]
         return background, focus
 
     def _draw_focus(self, rate: float) -> dict[str, float]:

@@ -11,11 +11,12 @@ from random import Random
 from attrs import define, frozen
 
 from bloompy.engine.tick_types import Tick
+from bloompy.sim.clock import just_after
 from bloompy.sim.core.simulation import SimulationCore
 from bloompy.sim.events import Partition
 from bloompy.sim.nemesis.fault_planner import FaultPlan, PlannedFault
 from bloompy.sim.nemesis.frame_delivery_faults import FrameFault, FrameFaults
-from bloompy.sim.nemesis.outages import InjectedCrash, InjectedDiskError, InjectedFault, InjectedPartition, InjectedPause, just_after
+from bloompy.sim.nemesis.outages import InjectedCrash, InjectedDiskError, InjectedFault, InjectedPartition, InjectedPause
 from bloompy.sim.nemesis.targets import FrameSelector, TargetChooser
 from bloompy.sim.nemesis.tick_signatures import TickSignature
 from bloompy.sim.node_host import SimHost
@@ -47,7 +48,7 @@ class FaultHit:
 
 @frozen(kw_only=True)
 class FaultInjector:
-    """Turns the planned faults of one run into real crashes, pauses, disk errors, partitions and frame faults.
+    """Turns the planned faults of one run into real crashes, pauses, disk errors, partitions, jumps of clocks and frame faults.
 
     Attributes:
         sim: the simulation.
@@ -56,7 +57,7 @@ class FaultInjector:
         targets: chooses the nodes and links.
         frame_faults: applies the frame faults.
         random: the source of random numbers.
-        happened: a callback that gets the kind of each crash, pause, partition and disk error when it happens.
+        happened: a callback that gets the kind of each crash, pause, partition, disk error and jump when it happens.
     """
 
     sim: SimulationCore
@@ -100,17 +101,20 @@ class FaultInjector:
         return FaultHit(victim, self._begin_partition(side, other_side, number, length_s, point))
 
     def _can_hit(self, host: SimHost, kind: str) -> bool:
-        """Return whether a crash, pause, disk error or partition can hit a node now."""
+        """Return whether a crash, pause, disk error, partition or jump of the clock can hit a node now."""
         sim = self.sim
         if kind == "partition":
             return host.up and len(sim.hosts) > 1
         is_spared = sim.is_spared(host.address, sim.faults.spare) or host.stand_in
+        if kind == "jump":
+            # A clock can also be set while its node is down or paused.
+            return not is_spared and not sim.mishaps.clocks.is_about_to_jump(host)
         # A node is "armed" if a crash has already been ordered for it, but has not happened yet.
         is_out = not host.up or sim.mishaps.is_armed(host.address) or host.paused_until(just_after(sim.now)) is not None
         return not is_spared and not is_out and (kind != "disk" or host.disk is not None)
 
     def _begin_node_fault(self, victim: SimHost, kind: str, number: int, length_s: float, point: InjectionPoint) -> InjectedFault:
-        """Begin a crash, a pause or a disk error."""
+        """Begin a crash, a pause, a disk error or a jump of the clock."""
         if kind == "crash":
             frame_count = len(self.targets.receivers(victim, point.tick)) if victim is point.actor else None
             # The node crashes later, at one of its crash points. So the crash itself calls `happened`.
@@ -118,6 +122,10 @@ class FaultInjector:
         self.happened(kind)
         if kind == "pause":
             return InjectedPause(victim, self.decisions, number, length_s)
+        if kind == "jump":
+            time_s = just_after(self.sim.now)
+            self.sim.mishaps.clocks.begin_jump(victim, time_s, self.random)
+            return InjectedFault(time_s, 0.0)
         return InjectedDiskError(victim, self.decisions, self.random, length_s)
 
     def _begin_partition(

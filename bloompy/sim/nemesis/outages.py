@@ -13,6 +13,7 @@ from random import Random
 from typing import Any
 
 from bloompy.errors import StoreError
+from bloompy.sim.clock import just_after
 from bloompy.sim.events import Partition
 from bloompy.sim.nemesis.fault_planner import pick
 from bloompy.sim.network import Network
@@ -25,11 +26,6 @@ _CRASH_POINTS = {"tick": 4.5, "between sends": 4, "send": 1, "before_sync": 0.7,
 
 If the tick lacks the chosen point, the node crashes at the end of the tick.
 """
-
-
-def just_after(now: float) -> float:
-    """Return a time in whole microseconds that is slightly later than `now`, and so later than all events of this moment."""
-    return round(now + 1.5e-6, 6)
 
 
 class InjectedFault:

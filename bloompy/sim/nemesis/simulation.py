@@ -64,7 +64,7 @@ class NemesisSimulation(Simulation):
         return self._run_statistics
 
     def _record_outage(self, kind: str) -> None:
-        """Record a crash, pause, partition or disk error, with the number of ticks that came before the current tick."""
+        """Record a crash, pause, partition, disk error or jump, with the number of ticks that came before the current tick."""
         self._run_statistics.faults.append((kind, self._run_statistics.ticks_until_calm - 1))
 
     # -- methods that the test calls

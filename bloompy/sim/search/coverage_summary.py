@@ -22,6 +22,7 @@ FAULT_NOUNS = {
     "rot": ("flipped bit", "flipped bits"),
     "skew": ("skewed clock", "skewed clocks"),
     "drift": ("drifting clock", "drifting clocks"),
+    "jump": ("jump of a clock", "jumps of clocks"),
 }
 """The singular and the plural noun for each kind of fault."""
 
@@ -53,6 +54,8 @@ def coverage_sentence(statistics: CampaignStatistics, counts: Mapping[str, int],
     # If there were no faults at all, the first clause already says so.
     if faults and (absent := [_singular(kind) for kind in dict.fromkeys((*_USUAL_FAULTS, *allowed)) if not counts.get(kind)]):
         gaps.append(f"no run had a {_listed(absent, 'or')}")
+    if "skew" in allowed and "jump" not in allowed:
+        gaps.append("no clock jumped, because the faults have no clock_jumps")
     gaps += _spared_parts(statistics)
     return "; ".join([covered, *gaps]) + "."
 

@@ -45,6 +45,12 @@ def candidates(decision: Decision, faults: Faults | None = None) -> Iterator[Any
         case "drift":
             # A rate of 1.0 would be a correct clock, which is no fault.
             yield from (round(float(value), digits) for digits in (1, 2, 3) if round(float(value), digits) != 1.0)
+        case "jump":
+            time_s, skew_s, rate = value
+            if rate is not None:
+                yield [time_s, skew_s, None]
+            yield from ([new_time_s, skew_s, rate] for new_time_s in _rounder_times(time_s, math.inf))
+            yield from ([time_s, new_skew_s, rate] for new_skew_s in _rounder_times(skew_s, mix.skew_s, allow_zero=True))
         case "pause":
             start, length = value
             yield from ([new_start, length] for new_start in _rounder_times(start, math.inf, allow_zero=True))

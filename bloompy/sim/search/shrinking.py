@@ -25,7 +25,7 @@ from bloompy.sim.search.progress_line import ProgressLine
 from bloompy.sim.search.running import Outcome, Test, run_once, traced
 from bloompy.sim.search.shrink_candidates import candidates, complexity
 
-ORDER = ("link", "delay", "duplicate", "corrupt", "skew", "drift", "pause", "rot", "disk", "drop", "partition", "crash")
+ORDER = ("link", "delay", "duplicate", "corrupt", "skew", "drift", "jump", "pause", "rot", "disk", "drop", "partition", "crash")
 """The order in which shrinking tries to leave out kinds of faults and choices."""
 
 RUNS = 2_000

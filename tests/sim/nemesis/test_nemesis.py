@@ -131,7 +131,7 @@ def lengths(sim):
                 yield "delay", seconds
 
 
-EVERYTHING = Faults.mix(crashes=3, partitions=2, pauses=2, disk_errors=1, wipe=0.1, forever=0.1, corrupt=0.02, skew_s=0.3, drift=0.05)
+EVERYTHING = Faults.mix(crashes=3, partitions=2, pauses=2, disk_errors=1, wipe=0.1, forever=0.1, corrupt=0.02, skew_s=0.3, drift=0.05, clock_jumps=2)
 
 
 @pytest.mark.campaign(size=11)
@@ -233,7 +233,7 @@ def test_only_the_usual_mix_has_a_long_tail():
 @pytest.mark.campaign(size=24)
 def test_spared_nodes_and_the_end_of_the_faults(seeds):
     for sim in runs_of(by_the_clock, evolve(EVERYTHING, spare="a", until_s=2.0), 1 + seeds.size, seeds.first, trace=True):
-        assert not [one for one in sim.schedule.decisions if one.kind in ("crash", "pause", "disk", "skew", "drift") and one.at[0] == "a"]
+        assert not [one for one in sim.schedule.decisions if one.kind in ("crash", "pause", "disk", "skew", "drift", "jump") and one.at[0] == "a"]
         began = [event.time for event in sim.trace if event.kind in ("crash", "stop") or "pauses for" in event.text or event.text == "lost"]
         assert max([*began, *(one.start for one in sim.trace.partitions)], default=0) <= 2.00001
 

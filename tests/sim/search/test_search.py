@@ -230,7 +230,7 @@ def test_shrinking_is_bounded():
     assert not shrink(talking, outcome, time_limit_s=-1.0).complete
 
 
-@given(schedules(kinds=["drop", "delay", "duplicate", "partition", "crash", "pause", "skew", "corrupt"], most=6))
+@given(schedules(kinds=["drop", "delay", "duplicate", "partition", "crash", "pause", "skew", "jump", "corrupt"], most=6))
 def test_simpler_values_are_values_of_the_same_kind(schedule):
     for one in schedule.decisions:
         for value in candidates(one):
