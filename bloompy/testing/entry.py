@@ -1,7 +1,7 @@
 """The entry point of the pytest plugin. It declares the options, the marker and the fixture `sim`.
 
 pytest loads this module at every start, so it does not import the language or the engine. The real work is in
-`bloompy.testing.pytest_plugin`, which is loaded only if a collected test needs it.
+`bloompy.testing.pytest_plugin`, which is loaded only if a test needs it.
 """
 
 from __future__ import annotations
@@ -86,8 +86,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 
 def pytest_collection_finish(session: pytest.Session) -> None:
-    """Load the plugin if a test module has imported our decorators, or if a test uses a fixture `sim`."""
-    if _DECORATORS_MODULE in sys.modules or any("sim" in getattr(item, "fixturenames", ()) for item in session.items):
+    """Load the plugin if a test module has imported our decorators.
+
+    Our fixture `sim` loads it, too. The name of a fixture is no reason here, because other projects have their own `sim`.
+    """
+    if _DECORATORS_MODULE in sys.modules:
         _load_plugin(session.config)
 
 
@@ -96,6 +99,7 @@ def sim(request: pytest.FixtureRequest) -> Any:
     """A `bloompy.sim.Simulation`, seeded from the test's name. Give options with `@pytest.mark.bloompy(…)` or indirect parameters."""
     from bloompy.testing import pytest_plugin
 
+    _load_plugin(request.config)
     return pytest_plugin.simulation(request)
 
 

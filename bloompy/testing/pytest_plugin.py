@@ -1,6 +1,6 @@
 """The pytest plugin. It passes options to the tests, prints the reports of failing runs, and writes summaries at the end.
 
-It also implements the fixture `sim`. `entry.py` loads this module only if a collected test needs it.
+It also implements the fixture `sim`. `entry.py` loads this module only if a test needs it.
 
 Under pytest-xdist, workers run the tests, and the main process writes the summary. So a test stores its results in `item.user_properties`,
 which pytest sends to the main process with the test's report. A *campaign* or *search* is the series of runs that a decorator such as

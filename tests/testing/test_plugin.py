@@ -541,6 +541,21 @@ def test_pytest_and_hypothesis_load_nothing_of_the_language_and_know_row_classes
     assert done.returncode == 0, done.stdout
 
 
+def test_a_project_with_its_own_fixture_named_sim_loads_no_simulator(pytester):
+    pytester.makepyfile("""
+        import sys
+        import pytest
+
+        @pytest.fixture
+        def sim():
+            return "an orbit"
+
+        def test_orbit(sim):
+            assert "bloompy.sim" not in sys.modules
+    """)
+    pytester.runpytest_subprocess().assert_outcomes(passed=1)
+
+
 def test_a_failure_names_the_page_that_shows_it_from_where_pytest_was_started(pytester):
     test = "@random_faults(runs=1)\ndef test_small(sim, tmp_path, monkeypatch):\n    monkeypatch.chdir(tmp_path)\n    say(sim, 500)\n"
     pytester.makepyfile(test_it=PROGRAM + test)
