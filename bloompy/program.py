@@ -46,6 +46,7 @@ from bloompy.construction.program_assembly import (
     global_program,
     node_program,
 )
+from bloompy.construction.reloaded_bases import note_sources, warn_if_outdated
 from bloompy.declarations import Collection
 from bloompy.engine.evaluator_protocols import Evaluator
 from bloompy.engine.machine import Machine
@@ -138,6 +139,7 @@ class Bloom:
         except RuleError as error:
             # The error already points to the user's line. The frames of the compiler would only distract from it.
             raise error.with_traceback(None) from None
+        note_sources(cls)
 
     @classmethod
     def _compile(cls) -> None:
@@ -206,6 +208,7 @@ class Bloom:
             )
         if not callable(clock):
             raise ParameterError(f"{cls.__qualname__}(clock={clock!r:.200}) cannot be called", hint="give a function that returns seconds")
+        warn_if_outdated(cls)
         params = param_values(cls, parameters)
         # Read `program_ir` before the helpers and attributes are built. Reading it may run the stages, which set `cls._added`.
         program = cls.program_ir

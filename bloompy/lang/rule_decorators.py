@@ -35,7 +35,8 @@ class RuleMethod:
 
     def __set_name__(self, owner: type, name: str) -> None:
         # Only Bloom classes have `_declared`. We warn rather than raise, because Python 3.11 would wrap our error in a RuntimeError.
-        if not hasattr(owner, "_declared"):
+        # IPython's %autoreload tries a changed method in a class of its own, before it reloads the module.
+        if not hasattr(owner, "_declared") and owner.__name__ != "__autoreload_class__":
             message = f"{owner.__qualname__} has rules, but is not a Bloom class, so nothing reads them"
             warnings.warn(f"{message}; write `class {owner.__name__}(Bloom):`", SyntaxWarning, stacklevel=2)
 

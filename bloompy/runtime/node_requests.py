@@ -11,6 +11,7 @@ from typing import Any
 
 from bloompy.errors import UsageError
 from bloompy.runtime.driver import Driver
+from bloompy.runtime.reply_matching import ReplyFuture
 from bloompy.schema import PlainRow
 
 
@@ -48,10 +49,16 @@ async def call_node(driver: Driver, request: str, row: Any, reply: str, timeout_
 
 async def ask_node(driver: Driver, view: str, columns: Mapping[str, Any]) -> frozenset[Any]:
     """Return all rows of a view that have these column values."""
+    answer: asyncio.Future[frozenset[Any]] = asyncio.get_running_loop().create_future()
+    begin_asking(driver, view, columns, answer)
+    return await answer
+
+
+def begin_asking(driver: Driver, view: str, columns: Mapping[str, Any], answer: ReplyFuture) -> None:
+    """Let `answer` get all rows of a view that have these column values, either now or after the next tick."""
     question = driver.machine.question(driver.calls.collection(view).name, columns)
     # Only an on-demand view has a scratch for questions, and needs a tick.
-    if not question.scratch:
-        return driver.machine.answers(view, [question])[0]
-    answer: asyncio.Future[frozenset[Any]] = asyncio.get_running_loop().create_future()
-    driver.askers.ask(question, answer)
-    return await answer
+    if question.scratch:
+        driver.askers.ask(question, answer)
+    else:
+        answer.set_result(driver.machine.answers(view, [question])[0])

@@ -5,12 +5,14 @@ The state of the node is in its `SimHost`, so that the simulator's own attribute
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Mapping
+from types import MethodType
+from typing import TYPE_CHECKING, Any, cast
 
 from bloompy.base.human_readable_text import counted, time_text
 from bloompy.errors import NodeStopped, UsageError
 from bloompy.program import Bloom
+from bloompy.runtime.node_requests import begin_asking, checked_messages, send_from_node
 from bloompy.sim.clock import NodeClock
 from bloompy.sim.disk import Disk
 from bloompy.sim.events import shown
@@ -19,6 +21,7 @@ from bloompy.sim.tasks import Answer
 
 if TYPE_CHECKING:
     from bloompy.sim.core.cluster_state import VirtualCluster
+    from bloompy.sim.core.event_loop import EventLoop
 
 
 class _CollectionOrAttribute:
@@ -36,6 +39,22 @@ class _CollectionOrAttribute:
 
     def __call__(this, self: SimNode) -> Any:  # noqa: N805  # `self` is the node, so that the signature is that of a method of SimNode
         return getattr(self, this.name)()
+
+
+class _MethodUnlessCollection:
+    """A decorator for a method of `SimNode` whose name programs often use themselves, such as `ask`. The program's attribute wins."""
+
+    def __init__(self, method: Callable[..., Any]) -> None:
+        self._method = method
+        self.__doc__ = method.__doc__
+
+    def __get__(self, node: SimNode | None, owner: type) -> Any:
+        if node is None:
+            return self._method
+        name = self._method.__name__
+        if name in vars(node.program) or hasattr(type(node.program), name):
+            return node.__getattr__(name)
+        return MethodType(self._method, node)
 
 
 class SimNode:
@@ -226,7 +245,38 @@ class SimNode:
         answer.then(finish_call)
         return answer
 
+    @_MethodUnlessCollection
+    def call_sync(self, request: str, row: Any, *, reply: str, timeout_s: float = 10.0) -> Any:
+        """Do the same as `call`, but run the simulation until the reply has come, and return it."""
+        return self._wait_for(self.call(request, row, reply=reply, timeout_s=timeout_s), limit_s=timeout_s + 1)
+
+    @_MethodUnlessCollection
+    def send(self, channel: str, *rows: Any) -> None:
+        """Send rows of a channel without a tick, each to its address, as `Node.send` does."""
+        driver = self._running_host().front
+        send_from_node(driver, channel, checked_messages(driver, channel, rows))
+
+    @_MethodUnlessCollection
+    def ask(self, view: str, /, **columns: Any) -> Answer:
+        """Ask for all rows of a view that have these column values, as `Node.ask` does. Await the answer, or read its `.result()` later."""
+        return self._ask(view, columns)
+
+    @_MethodUnlessCollection
+    def ask_sync(self, view: str, /, **columns: Any) -> Any:
+        """Do the same as `ask`, but run the simulation until the answer has come, and return the rows."""
+        return self._wait_for(self._ask(view, columns))
+
     # -- helpers
+
+    def _ask(self, view: str, columns: Mapping[str, Any]) -> Answer:
+        answer = Answer()
+        begin_asking(self._running_host().front, view, columns, answer)
+        return answer
+
+    def _wait_for(self, answer: Answer, limit_s: float = 60.0) -> Any:
+        """Run the simulation until an answer has come, and return its result."""
+        cast("EventLoop", self._host.sim).run_until(answer.done, limit_s)
+        return answer.result()
 
     def _running_host(self) -> SimHost:
         """Return the host. Raise NodeStopped if the node is down."""

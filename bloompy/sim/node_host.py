@@ -541,6 +541,7 @@ class SimHost:
             self.machine.on_stage = None
             self.front.outbox.close()
             self.front.calls.close(NodeStopped(f"{self.address} went down"))
+            self.front.askers.close(NodeStopped(f"{self.address} went down"))
         self.sim.ended(self, kind, text)
         self.let_go("is down")
 

@@ -76,7 +76,15 @@ class Answer:
             return self.result()
         loop = asyncio._get_running_loop()
         if not isinstance(loop, SimulatedLoop):
-            yield self  # The caller runs the coroutine by hand.
+            try:
+                yield self  # The caller runs the coroutine by hand.
+            except RuntimeError as error:
+                if "bad yield" not in str(error):  # That is how a task of a real event loop rejects what we have yielded.
+                    raise
+                hint = "write node.call_sync(…); or start the coroutine with task = sim.spawn(…), and write sim.run_until(task.done)"
+                raise UsageError(
+                    "a real event loop cannot await an answer of a simulation, which runs only when you run it", hint=hint
+                ) from None
             return self.result()
         future = asyncio.Future[None](loop=loop)
         wake = _Waker(future)

@@ -17,7 +17,7 @@ from bloompy.errors import NodeStopped, OutcomeMissing
 from bloompy.pictures import result_cards
 from bloompy.pictures.value_format import one_line
 from bloompy.sim.address_names import AddressNames
-from bloompy.sim.schedule import Schedule
+from bloompy.sim.schedule import Decision, Schedule
 from bloompy.sim.search import run_display
 from bloompy.sim.search.running import Outcome
 from bloompy.sim.search.shrinking import Shrunk
@@ -28,6 +28,10 @@ from bloompy.testing.failure_explanation import why_lines
 
 REPORT = "bloompy_report"
 """The name of the attribute in which an exception carries its `Report`."""
+
+_DOWN = "{} was down"
+_PAUSED = "{} was paused"
+_PARTITIONED = "a partition had not ended"
 
 
 @frozen(kw_only=True)
@@ -156,22 +160,42 @@ def report_of(outcome: Outcome, origin: str, test: str, *, shrunk: str = "", und
     )
 
 
-def unfinished_fault_note(outcome: Outcome) -> str:
-    """Return a note if a check of the test failed while a fault was still active.
+def unfinished_fault_note(first: Outcome, shrunk: Outcome) -> str:
+    """Return a note if a check of the test failed while a fault was still active. Return "" if no fault was active.
 
-    The test may then have checked too early, and the protocol may be correct. Return "" if no fault was active.
+    The test may then have checked too early, and the protocol may be correct.
+
+    Args:
+        first: the run that the search has found.
+        shrunk: the run that the report shows. A fault counts only if this run needs it.
     """
-    sim = outcome.sim
-    if sim.is_calm or sim.failure is not None or not isinstance(outcome.error, AssertionError | OutcomeMissing | NodeStopped):
+    if first.sim.is_calm or first.sim.failure is not None or not isinstance(first.error, AssertionError | OutcomeMissing | NodeStopped):
         return ""
-    hosts = sim.hosts.values()
-    ongoing = [f"{host.address} was down" for host in hosts if not host.up and host.planned_restart and not host.planned_restart.cancelled]
-    ongoing += [f"{host.address} was paused" for host in hosts if host.paused_until(sim.now) is not None]
-    partitions = sim.network.partitions
-    ongoing += ["a partition had not ended" for cut in partitions if cut.end is not None and cut.start <= sim.now < cut.end]
+    needed = {fault for decision in shrunk.schedule.decisions if (fault := _lasting_fault_text(decision))}
+    needed.update(_active_faults(shrunk.sim))  # These include the faults that the test causes itself.
+    ongoing = [fault for fault in _active_faults(first.sim) if fault in needed]
     if not ongoing:
         return ""
     return f"{ongoing[0]} when the test checked. If you expect this result only after the faults, wait for it with sim.must(…)"
+
+
+def _active_faults(sim: Simulation) -> list[str]:
+    """Describe each fault that is active now, and would have ended by itself."""
+    hosts = sim.hosts.values()
+    down = [host for host in hosts if not host.up and host.planned_restart and not host.planned_restart.cancelled]
+    paused = [host for host in hosts if host.paused_until(sim.now) is not None]
+    partitions = [cut for cut in sim.network.partitions if cut.end is not None and cut.start <= sim.now < cut.end]
+    return [
+        *(_DOWN.format(host.address) for host in down),
+        *(_PAUSED.format(host.address) for host in paused),
+        *(_PARTITIONED for _ in partitions),
+    ]
+
+
+def _lasting_fault_text(decision: Decision) -> str:
+    """Return the text that `_active_faults` has for the fault of a decision. Return "" if such a fault does not last."""
+    template = {"crash": _DOWN, "disk": _DOWN, "pause": _PAUSED, "partition": _PARTITIONED}.get(decision.kind, "")
+    return template.format(*decision.at)
 
 
 def shrinking_summary(shrunk: Shrunk) -> str:

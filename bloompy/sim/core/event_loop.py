@@ -16,6 +16,7 @@ from bloompy.errors import SimulationError, UsageError
 from bloompy.sim.check_statement_finder import function_of
 from bloompy.sim.clock import Call, ClientClock
 from bloompy.sim.core.cluster_state import VirtualCluster
+from bloompy.sim.core.frames_in_flight import describe_frames, frames_in_flight
 from bloompy.sim.node_host import Crashed, SimHost
 from bloompy.sim.predicate_validation import check_has_run, check_returns_condition, is_true
 from bloompy.sim.tasks import Answer, Task
@@ -73,7 +74,10 @@ class EventLoop(VirtualCluster):
         """
         end = self.now + limit_s
         if not self._wait(end, lambda: self.agenda.busy == 0 and not self.groups_are_busy()):
-            raise SimulationError(f"the simulation still had work to do after {limit_s:g} s", hint=self._pending_work_text())
+            hint = self._pending_work_text()
+            if frames_in_flight(self):
+                hint += "; if these messages never end, as heartbeats do not, wait with sim.run(for_s=…) or sim.run_until(…)"
+            raise SimulationError(f"the simulation still had work to do after {limit_s:g} s", hint=hint)
 
     def step(self) -> bool:
         """Run the next event. Return False if there is none."""
@@ -172,6 +176,8 @@ class EventLoop(VirtualCluster):
         ticks = "" if busiest is None else f", {busiest.address} has ticked {busiest._host.tick_count:,} times"
         message = f"more than {_MAX_EVENTS_AT_ONE_TIME:,} events at {time_text(self.now)}{ticks}: is there an endless loop?"
         hint = "a `<+` into a scratch from persistent rows asks for another tick in every tick"
+        if frames := frames_in_flight(self):
+            hint += f"; on a link without latency, so do messages that answer each other: {describe_frames(self, frames)}"
         if any(loop.has_tasks for loop in (*self.node_loops, self._client_loop) if loop is not None):
             hint += "; a coroutine that polls with sleep(0) never lets time pass"
         return SimulationError(message, hint=hint)
@@ -215,7 +221,11 @@ class EventLoop(VirtualCluster):
         """Describe what the simulation is still waiting for, for the hint of an error."""
         down = [node.address for node in self.members.values() if not node.up]
         waiting = sum(not task.done() for task in self._tasks)
-        text = f"at {time_text(self.now)}: {counted(self.agenda.busy, 'call')} pending, {counted(waiting, 'client')} waiting"
+        frames = frames_in_flight(self)
+        parts = [describe_frames(self, frames)] if frames else []
+        if other_count := self.agenda.busy - len(frames):
+            parts.append(f"{counted(other_count, 'event')} pending")
+        text = f"at {time_text(self.now)}: {', '.join([*parts, counted(waiting, 'client')])} waiting"
         return f"{text}, down: {', '.join(down)}" if down else text
 
 

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from typing import Any, cast
+from typing import Any, Literal, TypeAlias, cast
 
-from bloompy.errors import StoreError
-from bloompy.sim.core.cluster_state import VirtualCluster, Where
+from bloompy.errors import StoreError, UsageError
+from bloompy.sim.core.cluster_state import Where
+from bloompy.sim.core.replayable_test_randomness import RandomChoices
 from bloompy.sim.events import Partition
 from bloompy.sim.network import ArrivalCallback, Hold, Link
 from bloompy.sim.node import SimNode
+
+Restart: TypeAlias = Literal["all", "majority", "none"] | Sequence[str]
+"""Which of the nodes that are down restart when the faults end."""
 
 
 class _LinkBundle:
@@ -26,7 +30,7 @@ class _LinkBundle:
             setattr(link, name, value)
 
 
-class ManualFaults(VirtualCluster):
+class ManualFaults(RandomChoices):
     """The methods of a simulation that change links, cut the network, and end faults. `SimNode` has the faults of a single node."""
 
     def link(self, source: Where, destination: Where) -> Link:
@@ -82,19 +86,20 @@ class ManualFaults(VirtualCluster):
         links = [self.link(sender, receiver) for sender in sources for receiver in destinations if sender != receiver]
         return Hold(self.network, links)
 
-    def calm(self, *, restart: Sequence[str] | None = None) -> None:
+    def calm(self, *, restart: Restart | None = None) -> None:
         """End all faults, and restart the nodes that are down.
 
         In a random fault campaign, this also ends the pauses that the campaign injected, and delivers the frames that it delayed.
         Any other pause that has begun continues to its end. Clocks keep their skew and drift, but no longer jump.
 
         Args:
-            restart: restart only these nodes. By default, all except those with a damaged disk.
+            restart: which nodes restart: "all", "none", a list of addresses, or "majority". With "majority", nodes restart until more
+                than half of all nodes are up. By default, all restart. A node with a damaged disk only restarts if you name it.
 
         Raises:
             UsageError: there is no such node.
         """
-        restart = restart and [member for name in restart for member in self.member_addresses(name)]
+        restart = restart if restart is None else self._addresses_to_restart(restart)
         self.overhang_s = self._longest_overhang_s()
         self._decisions.calm()
         self.mishaps.calm()
@@ -107,6 +112,31 @@ class ManualFaults(VirtualCluster):
             if not node.up and should_restart:
                 node.begin()
         self.note_fault("the faults end")
+
+    def _addresses_to_restart(self, restart: Restart) -> list[str]:
+        """Return the addresses that the argument `restart` stands for. Raise UsageError if it is not valid."""
+        # Earlier releases read a text as a sequence of addresses, which worked for addresses of one letter.
+        if not isinstance(restart, str) or (restart not in ("all", "majority", "none") and set(restart) <= self.nodes.keys()):
+            return [member for name in restart for member in self.member_addresses(name)]
+        # A node that stopped with a StoreError has a damaged disk. It restarts only if the test names it.
+        hosts = [host for host in self.hosts.values() if not host.stand_in]
+        down = [host.address for host in hosts if not host.up and not isinstance(host.ended_by, StoreError)]
+        if restart == "all":
+            return down
+        if restart == "none":
+            return []
+        if restart != "majority":
+            raise UsageError(f"restart={restart!r:.80} must be 'all', 'majority', 'none' or a list of addresses")
+        chosen: list[str] = []
+        # Each partition of a group needs a majority of its own.
+        for members in [*(members for layout in self.layouts.values() for members in layout), tuple(self.hosts)]:
+            candidates = [address for address in down if address in members and address not in chosen]
+            running = sum(host.up or host.address in chosen for host in hosts if host.address in members)
+            while candidates and running <= len(members) // 2:
+                # `integer` records the choice in the schedule, so a replay restarts the same nodes.
+                chosen.append(candidates.pop(self.integer(0, len(candidates) - 1)))
+                running += 1
+        return chosen
 
     def _group(self, nodes: Collection[Where] | Where) -> set[str]:
         """Return the addresses of one node or of several."""

@@ -6,11 +6,12 @@ It injects the faults of a plan, and collects statistics about its run.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from random import Random
 from typing import Any
 
 from bloompy.engine.tick_types import Tick, TickBatch
+from bloompy.sim.core.manual_faults import Restart
 from bloompy.sim.faults import Faults
 from bloompy.sim.nemesis.campaign_statistics import RunStatistics
 from bloompy.sim.nemesis.fault_durations import FaultDurations
@@ -82,7 +83,7 @@ class NemesisSimulation(Simulation):
                     self._decisions.prescribe(kind, (address,), round(correct_value + error, 6))
         return super().place(address, *arguments, **options)
 
-    def calm(self, *, restart: Sequence[str] | None = None) -> None:
+    def calm(self, *, restart: Restart | None = None) -> None:
         """End the faults, as `Simulation.calm` does, and cut short the injected faults that are still active.
 
         The nemesis may begin a fault at the last moment. Such a fault must not go on while the test waits for its goal.

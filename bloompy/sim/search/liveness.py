@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from typing import Literal
 
 from bloompy.base.human_readable_text import time_text
-from bloompy.errors import NoProgress, SimulationError, StoreError, UsageError
+from bloompy.errors import NoProgress, SimulationError, UsageError
 from bloompy.sim.core.simulation import SimulationCore
 from bloompy.sim.predicate_validation import check_answer_can_be_false, check_returns_condition
 from bloompy.sim.search.inverted_goal_warning import note_doubts_about_goal
@@ -52,7 +52,9 @@ def must(
     check_returns_condition(goal)
     label = name or str(getattr(goal, "__name__", "the goal"))
     status = _GoalStatus(goal)
-    sim.calm(restart=_nodes_to_restart(sim, restart))
+    if not isinstance(restart, str):
+        _check_addresses(sim, restart)
+    sim.calm(restart=restart)
     start = sim.now
     try:
         sim.run_until(status.is_reached, limit_s=within_s)
@@ -101,32 +103,11 @@ class _GoalStatus:
         return self.reached
 
 
-def _nodes_to_restart(sim: SimulationCore, restart: Literal["all", "majority", "none"] | Sequence[str]) -> list[str]:
-    """Return the addresses that the argument `restart` of `must` stands for. Raise UsageError if the argument is not valid."""
-    if not isinstance(restart, str):
-        unknown = [address for address in restart if address not in {**sim.nodes, **sim.members, **sim.groups}]
-        if unknown:
-            raise UsageError(f"there is no node {', '.join(unknown)} to restart", hint=f"there are {', '.join(sim.nodes)}")
-        return list(restart)
-    # A node that stopped with a StoreError has a damaged disk. It restarts only if the test names it.
-    hosts = [host for host in sim.hosts.values() if not host.stand_in]
-    down = [host.address for host in hosts if not host.up and not isinstance(host.ended_by, StoreError)]
-    if restart == "all":
-        return down
-    if restart == "none":
-        return []
-    if restart != "majority":
-        raise UsageError(f"restart={restart!r:.80} must be 'all', 'majority', 'none' or a list of addresses")
-    chosen: list[str] = []
-    # Each partition of a group needs a majority of its own.
-    for members in [*(members for layout in sim.layouts.values() for members in layout), tuple(sim.hosts)]:
-        candidates = [address for address in down if address in members and address not in chosen]
-        running = sum(host.up or host.address in chosen for host in hosts if host.address in members)
-        while candidates and running <= len(members) // 2:
-            # `sim.integer` records the choice in the schedule, so a replay restarts the same nodes.
-            chosen.append(candidates.pop(sim.integer(0, len(candidates) - 1)))
-            running += 1
-    return chosen
+def _check_addresses(sim: SimulationCore, addresses: Sequence[str]) -> None:
+    """Raise UsageError if the simulation lacks one of the nodes that the test wants to restart."""
+    unknown = [address for address in addresses if address not in {**sim.nodes, **sim.members, **sim.groups}]
+    if unknown:
+        raise UsageError(f"there is no node {', '.join(unknown)} to restart", hint=f"there are {', '.join(sim.nodes)}")
 
 
 def _describe_nodes(sim: SimulationCore) -> str:
