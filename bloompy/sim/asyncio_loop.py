@@ -23,10 +23,16 @@ from weakref import WeakSet
 
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import CallTimeout, NodeStopped, UsageError
+from bloompy.sim.anyio_order import keep_order_of_cancel_scopes
 from bloompy.sim.as_completed_order import keep_order_of_coroutines
 from bloompy.sim.clock import Call
 from bloompy.sim.nested_loops import allow_nested_loops
+from bloompy.sim.stdlib.datetime_and_uuid import simulate_datetime_and_uuid
+from bloompy.sim.stdlib.escapes import EscapeWatch
+from bloompy.sim.stdlib.replacements import REPLACEMENTS
+from bloompy.sim.stdlib.sources import TaskSources
 from bloompy.sim.unsimulated_io import LoopWithoutIO
+from bloompy.sim.weak_test_warnings import is_code_of_test
 
 Ts = TypeVarTuple("Ts")
 
@@ -63,11 +69,17 @@ class SimulatedLoop(LoopWithoutIO):
     Attributes:
         is_used: whether a coroutine has used asyncio itself, and not only the answers of the simulation.
         on_task_created: if set, it gets each task that a coroutine starts.
+        task_sources: if set, the loop's callbacks get the time and random numbers of the standard library from it.
+        escape_watch: if set, it warns of tasks that get the real ones nevertheless.
     """
 
     def __init__(self, clock: LoopClock, fail: Callable[[BaseException], None]) -> None:
         keep_order_of_coroutines()
         allow_nested_loops()
+        simulate_datetime_and_uuid()
+        REPLACEMENTS.add_new_modules()
+        self.task_sources: TaskSources | None = None
+        self.escape_watch: EscapeWatch | None = None
         self.fail = lambda error: fail(_with_hint(error))
         self.is_used = False
         self.on_task_created: Callable[[asyncio.Task[Any]], None] | None = None
@@ -160,7 +172,11 @@ class SimulatedLoop(LoopWithoutIO):
         was_running, self._is_running = self._is_running, True
         self._thread_id = threading.get_ident()
         try:
-            function()
+            with REPLACEMENTS:
+                if self.escape_watch is None:
+                    function()
+                else:
+                    self.escape_watch.run(function)
         finally:
             self._is_running = was_running
             asyncio._set_running_loop(outer_loop)
@@ -219,6 +235,10 @@ class SimulatedLoop(LoopWithoutIO):
 
     def start(self, coroutine: Coroutine[Any, Any, Any], name: str) -> asyncio.Task[Any]:
         """Start the task of a client or of a node's `main`. The caller reports its errors, and calls `forget` when it ends."""
+        keep_order_of_cancel_scopes()
+        # The cell of a notebook may have imported a clock since the last task.
+        if (frame := getattr(coroutine, "cr_frame", None)) is not None and is_code_of_test(frame.f_code):
+            REPLACEMENTS.add_namespace(frame.f_globals)
         task = _NumberedTask(coroutine, self, next(self._numbers), name=name)
         self._tasks[task] = None
         return task

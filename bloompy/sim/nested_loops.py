@@ -12,11 +12,11 @@ from __future__ import annotations
 import asyncio
 import sys
 from collections.abc import Callable
-from functools import cache, partial, wraps
+from functools import cache
 from importlib import import_module
-from types import FunctionType
 from typing import Any
 
+from bloompy.sim.function_wrapping import wrap_in_place, wrap_method
 from bloompy.sim.unsimulated_io import LoopWithoutIO, warn_of_real_loop
 
 _LIBRARIES = ("anyio", "uvloop")
@@ -26,20 +26,20 @@ _LIBRARIES = ("anyio", "uvloop")
 @cache
 def allow_nested_loops() -> None:
     """Wrap the functions that start an event loop. A further call changes nothing."""
-    _wrap_in_place(asyncio.run)
-    _wrap_method(asyncio.Runner, "run")
-    _wrap_method(asyncio.BaseEventLoop, "run_until_complete")
-    _wrap_method(asyncio.BaseEventLoop, "run_forever")
+    wrap_in_place(asyncio.run, _call_outside_simulated_loop)
+    wrap_method(asyncio.Runner, "run", _call_outside_simulated_loop)
+    wrap_method(asyncio.BaseEventLoop, "run_until_complete", _call_outside_simulated_loop)
+    wrap_method(asyncio.BaseEventLoop, "run_forever", _call_outside_simulated_loop)
     for name in _LIBRARIES:
         # A client may import a library and call it in one step, so we cannot wait until it is imported.
         try:
             library = import_module(name)
         except ImportError:
             continue
-        _wrap_in_place(getattr(library, "run", None))
+        wrap_in_place(getattr(library, "run", None), _call_outside_simulated_loop)
         if name == "uvloop":
-            _wrap_method(library.Loop, "run_until_complete")
-            _wrap_method(library.Loop, "run_forever")
+            wrap_method(library.Loop, "run_until_complete", _call_outside_simulated_loop)
+            wrap_method(library.Loop, "run_forever", _call_outside_simulated_loop)
 
 
 def _call_outside_simulated_loop(function: Callable[..., Any], /, *arguments: Any, **options: Any) -> Any:
@@ -58,34 +58,3 @@ def _call_outside_simulated_loop(function: Callable[..., Any], /, *arguments: An
         asyncio._set_running_loop(loop)
         if task is not None:
             asyncio._enter_task(loop, task)
-
-
-def _wrap_method(owner: type, name: str) -> None:
-    """Make a method of a class run outside the simulated loop."""
-    method = getattr(owner, name)
-
-    @wraps(method)
-    def outside(*arguments: Any, **options: Any) -> Any:
-        return _call_outside_simulated_loop(method, *arguments, **options)
-
-    setattr(owner, name, outside)
-
-
-def _wrap_in_place(function: object) -> None:
-    """Make a function run outside the simulated loop.
-
-    The function gets new code, and stays the same object. So this also reaches a module that has said `from asyncio import run`.
-    """
-    # Python cannot give a closure other code. It is then not the library's own function, but a replacement, such as that of nest_asyncio.
-    if not isinstance(function, FunctionType) or function.__closure__:
-        return
-    original = FunctionType(function.__code__, function.__globals__, function.__name__, function.__defaults__)
-    original.__kwdefaults__ = function.__kwdefaults__
-    vars(function)["__wrapped__"] = original  # `inspect` and `help` show the signature of this one
-    function.__kwdefaults__ = {**(function.__kwdefaults__ or {}), "_target": partial(_call_outside_simulated_loop, original)}
-    function.__code__ = _forward.__code__
-
-
-def _forward(*arguments: Any, _target: Callable[..., Any], **options: Any) -> Any:
-    """Provide the code for `_wrap_in_place`. It runs with the globals of another module, so it must not use any."""
-    return _target(*arguments, **options)

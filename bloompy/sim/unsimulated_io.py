@@ -10,6 +10,7 @@ import asyncio
 import os
 import sys
 import sysconfig
+import threading
 from collections.abc import Callable
 from functools import cache
 from types import FrameType
@@ -17,7 +18,8 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 from bloompy.base.human_readable_text import short_place
 from bloompy.errors import UsageError
-from bloompy.sim.weak_test_warnings import is_our_frame
+from bloompy.sim.function_wrapping import wrap_method
+from bloompy.sim.weak_test_warnings import is_code_of_test, is_our_frame
 
 ALLOW = "real I/O"
 """The name with which a test turns the warnings off: `allow="real I/O"`."""
@@ -122,6 +124,27 @@ for _missing, _names in _REFUSED_METHODS.items():
 def _install_audit_hook() -> None:
     """Install the hook once. Python cannot remove it again, so only a test that uses `main=` pays for it."""
     sys.addaudithook(_on_audit_event)
+    wrap_method(threading.Thread, "start", _start_thread)
+
+
+def _start_thread(start: Callable[[threading.Thread], None], thread: threading.Thread) -> None:
+    """Warn of a thread, and start it. Python 3.11 raises no audit event for that."""
+    loop = asyncio._get_running_loop()
+    if isinstance(loop, LoopWithoutIO) and loop.on_real_io is not None:
+        caller = _first_frame_outside_standard_library(sys._getframe(2))  # The frame between is that of `wrap_method`.
+        if caller is not None and not is_our_frame(caller):
+            _warn(loop.on_real_io, frame_to_blame(caller), "threads")
+    start(thread)
+
+
+def frame_to_blame(caller: FrameType) -> FrameType:
+    """Return the user's frame that has led to a call in a library. Return the caller itself if the task has no such frame."""
+    frame: FrameType | None = caller
+    while frame is not None and not is_our_frame(frame):
+        if is_code_of_test(frame.f_code) and frame.f_code.co_filename != "<string>":  # That is generated code, as of a dataclass.
+            return frame
+        frame = frame.f_back
+    return caller
 
 
 def _on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:

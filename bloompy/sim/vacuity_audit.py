@@ -139,7 +139,7 @@ class VacuityAudit:
             self._doubts[f"{destination} rejected a message from {source}: {why}"] = hint
 
     def real_io_used(self, message: str, hint: str) -> None:
-        """Record that the `main` of a node has used a real file, socket, database, thread or process."""
+        """Record that the `main` of a node has used a real file, socket, database, thread or process, or a task a real clock."""
         if unsimulated_io.ALLOW not in self._allow:
             self._doubts[message] = f"{hint}; {_allow_hint(unsimulated_io.ALLOW)}"
 

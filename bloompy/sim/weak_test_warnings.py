@@ -80,7 +80,12 @@ def is_our_code(code: CodeType) -> bool:
 
 def is_code_of_test(code: CodeType) -> bool:
     """Return whether a code object belongs neither to bloompy, nor to the standard library, nor to an installed package."""
-    return not is_our_code(code) and not code.co_filename.startswith(_library_folders())
+    return is_file_of_test(code.co_filename)
+
+
+def is_file_of_test(file: str) -> bool:
+    """Return whether a source file belongs neither to bloompy, nor to the standard library, nor to an installed package."""
+    return not file.startswith((_PACKAGE, "<frozen", *_library_folders()))
 
 
 @cache

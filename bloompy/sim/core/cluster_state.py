@@ -33,6 +33,8 @@ from bloompy.sim.node_faults import NodeFaults
 from bloompy.sim.node_host import IncidentNodeStart, Make, SimHost
 from bloompy.sim.predicate_validation import violation
 from bloompy.sim.schedule import DecisionLog, Schedule
+from bloompy.sim.stdlib.escapes import EscapeWatch, is_watched_run
+from bloompy.sim.stdlib.sources import TaskSources
 from bloompy.sim.tasks import Task, Work
 from bloompy.sim.trace import Trace
 from bloompy.sim.trace_writer import TraceWriter
@@ -296,6 +298,12 @@ class VirtualCluster:
         """Return an event loop for one start of a node, or for the clients."""
         loop = SimulatedLoop(clock, lambda error: self.fail(error, node))
         loop.on_task_created = self.audit.task_created
+        if node is None:
+            loop.task_sources = TaskSources(clock.now, clock.now, f"{self.seed} clients")
+        else:
+            loop.task_sources = TaskSources(node.own_clock.now, clock.now, f"{self.seed} {node.address} {node.incarnation}")
+        if is_watched_run(self.seed, self.notes.is_on):
+            loop.escape_watch = EscapeWatch(self.audit.real_io_used)
         return loop
 
     def start_task(self, coroutine: Work, loop: SimulatedLoop, role: str = "") -> Task:
