@@ -82,9 +82,7 @@ class Answer:
                 if "bad yield" not in str(error):  # That is how a task of a real event loop rejects what we have yielded.
                     raise
                 hint = "write node.call_sync(…); or start the coroutine with task = sim.spawn(…), and write sim.run_until(task.done)"
-                raise UsageError(
-                    "a real event loop cannot await an answer of a simulation, which runs only when you run it", hint=hint
-                ) from None
+                raise UsageError("a real event loop cannot await the answer of a simulation", hint=hint) from None
             return self.result()
         future = asyncio.Future[None](loop=loop)
         wake = _Waker(future)

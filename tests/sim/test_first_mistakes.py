@@ -98,8 +98,9 @@ def test_the_node_that_add_returns_sends_calls_and_asks_as_a_real_one(store):
     task = sim.spawn(client)
     sim.settle()
     assert task.result() == {(2, "two")}
+    sim.partition("ann")
     with pytest.raises(CallTimeout):
-        ann.call_sync("put", ("nobody", "ann", 3, ""), reply="ok", timeout_s=100)
+        ann.call_sync("put", ("store", "ann", 3, ""), reply="ok", timeout_s=100)
 
 
 def test_a_crash_ends_an_open_question():

@@ -25,6 +25,7 @@ from bloompy.sim.weak_test_warnings import is_our_frame
 
 _MAX_EVENTS_AT_ONE_TIME = 50_000
 """After this many events at the same virtual time, the run fails as an endless loop."""
+_EVENTS_TO_SEE_A_FRAME = 20
 
 
 class EventLoop(VirtualCluster):
@@ -166,9 +167,13 @@ class EventLoop(VirtualCluster):
                 return False
             if due > agenda.now:
                 self._events_at_this_time = 0
-            elif self._events_at_this_time >= _MAX_EVENTS_AT_ONE_TIME:
+            elif self._events_at_this_time >= _MAX_EVENTS_AT_ONE_TIME and self._can_explain_endless_loop():
                 raise self._endless_loop_error()
             self._run_event(agenda.pop())
+
+    def _can_explain_endless_loop(self) -> bool:
+        """Return whether to report an endless loop now. If messages cause it, one is soon in flight, and the error can name that."""
+        return self._events_at_this_time >= _MAX_EVENTS_AT_ONE_TIME + _EVENTS_TO_SEE_A_FRAME or bool(frames_in_flight(self, self.now))
 
     def _endless_loop_error(self) -> SimulationError:
         """Return the error for a run whose clock no longer advances. It names the node with the most ticks as the likely cause."""
@@ -176,7 +181,7 @@ class EventLoop(VirtualCluster):
         ticks = "" if busiest is None else f", {busiest.address} has ticked {busiest._host.tick_count:,} times"
         message = f"more than {_MAX_EVENTS_AT_ONE_TIME:,} events at {time_text(self.now)}{ticks}: is there an endless loop?"
         hint = "a `<+` into a scratch from persistent rows asks for another tick in every tick"
-        if frames := frames_in_flight(self):
+        if frames := frames_in_flight(self, self.now):
             hint += f"; on a link without latency, so do messages that answer each other: {describe_frames(self, frames)}"
         if any(loop.has_tasks for loop in (*self.node_loops, self._client_loop) if loop is not None):
             hint += "; a coroutine that polls with sleep(0) never lets time pass"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 
 from bloompy.base.human_readable_text import counted
@@ -12,9 +13,9 @@ _MAX_CHANNELS = 3
 _MAX_RULES = 2
 
 
-def frames_in_flight(sim: VirtualCluster) -> list[SimFrame]:
-    """Return the frames that are on their way, in the order of their arrival."""
-    return [call.callback.frame for _, call in sim.agenda.waiting() if isinstance(call.callback, ArrivalCallback)]
+def frames_in_flight(sim: VirtualCluster, until_s: float = math.inf) -> list[SimFrame]:
+    """Return the frames that are on their way, and arrive by the time `until_s`. The first to arrive comes first."""
+    return [call.callback.frame for due_s, call in sim.agenda.waiting() if due_s <= until_s and isinstance(call.callback, ArrivalCallback)]
 
 
 def describe_frames(sim: VirtualCluster, frames: list[SimFrame]) -> str:
