@@ -7,19 +7,19 @@ order or the number of the random draws in this file.
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Callable
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING
+from typing import TypeAlias
 
 from attrs import define, field
 
-from bloompy.base.human_readable_text import time_text
-from bloompy.sim.clock import CallQueue
+from bloompy.sim.clock import CallQueue, NodeClock
 from bloompy.sim.faults import NO_FAULTS, Faults
 from bloompy.sim.schedule import DecisionLog
 
-if TYPE_CHECKING:
-    from bloompy.sim.node_host import SimHost
+Jump: TypeAlias = Callable[[float, float | None], None]
+"""Moves the clock of a running node forward by some seconds, and gives it a new speed unless that is None."""
 
 _EXTREME_CHANCE = 0.5
 """The share of the jumps after which a clock is as wrong as the test allows. Most clock bugs need the largest error."""
@@ -30,11 +30,13 @@ class _ClockErrors:
     """What the random faults have done to one clock. The test may have moved the clock further by hand.
 
     Attributes:
+        jump: moves the clock.
         skew_s: by how many seconds these faults have put the clock ahead. A negative number means behind.
         place: the sequence number that orders the clock's jumps among the simultaneous calls of the agenda.
         jump_times_s: the virtual times of all jumps that are scheduled, or have happened.
     """
 
+    jump: Jump
     skew_s: float
     place: int
     jump_times_s: list[float] = field(factory=list)
@@ -57,32 +59,31 @@ class ClockFaults:
         self._counts = counts
         self._errors: dict[str, _ClockErrors] = {}  # by address
 
-    def set_up(self, node: SimHost) -> None:
+    def set_up(self, address: str, clock: NodeClock, jump: Jump, is_spared: bool) -> None:
         """Decide the skew and drift of a new node's clock, and apply them. In a replay, also schedule all the clock's jumps."""
-        address = node.address
-        mix = NO_FAULTS if node.sim.is_spared(address, self._mix.spare) or node.stand_in else self._mix
+        mix = NO_FAULTS if is_spared else self._mix
         skew_s = self._decisions.decide("skew", (address,), lambda random: _draw_skew(random, mix.skew_s))
         rate = self._decisions.decide("drift", (address,), lambda random: _draw_rate(random, mix.drift))
         self._counts.update(kind for kind, value in (("skew", skew_s), ("drift", rate)) if value is not None)
-        node.own_clock.set(float(skew_s or 0.0), float(rate or 1.0))
+        clock.set(float(skew_s or 0.0), float(rate or 1.0))
         # A replay schedules all jumps now, and a random run draws them later. With a sequence number that we reserve now, a jump has the
         # same position among simultaneous calls in both kinds of run.
-        self._errors[address] = _ClockErrors(float(skew_s or 0.0), self._agenda.reserve())
+        self._errors[address] = _ClockErrors(jump, float(skew_s or 0.0), self._agenda.reserve())
         for decision in self._decisions.given("jump"):
             if decision.at[0] == address:
-                self._schedule_jump(node, *decision.value)
+                self._schedule_jump(address, *decision.value)
 
-    def is_about_to_jump(self, node: SimHost) -> bool:
+    def is_about_to_jump(self, address: str) -> bool:
         """Return whether the node's clock has a jump that is scheduled for now or later."""
-        return any(time_s >= self._agenda.now for time_s in self._errors[node.address].jump_times_s)
+        return any(time_s >= self._agenda.now for time_s in self._errors[address].jump_times_s)
 
-    def begin_jump(self, node: SimHost, time_s: float, random: Random) -> None:
+    def begin_jump(self, address: str, time_s: float, random: Random) -> None:
         """Draw a jump of the node's clock for a time in the future, and record it in the schedule.
 
         The schedule holds the error after the jump, not the distance of the jump. So the clock stays within `Faults.skew_s` even if
         shrinking removes the faults before this one.
         """
-        errors = self._errors[node.address]
+        errors = self._errors[address]
         max_skew_s = self._mix.skew_s
         if random.random() < _EXTREME_CHANCE:
             # We take the limit that is further away, so that the clock really moves.
@@ -91,27 +92,26 @@ class ClockFaults:
             skew_s = _draw_skew(random, max_skew_s) or 0.0
         # A time daemon that sets a clock also corrects its speed.
         rate = _draw_rate(random, self._mix.drift)
-        self._decisions.note("jump", (node.address, len(errors.jump_times_s)), [time_s, float(skew_s), rate])
-        self._schedule_jump(node, time_s, skew_s, rate)
+        self._decisions.note("jump", (address, len(errors.jump_times_s)), [time_s, float(skew_s), rate])
+        self._schedule_jump(address, time_s, skew_s, rate)
 
-    def _schedule_jump(self, node: SimHost, time_s: float, skew_s: float, rate: float | None) -> None:
-        errors = self._errors[node.address]
+    def _schedule_jump(self, address: str, time_s: float, skew_s: float, rate: float | None) -> None:
+        errors = self._errors[address]
         # Two calls with the same time must not share a sequence number. Shrinking can give two jumps one time, or a time in the past.
         has_own_time = time_s not in errors.jump_times_s and time_s > self._agenda.now
         errors.jump_times_s.append(time_s)
         # The call has no owner, because a clock also jumps while its node is paused.
-        self._agenda.at(time_s, partial(self._jump, node, skew_s, rate), idle=True, place=errors.place if has_own_time else None)
+        self._agenda.at(time_s, partial(self._jump, address, skew_s, rate), idle=True, place=errors.place if has_own_time else None)
 
-    def _jump(self, node: SimHost, skew_s: float, rate: float | None) -> None:
+    def _jump(self, address: str, skew_s: float, rate: float | None) -> None:
         """Give the node's clock another error, unless the test has ended the faults."""
         if self._decisions.is_calm:
             return
-        errors = self._errors[node.address]
+        errors = self._errors[address]
         distance_s = round(skew_s - errors.skew_s, 6)
         errors.skew_s = skew_s
-        node.set_clock(distance_s, rate)
+        errors.jump(distance_s, rate)
         self._counts["jump"] += 1
-        node.sim.notes.node("fault", node, f"the clock of {node.address} jumps by {time_text(distance_s)}")
 
 
 def _draw_skew(random: Random, max_skew_s: float) -> float | None:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from types import MethodType
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from bloompy.base.human_readable_text import counted, time_text
 from bloompy.errors import NodeStopped, UsageError
@@ -21,7 +21,12 @@ from bloompy.sim.tasks import Answer
 
 if TYPE_CHECKING:
     from bloompy.sim.core.cluster_state import VirtualCluster
-    from bloompy.sim.core.event_loop import EventLoop
+
+
+class _Runnable(Protocol):
+    """What a node needs of its simulation to wait for an answer."""
+
+    def run_until(self, condition: Callable[[], object], limit_s: float) -> None: ...
 
 
 class _CollectionOrAttribute:
@@ -275,7 +280,7 @@ class SimNode:
 
     def _wait_for(self, answer: Answer, limit_s: float = 60.0) -> Any:
         """Run the simulation until an answer has come, and return its result."""
-        cast("EventLoop", self._host.sim).run_until(answer.done, limit_s)
+        cast(_Runnable, self._host.sim).run_until(answer.done, limit_s)
         return answer.result()
 
     def _running_host(self) -> SimHost:

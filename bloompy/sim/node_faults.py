@@ -119,6 +119,16 @@ class NodeFaults:
             if position is not None and node.disk.rot(int(position)):
                 self._counts["rot"] += 1
 
+    def set_clock(self, node: SimHost) -> None:
+        """Decide the errors of a new node's clock, and apply them."""
+
+        def jump(distance_s: float, rate: float | None) -> None:
+            node.set_clock(distance_s, rate)
+            node.sim.notes.node("fault", node, f"the clock of {node.address} jumps by {time_text(distance_s)}")
+
+        is_spared = node.sim.is_spared(node.address, self._mix.spare) or node.stand_in
+        self.clocks.set_up(node.address, node.own_clock, jump, is_spared)
+
     def set_pauses(self, node: SimHost) -> None:
         """Prepare the pauses of a new node. In a replay, schedule all the node's pauses now."""
         # A replay schedules all pauses now, and a random run draws them later. The agenda runs simultaneous calls in the order of their
@@ -139,7 +149,7 @@ class NodeFaults:
             self.begin_pause(node, len(node.pauses), start, between(random, self._mix.pause_s))
         if self._faults_left["jump"] and random is not None and self._may_jump(node) and random.random() < _FAULT_CHANCE:
             self._faults_left["jump"] -= 1
-            self.clocks.begin_jump(node, just_after(self._agenda.now), random)
+            self.clocks.begin_jump(node.address, just_after(self._agenda.now), random)
 
     def begin_pause(self, node: SimHost, number: int, start: float, seconds: float) -> None:
         """Add a random pause, and record it in the schedule as the node's pause with this number."""
@@ -165,7 +175,7 @@ class NodeFaults:
         return self._faults_left[kind] > 0 and not spared and self._is_before_end()
 
     def _may_jump(self, node: SimHost) -> bool:
-        return self._may_hit("jump", node) and not self.clocks.is_about_to_jump(node)
+        return self._may_hit("jump", node) and not self.clocks.is_about_to_jump(node.address)
 
     def _is_before_end(self) -> bool:
         """Return whether random faults may still happen: they stop at `Faults.until_s`."""

@@ -212,7 +212,7 @@ class VirtualCluster:
         if start is not None:
             # The clock of the node continues from its recorded time.
             host.own_clock.set(start.now - self.now)
-        self.mishaps.clocks.set_up(host)
+        self.mishaps.set_clock(host)
         self.mishaps.set_pauses(host)
         try:
             host.begin()

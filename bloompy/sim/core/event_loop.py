@@ -228,9 +228,10 @@ class EventLoop(VirtualCluster):
         waiting = sum(not task.done() for task in self._tasks)
         frames = frames_in_flight(self)
         parts = [describe_frames(self, frames)] if frames else []
-        if other_count := self.agenda.busy - len(frames):
-            parts.append(f"{counted(other_count, 'event')} pending")
-        text = f"at {time_text(self.now)}: {', '.join([*parts, counted(waiting, 'client')])} waiting"
+        other_count = self.agenda.busy - len(frames)
+        if other_count > 0 or not frames:
+            parts.append(f"{counted(other_count, 'call')} pending")
+        text = f"at {time_text(self.now)}: {', '.join(parts)}, {counted(waiting, 'client')} waiting"
         return f"{text}, down: {', '.join(down)}" if down else text
 
 

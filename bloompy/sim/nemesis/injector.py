@@ -108,7 +108,7 @@ class FaultInjector:
         is_spared = sim.is_spared(host.address, sim.faults.spare) or host.stand_in
         if kind == "jump":
             # A clock can also be set while its node is down or paused.
-            return not is_spared and not sim.mishaps.clocks.is_about_to_jump(host)
+            return not is_spared and not sim.mishaps.clocks.is_about_to_jump(host.address)
         # A node is "armed" if a crash has already been ordered for it, but has not happened yet.
         is_out = not host.up or sim.mishaps.is_armed(host.address) or host.paused_until(just_after(sim.now)) is not None
         return not is_spared and not is_out and (kind != "disk" or host.disk is not None)
@@ -124,7 +124,7 @@ class FaultInjector:
             return InjectedPause(victim, self.decisions, number, length_s)
         if kind == "jump":
             time_s = just_after(self.sim.now)
-            self.sim.mishaps.clocks.begin_jump(victim, time_s, self.random)
+            self.sim.mishaps.clocks.begin_jump(victim.address, time_s, self.random)
             return InjectedFault(time_s, 0.0)
         return InjectedDiskError(victim, self.decisions, self.random, length_s)
 
