@@ -117,7 +117,8 @@ ALLOWED = {
     "transports/credentials.py", "transports/descriptor_budget.py", "transports/tls_session.py", "transports/greeting_probe.py",
     "runtime/callback_runner.py", "engine/coroutine_callbacks.py",  # start callbacks in a real loop; a simulation has its own
     "runtime/node_requests.py", "sim/asyncio_loop.py", "sim/unsimulated_io.py", "sim/tasks.py", "sim/running_node.py", "sim/insert_sites.py",  # asyncio in virtual time
-    "sim/as_completed_order.py", "sim/vacuity_audit.py", "sim/nested_loops.py",  # the same
+    "sim/as_completed_order.py", "sim/vacuity_audit.py", "sim/nested_loops.py", "sim/anyio_order.py",  # the same
+    "sim/stdlib/datetime_and_uuid.py", "sim/stdlib/escapes.py", "sim/stdlib/replacements.py", "sim/stdlib/sources.py",  # stand in for the real world
     "std/meter.py",  # measures a real process for `Gather`, whose rules do not import it
     "engine/machine.py",  # a lock for readers of other threads; draws from a seed
     "program.py", "runtime/counters.py", "runtime/tick_rate_history.py",  # the default of a clock that a simulation replaces

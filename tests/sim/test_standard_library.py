@@ -1,6 +1,7 @@
 """In a simulated task, the clocks and random numbers of the standard library follow the run. Everywhere else they are the real ones."""
 
 import asyncio
+import gc
 import pickle
 import random
 import threading
@@ -182,6 +183,32 @@ def test_a_function_that_was_kept_gets_a_warning_with_its_line(kept, used):
     line = main.__code__.co_firstlineno + 1
     with pytest.warns(DoubtfulTest, match=f"test_standard_library.py:{line} {used}"):
         result_of(main, trace=False)
+
+
+def test_what_the_garbage_collector_calls_does_not_belong_to_the_task():
+    kept = time.monotonic
+
+    def on_collection(phase, info):
+        kept()
+        random.random()
+
+    class Circle:
+        def __del__(self):
+            on_collection("finalizer", {})
+
+    async def main(node, collects):
+        if collects:
+            circle = Circle()
+            circle.itself = circle
+            del circle
+            gc.collect(0)
+        return random.random()
+
+    gc.callbacks.append(on_collection)
+    try:
+        assert result_of(lambda node: main(node, True)) == result_of(lambda node: main(node, False))
+    finally:
+        gc.callbacks.remove(on_collection)
 
 
 def test_anyio_cancels_the_tasks_of_a_group_in_their_order():

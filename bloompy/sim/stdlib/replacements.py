@@ -16,7 +16,7 @@ from pkgutil import resolve_name
 from types import ModuleType
 from typing import Any
 
-from bloompy.sim.stdlib.sources import TaskSources, sources_for
+from bloompy.sim.stdlib.sources import TaskSources, sources_for, watch_garbage_collector
 from bloompy.sim.weak_test_warnings import is_file_of_test
 
 Namespace = dict[str, Any]
@@ -119,6 +119,7 @@ class Replacements:
         with self._lock:
             self._depth += 1
             if self._depth == 1:
+                watch_garbage_collector()
                 for names in tuple(self._names.values()):
                     names.install()
 

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import sysconfig
+import threading
 from collections.abc import Callable
 from functools import cache, cached_property
 from random import Random
@@ -65,9 +67,38 @@ class TaskSources:
         self._blocked_until_s = max(self._loop_clock(), self._blocked_until_s) + seconds
 
 
+class _Collector:
+    """Knows in which thread the garbage collector runs. It never runs in two at once."""
+
+    thread: int | None = None
+
+    def before_callbacks(self, phase: str, info: object) -> None:
+        if phase == "start":
+            self.thread = threading.get_ident()
+
+    def after_callbacks(self, phase: str, info: object) -> None:
+        if phase == "stop":
+            self.thread = None
+
+
+_COLLECTOR = _Collector()
+
+
 def running_sources() -> TaskSources | None:
-    """Return the sources of the simulated loop that runs in this thread. Return None if there is none."""
-    return getattr(asyncio._get_running_loop(), "task_sources", None)
+    """Return the sources of the simulated loop that runs in this thread. Return None if there is none.
+
+    The garbage collector interrupts a task at a moment that does not repeat. So what it calls does not belong to the task.
+    """
+    sources: TaskSources | None = getattr(asyncio._get_running_loop(), "task_sources", None)
+    return None if sources is None or _COLLECTOR.thread == threading.get_ident() else sources
+
+
+def watch_garbage_collector() -> None:
+    """Make sure that `running_sources` knows of each collection before the other callbacks of the collector, and until they are done."""
+    callbacks = gc.callbacks
+    first, last = _COLLECTOR.before_callbacks, _COLLECTOR.after_callbacks
+    if callbacks[:1] != [first] or callbacks[-1] != last:
+        callbacks[:] = [first, *[callback for callback in callbacks if callback not in (first, last)], last]
 
 
 def sources_for(caller: FrameType) -> TaskSources | None:
