@@ -84,6 +84,10 @@ def test_random_clusters(monkeypatch, kind, seeds):
         assert min(endings["failed"], endings["complete"], endings["limit"]) >= seeds.size / 20 > endings["refused"], endings
 
 
+def test_equal_messages_on_two_links_are_counted_alike(monkeypatch):
+    assert compare(monkeypatch, 882165002, 140, extras=True) == "limit"
+
+
 @pytest.mark.slow
 @pytest.mark.campaign(size=5)
 def test_both_evaluators_agree_when_time_passes(seeds):

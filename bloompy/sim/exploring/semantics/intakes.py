@@ -44,6 +44,10 @@ def further_intakes(
 
     Each combination comes in one order only. `in_all_orders` adds the others.
     """
+    if batch == 1 and automaton.has_ordered_links:
+        # Each link has a step of its own, even if two links offer equal messages. A search that caches steps by link counts them so.
+        arrivals = network.arrivals(net, automaton.number) if max_copies else ()
+        return [Intake(stimuli, net, stimuli, (stimuli,)) for _, stimuli in arrivals]
     intakes: list[Intake] = []
     # Each intake of one size has the tokens of its duplicated messages with it. Here its stimuli are sorted, and only a "fifo" network
     # has an intake for each order of arrival.
