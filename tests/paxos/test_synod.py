@@ -157,6 +157,18 @@ def nodes() -> Model:
     return model
 
 
+def test_the_invariants_hold_while_an_acceptor_has_sent_a_vote_and_not_ticked_again() -> None:
+    model = Model("bag", atomic=False)
+    for name in "ab":
+        model.add(Synod, name, acceptors=("a", "b"), learners=("a",))
+    model.input("a", "attempt", (1, "x"))
+    model.crash("a", "b")
+    model.sometimes("a learns before b shows its vote", lambda view: len(view["a"].chosen) > len(view["b"].accepted))
+    exploration = model.explore()
+    exploration.raise_if_failed()
+    assert exploration.complete
+
+
 ORDERS = {
     "no message lost": (lambda: agents("bag"), 6_370),
     "all messages lost and repeated at will": (agents, 38_933),
