@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import re
 from typing import Any
 
@@ -37,8 +38,11 @@ def check_printed(text: str, name: str = "P") -> None:
         statements.setdefault((one.span.line, one.span.end_line), []).append(rule_text(one, program))
     lines = text.splitlines()
     known = {line for first, last in statements for line in range(first, last + 1)}
-    for number, line in enumerate(lines, 1):  # a name that is only read as a value is no rule: rules have the value in its place
-        lines[number - 1] = "" if re.match(r" {8}\w+ = ", line) and number not in known else line
+    [definition] = [node for node in ast.parse(text).body if isinstance(node, ast.ClassDef) and node.name == name]
+    for number in range(definition.lineno, definition.end_lineno + 1):
+        # A name that is only read as a value is no rule: rules have the value in its place.
+        if re.match(r" {8}\w+ = ", lines[number - 1]) and number not in known:
+            lines[number - 1] = ""
     for (first, last), printed in sorted(statements.items(), reverse=True):
         if len(printed) > 1:  # a list of rows, each of which is a rule
             printed = [f"{printed[0].split(' (')[0]} [{', '.join('(' + one.split(' (', 1)[1] for one in printed)}]"]

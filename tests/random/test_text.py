@@ -24,3 +24,10 @@ def test_random_programs_printed_and_read_again_are_the_same(seeds):
         printed += 1
     if seeds.are_fixed:
         assert printed > 12
+
+
+@pytest.mark.filterwarnings("ignore::SyntaxWarning")
+def test_a_program_whose_module_has_a_temporary_is_the_same():
+    source, _ = case(297_407_676)
+    assert "tmp = " in source.text.partition("class P")[0]
+    check_printed(source.text)
