@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 import pytest
@@ -9,6 +10,7 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from bloompy.sim import Faults, Simulation
+from bloompy.sim.search.campaign import campaign
 from bloompy_mr.rules.matching import SPECULATIVE
 from tests.campaigns.seeds import Seeds
 from tests.mr.late_statement import Choice, late_choices
@@ -127,12 +129,21 @@ def test_whatever_is_lost_there_are_early_answers_and_the_job_succeeds() -> None
 @pytest.mark.campaign(size=1)
 def test_there_are_early_answers_wherever_the_search_puts_faults(seeds: Seeds) -> None:
     for _ in seeds:
-        search_with_faults(answers_early, LOSSES, seeds, runs=8, every_kind=True)
+        search_with_faults(partial(answers_early, reduces=2 if seeds.are_fixed else 1), LOSSES, seeds, runs=8, every_kind=True)
 
 
-def answers_early(sim: Simulation) -> None:
+@pytest.mark.slow
+def test_one_reduce_answers_early_although_the_other_misses_where_the_outputs_are() -> None:
+    campaign(partial(answers_early, reduces=1), first_seed=481263361 * 8, runs=8, faults=LOSSES).check(every_kind=False)
+
+
+def answers_early(sim: Simulation, reduces: int = 2) -> None:
+    """Assert that so many of two reduces answer before the last map ends.
+
+    Only one is sure to. The other may be lost with its tracker, and its next attempt may miss the message that says where the maps'
+    outputs are. That attempt asks again, but perhaps only after the last map has ended.
+    """
     speeds, job = {"t1": 1.0, "t2": 1.0, "t3": 1.0}, {"maps": 12, "reduces": 2, "map_s": 10, "reduce_s": 5}
     _, tracker = run_job(speeds, **job, early=(3, 6, 9), sim=sim, lost="t2", slow_start=1.0)
     last_map = max(tracker.ended[one.jobid, one.taskid, one.n].finish for one in tracker.done if one.kind == "map")
-    first = {task: min(one.time for one in tracker.answered if one.taskid == task) for task in (12, 13)}
-    assert max(first.values()) < last_map
+    assert len({one.taskid for one in tracker.answered if one.time < last_map}) >= reduces
