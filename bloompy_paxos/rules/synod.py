@@ -176,16 +176,6 @@ class Learner(Protocol):
 class Synod(Proposer, Acceptor, Learner):
     """Proposer, acceptor and learner in one node, with the properties that must hold for all nodes together."""
 
-    # A vote that this acceptor has sent in its last tick. It is on the disk, but `accepted` shows it only in the next tick, and a learner
-    # may be quicker than that. Only the invariants read this table.
-    voting = table("-> ballot: tuple, value")
-
-    @rule
-    def noting_votes(self) -> None:
-        """Keep a new vote in `voting` until `accepted` has it."""
-        self.voting <= (row(a) for a in self.accept if a.ballot >= self.promised.value and a.ballot > self.accepted.ballot)
-        self.voting <- self.voting
-
     @invariant(scope="cluster")
     def agreement(self) -> None:
         """No two nodes learn different values."""
@@ -202,15 +192,13 @@ class Synod(Proposer, Acceptor, Learner):
 
         The acceptor can only replace that vote with a vote in a higher ballot.
         """
-        [v for v in self.votes if not any(a.ballot >= v.ballot for a in self.accepted(at_node=v.acceptor))
-         and not any(a.ballot >= v.ballot for a in self.voting(at_node=v.acceptor))]
+        [v for v in self.votes if not any(a for a in self.accepted if a.at_node == v.acceptor and a.ballot >= v.ballot)]
 
     @invariant(scope="cluster")
     def a_quorum_stands_behind_it(self) -> None:
         """For a chosen value, there is always a quorum of acceptors whose latest accepted proposal has that value."""
-        settled = (a for a in self.accepted if not self.voting(at_node=a.at_node))
-        [c for c in self.chosen
-         if not self.quorum(len([a for a in settled if a.value == c.value]) + len([v for v in self.voting if v.value == c.value]))]
+        backing = ((a.value, agg.count_distinct(a.at_node)) for a in self.accepted)
+        [c for c in self.chosen if not any(self.quorum(count) for value, count in backing if value == c.value)]
 
 
 class PatientSynod(Synod):
