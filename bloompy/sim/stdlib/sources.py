@@ -96,7 +96,8 @@ def running_sources() -> TaskSources | None:
 def watch_garbage_collector() -> None:
     """Make sure that `running_sources` knows of each collection before the other callbacks of the collector, and until they are done."""
     callbacks = gc.callbacks
-    first, last = _COLLECTOR.before_callbacks, _COLLECTOR.after_callbacks
+    first = _COLLECTOR.before_callbacks
+    last = _COLLECTOR.after_callbacks
     if callbacks[:1] != [first] or callbacks[-1] != last:
         callbacks[:] = [first, *[callback for callback in callbacks if callback not in (first, last)], last]
 
