@@ -72,6 +72,8 @@ def test_backups_of_a_store_in_use_are_of_one_moment(tmp_path: Path) -> None:
         while done.value < 50 and writer.is_alive():
             stop.wait(0.01)
         for number in range(6):
+            while moments and done.value <= moments[-1] and writer.is_alive():
+                stop.wait(0.001)  # On a busy machine, the writer may have had no turn since the last backup.
             before = done.value
             found = back_up(path, tmp_path / f"{number}.db")
             held = held_in(tmp_path / f"{number}.db")
