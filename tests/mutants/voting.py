@@ -57,6 +57,7 @@ def test(programs: Any, sim: Simulation) -> None:
             sim[voter].cast.insert((voter, 1, "outsider", "z"))
     sim.run(until=0.6)
     sim.calm()
+    sim.run_until(lambda: all(node.up for node in sim), limit_s=1)  # After a disk error, a node restarts at its own time.
     for caller, question in (("a", "x"), ("b", "y")):
         sim[caller].open.insert((1, question))
     assert_within(sim, lambda: all(sim[caller].result.get(1) or 1 in sim[caller].hopeless for caller in "ab"), 10.0, "termination")

@@ -6,6 +6,7 @@ import pytest
 
 from bloompy.sim import Faults, Simulation
 from bloompy.sim.search.campaign import campaign
+from bloompy.sim.search.running import replay
 from bloompy.std import AccrualFailureDetector, Membership
 from tests.campaigns.seeds import Seeds
 from tests.mutants import failure_detector, ids_and_timers, leases, mirror, two_phase_commit, voting
@@ -33,6 +34,13 @@ DEAR = (mirror.MIRROR, failure_detector.DETECTOR)
 )
 def test_what_the_page_promises_holds(subject: Subject, faults: Faults, seeds: Seeds) -> None:
     check_under_faults(right(subject).test(), faults, seeds, every_kind=False)
+
+
+def test_voting_ends_after_a_disk_error_just_before_the_faults_end() -> None:
+    token = "bloompy1:eNpljdEKwyAMRX-l5DmUuOKg3xJ8cNYxqWjR-P-z4sNgeQjcnHMJP2hXWu8bITNctkiQkBMga4NMK2FqMSKDhZ7h1beU5s0dfu3ntGnVneQmNRy-_HdcsfUD44ogwZ2AalQVTja0I9RzWjeGlJd6WeeX6N8C_Ysyfb4FHjiw"
+    outcome = replay(right(voting.VOTING).test(), token)
+    assert outcome.counts["disk"] == 1
+    assert outcome.error is None
 
 
 @pytest.mark.slow
