@@ -23,7 +23,9 @@ def confused(source: Source) -> Iterator[tuple[str, str]]:
     """
     single = {one.name for one in source.collections if len(one.types) == 1}
     tree = ast.parse(source.text)
-    for method in [node for node in ast.walk(tree) if isinstance(node, ast.FunctionDef)]:
+    # The class of a module has other collections, which may have the same names.
+    outer = [node for node in tree.body if isinstance(node, ast.ClassDef) and f"module({node.name}" not in source.text]
+    for method in [node for definition in outer for node in definition.body if isinstance(node, ast.FunctionDef)]:
         loops = [node for node in ast.walk(method) if isinstance(node, ast.comprehension) and isinstance(node.target, ast.Name)]
         # A subquery may use the name of a wider row again.
         wider = {loop.target.id for loop in loops if ast.unparse(loop.iter).removeprefix("self.") not in single}
@@ -49,7 +51,7 @@ def put(parent: ast.AST, name: str, i: int, node: ast.expr) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=20, regressions=[247226605, 247226623])
+@pytest.mark.campaign(size=20, regressions=[247226605, 247226623, 247226761])
 def test_a_row_is_never_taken_for_its_value_in_silence(seeds):
     counts: Counter[str] = Counter()
     for seed in seeds:
