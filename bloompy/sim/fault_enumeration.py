@@ -1,6 +1,6 @@
 """Try every set of lost messages and crashes within given bounds.
 
-This is the second phase of lineage-driven fault injection (see `lineage.py`).
+This is the proof of lineage-driven fault injection (see `lineage.py`).
 
 A run is determined by its fault set. The search begins with the empty set. `BranchingSimulation` runs the test, and branches wherever
 a frame could be lost or a node could crash. At each branch, it continues without the fault, and queues another run that adds the fault.
@@ -30,7 +30,7 @@ from bloompy.engine.tick_types import Tick, TickBatch
 from bloompy.errors import UsageError
 from bloompy.sim.clock import Call, CallQueue
 from bloompy.sim.evaluator_pool import EvaluatorPool
-from bloompy.sim.fault_formulas import CrashFault, Fault, FaultBounds, Faults, OmissionFault
+from bloompy.sim.fault_formulas import CrashFault, Fault, FaultBounds, FaultPlan, Faults, OmissionFault, Outage, in_order
 from bloompy.sim.network import SimFrame
 from bloompy.sim.node_host import SimHost
 from bloompy.sim.search.failure_comparison import failure_of
@@ -72,15 +72,18 @@ class FaultSetFrontier:
     _noted: list[tuple[Any, int, Faults]] = field(factory=list)  # a heap of (weight, sequence number, fault set)
     _count: int = 0  # the last sequence number; it orders fault sets of equal weight
 
+    @property
+    def waiting(self) -> int:
+        """How many fault sets are queued. The search needs at least so many further runs."""
+        return len(self._noted)
+
     def push(self, faults: Faults) -> None:
         """Queue a run with this fault set."""
         self._count += 1
         heapq.heappush(self._noted, (self.weight(faults), self._count, faults))
 
-    def pop(self) -> Faults | None:
-        """Remove and return the fault set with the lowest weight. Return None if the queue is empty."""
-        if not self._noted:
-            return None
+    def pop(self) -> Faults:
+        """Remove and return the fault set with the lowest weight. The queue must not be empty."""
         _, _, faults = heapq.heappop(self._noted)
         return faults
 
@@ -106,17 +109,20 @@ class FaultSetSimulation(Simulation):
     virtual time of the fault.
 
     Args:
-        faults: the faults of this run.
+        faults: the faults and outages of this run.
         seed, **options: as for `Simulation`.
 
     Attributes:
+        injected: the losses and crashes that have happened.
         omitted_frames: the (sender, receiver, ordinal) of each frame that the fault set has lost.
         refusal: the reason why the search cannot handle this test, or None. It is not a failure of the test.
     """
 
-    def __init__(self, faults: Faults, seed: int, /, **options: Any) -> None:
+    def __init__(self, faults: FaultPlan, seed: int, /, **options: Any) -> None:
         super().__init__(seed, **options)
-        self._fault_set = faults
+        self._fault_set: Faults = frozenset(fault for fault in faults if not isinstance(fault, Outage))
+        self._outages = [fault for fault in faults if isinstance(fault, Outage)]
+        self.injected: set[Fault] = set()
         self._idle_counts: Counter[tuple[str, float]] = Counter()  # by (address, time), how often the node has become idle at that time
         self._awaiting_idle: set[tuple[str, float]] = set()  # the (address, time) for which a call of `_on_idle` is scheduled
         self.omitted_frames: list[tuple[str, str, int]] = []
@@ -131,15 +137,17 @@ class FaultSetSimulation(Simulation):
             raise self.refusal
 
     def _omits(self, frame: SimFrame) -> bool:
-        is_lost = loss_of(frame) in self._fault_set
+        loss = loss_of(frame)
+        is_lost = loss in self._fault_set or any(outage.covers(loss) for outage in self._outages)
         if is_lost:
+            self.injected.add(loss)
             self.omitted_frames.append((frame.source, frame.destination, frame.ordinal))
         return is_lost
 
     def _install_faults(self) -> None:
         """Make the network lose the frames of the fault set, and schedule its crashes."""
         self.network.omits = self._omits
-        for fault in self._fault_set:
+        for fault in in_order(self._fault_set):
             if isinstance(fault, CrashFault) and not fault.round:
                 # Usually `ticked` triggers the crash. This call is for a node that does not tick at that time in this run.
                 self.agenda.at(fault.time + _JUST_AFTER_S, partial(self._on_idle, fault.node, fault.time), idle=True)
@@ -166,6 +174,7 @@ class FaultSetSimulation(Simulation):
         crash = CrashFault(node, time, self._idle_counts[node, time])
         self._idle_counts[node, time] += 1
         if node in self.members and self[node].up and not self.is_calm and self._decide_crash(crash):
+            self.injected.add(crash)
             self[node].crash()
 
     def _decide_crash(self, crash: CrashFault) -> bool:
@@ -380,17 +389,15 @@ class FaultSetEnumerator:
         test: a function that gets a simulation, adds nodes, runs them and checks the result.
         frontier: the queue of runs. The constructor queues the first one, which has no faults.
         seed, options: the arguments of each simulation.
-
-    Attributes:
-        reached: how often the condition of each `sometimes` was true, in all runs.
+        reached: each run adds to this how often the condition of each `sometimes` was true.
     """
 
-    def __init__(self, test: Callable[[Simulation], object], frontier: FaultSetFrontier, seed: int, options: Mapping[str, Any]) -> None:
+    def __init__(self, test: Callable[[Simulation], object], frontier: FaultSetFrontier, seed: int, options: Mapping[str, Any], reached: Counter[str]) -> None:
         self._test = test
         self.frontier = frontier
         self._seed = seed
         self._options = {**options, "pool": EvaluatorPool()}
-        self.reached: Counter[str] = Counter()
+        self._reached = reached
         frontier.push(frozenset())
 
     def run(self, faults: Faults) -> BaseException | None:
@@ -416,6 +423,6 @@ class FaultSetEnumerator:
             return None
         finally:
             if sim is not None:
-                self.reached.update(sim.reached)
+                self._reached.update(sim.reached)
                 sim.close()
         return error

@@ -15,8 +15,10 @@ Source: Reiter, "A theory of diagnosis from first principles", AIJ 1987. Proofs 
 from __future__ import annotations
 
 import math
+from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
+from itertools import combinations
 from typing import TypeAlias
 
 from attrs import field, frozen
@@ -58,6 +60,39 @@ class CrashFault:
 Fault: TypeAlias = OmissionFault | CrashFault
 Faults: TypeAlias = frozenset[Fault]
 """A fault set. This is not the class `bloompy.sim.Faults`, which has the rates of random faults."""
+
+Links: TypeAlias = frozenset[tuple[str, str]]
+"""Some links, each as (sender, receiver)."""
+
+
+@frozen
+class Outage:
+    """The loss of all messages that are sent on some links from `start_s` on, and before `end_s`.
+
+    In a run, an outage turns into one `OmissionFault` for each time at which a link is used.
+    """
+
+    links: Links
+    start_s: float
+    end_s: float
+
+    def covers(self, loss: OmissionFault) -> bool:
+        """Return whether this loss is part of the outage."""
+        return (loss.source, loss.target) in self.links and self.start_s <= loss.time < self.end_s
+
+
+FaultPlan: TypeAlias = frozenset[Fault | Outage]
+"""The faults for a run. Unlike a fault set, a plan with outages still fits if other faults change the times of the messages."""
+
+
+def crashed_nodes(faults: Faults) -> set[str]:
+    """Return the addresses of the nodes that crash."""
+    return {fault.node for fault in faults if isinstance(fault, CrashFault)}
+
+
+def in_order(faults: Iterable[Fault]) -> list[Fault]:
+    """Sort faults by time. A crash comes after the losses of the same time, because the node first finishes its work."""
+    return sorted(faults, key=lambda fault: (fault.time, isinstance(fault, CrashFault), str(fault)))
 
 
 @frozen
@@ -251,7 +286,7 @@ class FaultBounds:
             if self.cuttable(leaf):
                 yield OmissionFault(leaf.source, leaf.target, leaf.time)
             return
-        crashed = {fault.node for fault in faults if isinstance(fault, CrashFault)}
+        crashed = crashed_nodes(faults)
         if leaf.node not in crashed and len(crashed) < self.crashes:
             for time in sorted(self.points.get(leaf.node, ()), reverse=True):
                 if time < leaf.time and time < self.end_s:
@@ -327,6 +362,45 @@ class HittingSetEnumerator:
             return
         for cut in dict.fromkeys(cuts):
             yield from self._search(faults | {cut}, budget - 1)
+
+
+def latest_cuts(formula: Formula, faults: Faults, bounds: FaultBounds) -> list[Faults]:
+    """Return fault sets that make a formula false, and begin as late as possible. The set that begins last is first in the list.
+
+    There is at most one set for each choice of the nodes that may crash. No set has a needless fault.
+
+    Args:
+        formula: the formula of a row in one run.
+        faults: the faults of that run. Their crashes count towards the limit.
+        bounds: the limits for faults.
+    """
+    leaves = formula.leaves
+    losses = [loss for leaf in leaves if isinstance(leaf, MessageLeaf) for loss in bounds.cuts(leaf, faults)]
+    crashed = crashed_nodes(faults)
+    nodes = sorted({leaf.node for leaf in leaves if isinstance(leaf, NodeAliveLeaf)} - crashed)
+    cuts: dict[Faults, None] = {}
+    for victims in combinations(nodes, min(len(nodes), bounds.crashes - len(crashed))):
+        crashes = [CrashFault(node, time) for node in victims for time in bounds.points.get(node, ())]
+        if cut := _latest_cut(formula, in_order([*losses, *crashes])):
+            cuts[cut] = None
+    return sorted(cuts, key=lambda cut: sorted(fault.time for fault in cut), reverse=True)
+
+
+def _latest_cut(formula: Formula, candidates: list[Fault]) -> Faults | None:
+    """Choose faults that make a formula false, and prefer those at the end of the list. Return None if even all of them are too few."""
+    if formula.proof(frozenset(candidates)) is not None:
+        return None
+    cut: Faults = frozenset()
+
+    def survives_faults_after(position: int) -> bool:
+        return formula.proof(cut.union(candidates[position + 1 :])) is not None
+
+    while formula.proof(cut) is not None:
+        # Formulas are monotone. So bisection finds the first candidate that the later ones cannot replace.
+        needed = bisect_left(range(len(candidates)), True, key=survives_faults_after)
+        cut |= {candidates[needed]}
+        candidates = candidates[needed + 1 :]
+    return cut
 
 
 def is_harder(faults: Faults, other: Faults) -> bool:

@@ -5,9 +5,12 @@ asks which messages and nodes the result came from. Each way to produce the resu
 The search then tries faults that block all known derivations. If the result is missing, these faults are a counterexample.
 If the result is still there, it has another derivation, and the search learns that one too.
 
-When all faults that block the known derivations have been tried, a second phase tries all other faults that change the run.
-This phase is needed because the derivations do not show everything. The result may also depend on negation, aggregates, deletions,
-timeouts, or rows that are sent only once. The search ends when it has tried all faults within the limits.
+These *hypotheses* (`lineage_hypotheses.py`) are not enough, because the derivations do not show everything. The result may also depend on
+negation, aggregates, deletions, timeouts, or rows that are sent only once. So the search has two more parts:
+
+- The *proof* (`fault_enumeration.py`) tries all other faults that change the run. Only the proof can make a search complete.
+- If the proof cannot finish within `max_runs`, most of the remaining runs go to *detours* (`lineage_detours.py`). They first make the
+  program reach its result in another way, and then block the derivations of that way.
 
 The method is from Alvaro, Rosen, Hellerstein, "Lineage-driven Fault Injection", SIGMOD 2015. Unlike in the paper, a fault loses
 everything that one node sends to another at one time, and the search uses no solver. If a rule negates a view, the search also traces why
@@ -18,6 +21,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
+from functools import partial
 from inspect import unwrap
 from typing import Any, TypeAlias
 from weakref import WeakKeyDictionary
@@ -35,8 +39,9 @@ from bloompy.sim import vacuity_audit
 from bloompy.sim.argument_checks import allowed
 from bloompy.sim.discarded_verdicts import must_use
 from bloompy.sim.fault_enumeration import FaultSetEnumerator, FaultSetFrontier, FaultSetSimulation
-from bloompy.sim.fault_formulas import FaultBounds, Faults
+from bloompy.sim.fault_formulas import FaultBounds, FaultPlan, Faults, in_order
 from bloompy.sim.lineage_coverage import ALLOWABLE, LineageCoverage
+from bloompy.sim.lineage_detours import DetourSearch, PassedRun
 from bloompy.sim.lineage_hypotheses import FaultHypotheses, Goal
 from bloompy.sim.node import SimNode
 from bloompy.sim.provenance import SimulationProvenance, cluster_of, partitions_for
@@ -53,8 +58,14 @@ Test: TypeAlias = Callable[[Simulation], object]
 _FAULTLESS_OPTIONS = frozenset({"latency_s", "dead_letters", "limits", "pool", "start_s", "allow"})
 """The arguments of `Simulation` that add no faults of their own.
 
-If the caller gives any other argument, the search skips its second phase.
+If the caller gives any other argument, the search skips its proof.
 """
+
+_HYPOTHESES_ALONE = 100
+"""After this many runs, the other parts of the search begin even if hypotheses are left. These could otherwise use up all runs."""
+
+_DETOURS_PER_TURN = 6
+"""How many runs the detours get for each run of the proof, once the proof cannot finish."""
 
 _EXPECTED: WeakKeyDictionary[Simulation, dict[Goal, tuple[int, int]]] = WeakKeyDictionary()
 """For each simulation, the rows that its test has expected, each with the (incarnation, tick) at which the node had it.
@@ -231,7 +242,8 @@ def lineage_driven(
 ) -> LineageResult:
     """Search for faults that break the result of a test.
 
-    The search first tries the faults that block the result's derivations, and then all other faults.
+    The search first tries the faults that block the result's derivations, and then all other faults. If these are too many for
+    `max_runs`, it prefers faults that change how the result is reached, and blocks the new derivations too.
 
     Args:
         test: a function of a simulation. A decorated test works too. In a run without faults, the test must call `expect` at least once.
@@ -273,7 +285,7 @@ class _LineageSearch:
         trials: all runs so far.
         end_s: the time at which the run without faults ended.
         sent_s: the time at which each frame between two nodes was sent, in the run without faults.
-        goals: all rows that the test has expected in any run of the first phase.
+        goals: all rows that the test has expected in any run outside the proof.
         reached: how often the condition of each `sometimes` was true.
         progress: the line that shows how far the search has come. The caller enters it.
     """
@@ -291,6 +303,11 @@ class _LineageSearch:
         self.goals: set[Goal] = set()
         self.reached: Counter[str] = Counter()
         self.progress = ProgressLine("searching by lineage", lambda: f"{len(self.trials):,} of at most {counted(max_runs, 'run')}")
+        self._hypothesis: Faults | None = frozenset()  # the next one to try, or None if all were tried
+        self._last_sim: Simulation  # the run of the latest hypothesis
+        self._failure: LineageResult | None = None
+        self._is_proved = False
+        self._unclear = ""  # why the proof cannot compare states
 
     def coverage(self) -> LineageCoverage:
         """Return what the search has covered so far."""
@@ -305,80 +322,150 @@ class _LineageSearch:
         )
 
     def result(self, prove: bool) -> LineageResult:
-        """Run the search, and return its result.
-
-        The second phase runs only if `prove` is set and the first phase finished without a counterexample.
-        """
-        result = self._try_hypotheses()
-        if result.faults is not None or not result.exhausted:
-            return result
-        if not prove:
-            return evolve(result, left="other fault sets were not tried: prove=False")
-        if faulty_options := self.options.keys() - _FAULTLESS_OPTIONS:
-            return evolve(result, left=f"other fault sets were not tried: {', '.join(sorted(faulty_options))} may add faults of its own")
-        return self._try_all_fault_sets(result)
-
-    def _try_hypotheses(self) -> LineageResult:
-        """Run the first phase: try the fault sets that block all known derivations of an expected row. The first run has no faults."""
-        faults: Faults | None = frozenset()
-        while faults is not None and len(self.trials) < self.max_runs:
-            self.progress.update()
-            sim, error = self._run(faults)
-            if not self.trials:
-                self.end_s = sim.now
-                self.sent_s = [event.time for event in sim.trace if event.kind == "send" and event.peer != event.node]
-            if error is not None:
-                return self._counterexample(faults, sim, error)
-            self._learn(faults, sim)
-            faults = self.hypotheses.next()
+        """Run the search, and return its result."""
+        faulty_options = self.options.keys() - _FAULTLESS_OPTIONS
+        self._try_hypothesis()
+        while self._hypothesis is not None and self._goes_on() and (not prove or len(self.trials) < _HYPOTHESES_ALONE):
+            self._try_hypothesis()
+        if prove and self._failure is None:
+            self._take_turns(None if faulty_options else self._start_proof())
+        if self._failure is not None:
+            return self._failure
+        if self._is_proved:
+            left = ""
+        elif self._hypothesis is not None:
+            left = "some faults that remove what the outcome relies on were not tried"
+        elif not prove:
+            left = "other fault sets were not tried: prove=False"
+        elif faulty_options:
+            left = f"not all other fault sets were tried: {', '.join(sorted(faulty_options))} may add faults of its own"
+        else:
+            left = "all faults that remove what the outcome relies on were tried, but not all others"
+            if self._unclear:
+                left += f" (equivalent ones could not be skipped, because of: {self._unclear})"
         return LineageResult(
             faults=None,
             schedule=None,
             error=None,
             confirmed=False,
             trials=tuple(self.trials),
-            complete=False,
+            complete=self._is_proved,
             end_s=self.end_s,
             bounds=self.hypotheses.bounds,
-            sim=sim,
-            exhausted=faults is None,
-            left="" if faults is None else "some faults that remove what the outcome relies on were not tried",
+            sim=self._last_sim,
+            exhausted=self._is_proved or self._hypothesis is None,
+            left=left,
         )
 
-    def _try_all_fault_sets(self, first_result: LineageResult) -> LineageResult:
-        """Run the second phase: try all fault sets within the bounds. `first_result` is the result of the first phase."""
+    def _goes_on(self) -> bool:
+        """Return whether the search needs another run, and may make it."""
+        return self._failure is None and not self._is_proved and len(self.trials) < self.max_runs
+
+    def _take_turns(self, proof: FaultSetEnumerator | None) -> None:
+        """Share the remaining runs among the hypotheses, the proof (if one is possible) and the detours."""
+        detours = self._try_detours()
+        has_detours = True
+        while self._goes_on() and (self._hypothesis is not None or proof is not None or has_detours):
+            if self._hypothesis is not None:
+                self._try_hypothesis()
+            if proof is not None and self._goes_on():
+                self._continue_proof(proof)
+            # A proof that finishes finds every failure. So detours get no run that could keep it from finishing.
+            if proof is None or len(self.trials) + proof.frontier.waiting > self.max_runs:
+                for _ in range(_DETOURS_PER_TURN):
+                    if self._goes_on():
+                        has_detours = next(detours, False)
+
+    # -- the three parts of the search
+
+    def _try_hypothesis(self) -> None:
+        """Make one run with faults that block all known derivations of an expected row. The first run has no faults."""
+        faults = self._hypothesis
+        assert faults is not None
+        sim, error = self._run(faults)
+        self._last_sim = sim
+        if not self.trials:
+            self.end_s = sim.now
+            self.sent_s = [event.time for event in sim.trace if event.kind == "send" and event.peer != event.node]
+        if error is not None:
+            self._failure = self._counterexample(faults, sim, error)
+        else:
+            self._learn(faults, sim)
+            self._hypothesis = self.hypotheses.next()
+
+    def _start_proof(self) -> FaultSetEnumerator:
+        """Prepare to try all fault sets within the bounds."""
         frontier = FaultSetFrontier(self.hypotheses.bounds, self.hypotheses.weight())
-        enumerator = FaultSetEnumerator(self.test, frontier, self.seed, self.options)
+        proof = FaultSetEnumerator(self.test, frontier, self.seed, self.options, self.reached)
         if "limits" in self.options:
-            # The second phase saves runs by comparing fingerprints of states. These fingerprints ignore the order of simultaneous messages.
+            # The proof saves runs by comparing fingerprints of states. These fingerprints ignore the order of simultaneous messages.
             # With the option `limits` that order may matter, so stop comparing states.
             frontier.give_up_states("limits")
-        while (faults := frontier.pop()) is not None and len(self.trials) < self.max_runs:
-            self.progress.update()
-            error = enumerator.run(faults)
-            if error is None:
-                self.trials.append(Trial(faults, "nothing is wrong"))
-                continue
+        self._unclear = frontier.unclear
+        return proof
+
+    def _continue_proof(self, proof: FaultSetEnumerator) -> None:
+        """Run the next fault set of the proof."""
+        frontier = proof.frontier
+        faults = frontier.pop()
+        self.progress.update()
+        error = proof.run(faults)
+        if error is None:
+            self.trials.append(Trial(faults, "nothing is wrong"))
+            self._is_proved = not frontier.waiting
+        else:
             # Repeat the failure in an ordinary run, which has a trace.
             sim, repeated_error = self._run(faults)
             if repeated_error is not None:
-                return self._counterexample(faults, sim, repeated_error)
-            if frontier.moments is None:
+                self._failure = self._counterexample(faults, sim, repeated_error)
+            elif frontier.moments is None:
                 raise NotDeterministic(f"the same faults break the test only in one of two runs: {', '.join(map(str, faults))}\n{error}")
-            # The ordinary run passed. To make states comparable, the failing run sorted
-            # simultaneous events by node. That order may have caused the failure, so stop comparing states.
-            frontier.give_up_states("the order of what happens at one time")
-        self.reached.update(enumerator.reached)
-        if faults is None:
-            return evolve(first_result, trials=tuple(self.trials), complete=True)
-        left = "all faults that remove what the outcome relies on were tried, but not all others"
-        why = f" (equivalent ones could not be skipped, because of: {frontier.unclear})" if frontier.unclear else ""
-        return evolve(first_result, trials=tuple(self.trials), left=left + why)
+            else:
+                # The ordinary run passed. To make states comparable, the failing run sorted
+                # simultaneous events by node. That order may have caused the failure, so stop comparing states.
+                frontier.give_up_states("the order of what happens at one time")
+        self._unclear = frontier.unclear
+
+    def _try_detours(self) -> Iterator[bool]:
+        """Make the runs that a `DetourSearch` proposes, and yield True after each run that passed."""
+        plans = DetourSearch(self.hypotheses.bounds, self.seed).plans()
+        plan = next(plans)
+        while True:
+            sim, error = self._run(plan)
+            if error is not None:
+                self._failure = self._counterexample(*self._without_needless_faults(sim, error))
+                return
+            faults = frozenset(sim.injected)
+            self._record_pass(faults, sim)
+            cluster = cluster_of(sim)
+            goals = {goal: partial(_fact_of_goal, cluster, goal, *moment) for goal, moment in _EXPECTED.get(sim, {}).items()}
+            yield True
+            try:
+                plan = plans.send(PassedRun(faults, sim.trace.events, cluster, goals))
+            except StopIteration:
+                return
+
+    def _without_needless_faults(self, sim: FaultSetSimulation, error: BaseException) -> tuple[Faults, Simulation, BaseException]:
+        """Drop faults from a failing run as long as it fails in the same way. Return the remaining faults, their run, and its error.
+
+        An outage loses many more messages than the failure needs. These runs do not count as runs of the search.
+        """
+        untried = in_order(sim.injected)
+        while untried:
+            smaller_sim, smaller_error = self._run(frozenset(sim.injected - {untried.pop()}))
+            if smaller_error is not None and kind_of(smaller_error) == kind_of(error):
+                sim = smaller_sim
+                error = smaller_error
+                # A fault that was needed before may be needless now, so it gets another try at the end.
+                needed_before = sim.injected.difference(untried)
+                untried = in_order(needed_before) + [fault for fault in untried if fault in sim.injected]
+        return frozenset(sim.injected), sim, error
 
     # -- runs
 
-    def _run(self, faults: Faults) -> tuple[Simulation, BaseException | None]:
-        """Run the test with a fault set. Return the simulation, and the error of the test or None."""
+    def _run(self, faults: FaultPlan) -> tuple[FaultSetSimulation, BaseException | None]:
+        """Run the test with some faults. Return the simulation, and the error of the test or None."""
+        self.progress.update()
         sim = FaultSetSimulation(faults, self.seed, **self.options)
         error = failure_of(self.test, sim)
         if sim.refusal is not None:
@@ -416,11 +503,16 @@ class _LineageSearch:
                 hint = "also expect a row of a node that is up, or restart a node first"
                 raise UsageError("the test expects nothing, because all nodes that it names are down even without faults", hint=hint)
             raise UsageError("the test expects nothing", hint='call expect(sim, "node", "collection", row) at its end')
-        self.goals.update(goals)
-        self.reached.update(sim.reached)
         cluster = cluster_of(sim)
         facts = {goal: _fact_of_goal(cluster, goal, incarnation, tick) for goal, (incarnation, tick) in goals.items()}
         self.hypotheses.learn(faults, cluster, facts)
+        self._record_pass(faults, sim)
+
+    def _record_pass(self, faults: Faults, sim: Simulation) -> None:
+        """Add a run that passed to the trials, and to the coverage."""
+        goals = _EXPECTED.get(sim, {})
+        self.goals.update(goals)
+        self.reached.update(sim.reached)
         end = "the outcome is there" if goals else "nothing was expected"
         self.trials.append(Trial(faults, end))
 

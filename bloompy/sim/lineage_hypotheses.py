@@ -1,4 +1,4 @@
-"""Choose the next fault set in the first phase of a lineage-driven search.
+"""Choose the next fault set that blocks all known derivations, in a lineage-driven search.
 
 Each run that passes adds one formula for each expected row. The formula says which messages and nodes the row depended on.
 A *hypothesis* is a fault set that makes all known formulas of one row false. If the row has no other derivation, a run with these faults
@@ -202,7 +202,7 @@ class FaultHypotheses:
         return None
 
     def weight(self) -> Callable[[Faults], tuple[int, int]]:
-        """Return a function that ranks fault sets for the second phase of the search. Lower ranks are tried first.
+        """Return a function that ranks fault sets for the proof of the search. Lower ranks are tried first.
 
         The rank is (number of faults that affect no known derivation, number of all faults).
         """
