@@ -307,8 +307,10 @@ class HittingSetEnumerator:
         bases: the fault sets from which the search starts. It only adds faults to them.
         expected: fault sets under which the test did expect the result. They are exceptions to `spared`: a larger expected set overrules a
             smaller spared set.
+        max_steps: how many fault sets to examine at most. After that, `of_size` yields nothing more.
 
     Attributes:
+        steps_left: how many more fault sets may be examined.
         cut_short: whether the last call of `of_size` hit its limit, so that a larger size could find more.
     """
 
@@ -319,12 +321,14 @@ class HittingSetEnumerator:
         spared: Iterable[Faults] = (),
         bases: Iterable[Faults] = (frozenset(),),
         expected: Iterable[Faults] = (),
+        max_steps: float = math.inf,
     ) -> None:
         self.formulas = formulas
         self.bounds = bounds
         self.spared = list(spared)
         self.bases = list(bases)
         self.expected = list(expected)
+        self.steps_left = max_steps
         self.cut_short = False
         self._seen: set[Faults] = set()
 
@@ -349,9 +353,12 @@ class HittingSetEnumerator:
 
     def _search(self, faults: Faults, budget: int) -> Iterator[Faults]:
         """Yield the fault sets that make all formulas false, searching depth-first. Each set adds at most `budget` faults to `faults`."""
-        if faults in self._seen or self._is_spared(faults):
+        if faults in self._seen or not self.steps_left:
             return
         self._seen.add(faults)
+        self.steps_left -= 1
+        if self._is_spared(faults):
+            return
         proof = next((proof for formula in self.formulas if (proof := formula.proof(faults)) is not None), None)
         if proof is None:
             yield faults

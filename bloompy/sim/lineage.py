@@ -19,6 +19,7 @@ the view lacked the row. The search does not trace why a table row or a message 
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
@@ -63,6 +64,9 @@ If the caller gives any other argument, the search skips its proof.
 
 _HYPOTHESES_ALONE = 100
 """After this many runs, the other parts of the search begin even if hypotheses are left. These could otherwise use up all runs."""
+
+_HYPOTHESIS_STEPS = 10_000
+"""How many fault sets the search examines to find hypotheses, before it leaves all runs to its other parts. That takes a few seconds."""
 
 _DETOURS_PER_TURN = 6
 """How many runs the detours get for each run of the proof, once the proof cannot finish."""
@@ -267,9 +271,9 @@ def lineage_driven(
         options["allow"] = simulation_allows
     if max_runs < 1:
         raise UsageError(f"max_runs={max_runs!r} allows no run", hint="give 1 or more")
-    search = _LineageSearch(unwrap(test), FaultBounds(end_of_faults_s, crashes, omissions, {}), max_runs, seed, options)
+    search = _LineageSearch(unwrap(test), FaultBounds(end_of_faults_s, crashes, omissions, {}), max_runs, seed, prove, options)
     with gathering() as evidence, search.progress:
-        result = search.result(prove)
+        result = search.result()
     coverage = search.coverage()
     if result.exhausted and not result.found:
         coverage.check(vacuity_checks, complete=result.complete)
@@ -290,13 +294,14 @@ class _LineageSearch:
         progress: the line that shows how far the search has come. The caller enters it.
     """
 
-    def __init__(self, test: Test, bounds: FaultBounds, max_runs: int, seed: int, options: dict[str, Any]) -> None:
+    def __init__(self, test: Test, bounds: FaultBounds, max_runs: int, seed: int, prove: bool, options: dict[str, Any]) -> None:
         self.test = test
         self.max_runs = max_runs
         self.seed = seed
+        self.prove = prove
         # Ignore the option `trace`: the search always needs a trace to compute the derivations.
         self.options = {name: value for name, value in options.items() if name != "trace"}
-        self.hypotheses = FaultHypotheses(bounds)
+        self.hypotheses = FaultHypotheses(bounds, _HYPOTHESIS_STEPS if prove else math.inf)
         self.trials: list[Trial] = []
         self.end_s = 0.0
         self.sent_s: list[float] = []
@@ -321,21 +326,22 @@ class _LineageSearch:
             never_reached=tuple(name for name, times in self.reached.items() if not times),
         )
 
-    def result(self, prove: bool) -> LineageResult:
+    def result(self) -> LineageResult:
         """Run the search, and return its result."""
         faulty_options = self.options.keys() - _FAULTLESS_OPTIONS
         self._try_hypothesis()
-        while self._hypothesis is not None and self._goes_on() and (not prove or len(self.trials) < _HYPOTHESES_ALONE):
+        while self._hypothesis is not None and self._goes_on() and (not self.prove or len(self.trials) < _HYPOTHESES_ALONE):
             self._try_hypothesis()
-        if prove and self._failure is None:
+        if self.prove and self._failure is None:
             self._take_turns(None if faulty_options else self._start_proof())
         if self._failure is not None:
             return self._failure
+        exhausted = self._is_proved or (self._hypothesis is None and not self.hypotheses.gave_up)
         if self._is_proved:
             left = ""
-        elif self._hypothesis is not None:
+        elif not exhausted:
             left = "some faults that remove what the outcome relies on were not tried"
-        elif not prove:
+        elif not self.prove:
             left = "other fault sets were not tried: prove=False"
         elif faulty_options:
             left = f"not all other fault sets were tried: {', '.join(sorted(faulty_options))} may add faults of its own"
@@ -353,7 +359,7 @@ class _LineageSearch:
             end_s=self.end_s,
             bounds=self.hypotheses.bounds,
             sim=self._last_sim,
-            exhausted=self._is_proved or self._hypothesis is None,
+            exhausted=exhausted,
             left=left,
         )
 

@@ -116,18 +116,28 @@ class _RowLineage:
 class FaultHypotheses:
     """Learns from the runs that passed, and proposes the next fault set to try. Call `learn` and `next` in turn.
 
+    Args:
+        bounds: the limits for faults.
+        max_steps: how many fault sets `next` may examine, in all calls together. The number of candidates can grow exponentially.
+
     Attributes:
         bounds: the limits for faults. `learn` adds the times at which nodes can crash.
         met_message: whether any expected row was derived from a message of another node.
     """
 
-    def __init__(self, bounds: FaultBounds) -> None:
+    def __init__(self, bounds: FaultBounds, max_steps: float) -> None:
         self.bounds = bounds
         self.met_message = False
+        self._steps_left = max_steps
         self._formulas = FormulaFactory()
         self._lineages: dict[Goal, _RowLineage] = {}
         self._tried: set[Faults] = set()
         self._crash_times: dict[str, dict[float, None]] = {}  # by address, an ordered set of the times at which the node can crash
+
+    @property
+    def gave_up(self) -> bool:
+        """Whether `next` has used up its steps. Then there may be untried hypotheses, although it returns None."""
+        return not self._steps_left
 
     def learn(self, faults: Faults, cluster: SimulationProvenance, goals: Mapping[Goal, Fact]) -> None:
         """Learn from a run that passed.
@@ -167,7 +177,7 @@ class FaultHypotheses:
                 lineage.reopen()
 
     def next(self) -> Faults | None:
-        """Return the smallest hypothesis that has not been tried, or None if there is none.
+        """Return the smallest hypothesis that has not been tried, or None if there is none or the steps are used up.
 
         The size of a hypothesis is the number of faults that it adds to its base.
 
@@ -186,17 +196,18 @@ class FaultHypotheses:
         """
         for size in range(1, _MAX_HYPOTHESIS_SIZE + 1):
             open_rows = [lineage for lineage in self._lineages.values() if not lineage.cursor(crash_own_node).closed]
-            if not open_rows:
+            if not open_rows or self.gave_up:
                 return None
             # Start with the rows that were discovered last. The test expected these rows only after faults had changed the outcome.
             for lineage in sorted(open_rows, key=lambda lineage: -lineage.born):
                 cursor = lineage.cursor(crash_own_node)
                 if cursor.least <= size:
                     formulas = lineage.alive if crash_own_node else lineage.formulas
-                    enumerator = HittingSetEnumerator(formulas, self.bounds, lineage.spared, lineage.bases, lineage.expected)
-                    for faults in enumerator.of_size(size):
-                        if faults not in self._tried:
-                            return faults
+                    enumerator = HittingSetEnumerator(formulas, self.bounds, lineage.spared, lineage.bases, lineage.expected, self._steps_left)
+                    untried = next((faults for faults in enumerator.of_size(size) if faults not in self._tried), None)
+                    self._steps_left = enumerator.steps_left
+                    if untried is not None:
+                        return untried
                     cursor.least = size + 1
                     cursor.closed = not enumerator.cut_short
         return None
