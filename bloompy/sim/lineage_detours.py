@@ -6,8 +6,8 @@ Faults that keep the entry from a follower also prevent the acknowledgement, and
 
 So this search builds on runs. A *base* is a run that passed, and did something new. The search adds two kinds of faults to a base:
 
-- A *cut* blocks the derivations that an expected row has in this very run. It is as late as possible, so that the reason why the test
-  expects the row survives. If the row arrives in another way, the search cuts that way too.
+- A *cut* (`lineage_cuts.py`) blocks the derivations that an expected row has in this very run. It is as late as possible, so that the
+  test still has its reason to expect the row. If the row arrives in another way, the search cuts that way too.
 - A *provocation* is an outage or a crash (`lineage_provocations.py`). If the program reacts (`lineage_reactions.py`), the run becomes a
   base.
 
@@ -23,7 +23,7 @@ from __future__ import annotations
 import heapq
 from collections import Counter
 from collections.abc import Callable, Generator, Hashable, Iterator, Mapping
-from functools import partial
+from functools import cached_property, partial
 from itertools import count
 from random import Random
 from typing import TypeAlias
@@ -32,16 +32,8 @@ from attrs import define, evolve, field, frozen
 
 from bloompy.engine.provenance.answers import Fact
 from bloompy.sim.events import Event
-from bloompy.sim.fault_formulas import (
-    CrashFault,
-    FaultBounds,
-    FaultPlan,
-    Faults,
-    FormulaFactory,
-    OmissionFault,
-    Outage,
-    latest_cuts,
-)
+from bloompy.sim.fault_formulas import CrashFault, FaultBounds, FaultPlan, Faults, FormulaFactory, Outage
+from bloompy.sim.lineage_cuts import Cut
 from bloompy.sim.lineage_formulas import LineageFormulaBuilder
 from bloompy.sim.lineage_hypotheses import Goal
 from bloompy.sim.lineage_provocations import Provocation, Target, provocations, tick_times
@@ -52,7 +44,7 @@ from bloompy.sim.provenance import SimulationProvenance
 _FIRST_REACTION = 2.0  # the program has done something that it did in no other run
 _KNOWN_REACTION = 4.0  # it has reacted, but other runs had each of its actions too
 _NEAR_MISS = 3.0
-_NO_REACTION = 12.0  # the faults have only delayed or prevented actions
+_NO_REACTION = 20.0  # the faults have only delayed or prevented actions
 _NOTHING_EXPECTED = 2.0  # a further factor, if the test expects nothing after a provocation
 
 # A cut costs as much as its base or as the cut before it, times one of these factors.
@@ -61,6 +53,9 @@ _EARLIER_CUT = 8.0  # there is a later cut for the same row, with the crash of a
 
 _CUTS_FIRST = 3
 """The first provocation of a base costs this many times as much as the base, so that the cuts come before it."""
+
+_PROVOCATIONS_PER_COST = 3
+"""Each time that a base has had this many provocations, the cost of the next one has grown by the cost of the base."""
 
 
 @frozen
@@ -78,6 +73,11 @@ class PassedRun:
     events: list[Event]
     cluster: SimulationProvenance
     goals: Mapping[Goal, Callable[[], Fact]]
+
+    @cached_property
+    def behavior(self) -> Behavior:
+        """What the nodes did, and what the test expected."""
+        return behavior_of(self.events, self.cluster.program_of, self.goals)
 
 
 @define
@@ -124,17 +124,18 @@ class DetourSearch:
         self._behavior_counts: Counter[Hashable] = Counter()  # how many runs had the same actions, and the same reactions among them
         self._tries: Counter[Target] = Counter()  # how many provocations hit each target
         self._successes: Counter[Target] = Counter()  # how many of these led to a reaction and a new behavior
+        self._provoked_bases: list[_Base] = []  # the bases that came from a provocation
         self._failovers: dict[str, CrashFault] = {}  # by node, its latest crash after which the test expected a further row
 
     def plans(self) -> _Step:
         """Yield the plan of each run to make. If the run passes, send its report. The generator ends when nothing is left to try."""
         plan: FaultPlan = frozenset()
         run = yield plan
-        self._faultless = behavior_of(run.events, run.goals)
+        self._faultless = run.behavior
         self._known_actions[True].update(self._faultless)
         self._count_behavior(self._faultless)
-        base = self._add_base(plan, 1.0, self._faultless, run)
-        self._add_cuts(base, base.cost, run, list(run.goals))
+        base = self._add_base(plan, 1.0, run)
+        self._add_first_cuts(base, base.cost, run, list(run.goals))
         while self._steps:
             _, _, step = heapq.heappop(self._steps)
             yield from step()
@@ -154,9 +155,9 @@ class DetourSearch:
 
     # -- bases
 
-    def _add_base(self, plan: FaultPlan, cost: float, behavior: Behavior, run: PassedRun) -> _Base:
+    def _add_base(self, plan: FaultPlan, cost: float, run: PassedRun) -> _Base:
         untried = provocations(run.events, run.faults, self._bounds_in(run), self._random)
-        base = _Base(plan, cost, behavior, frozenset(run.goals), untried)
+        base = _Base(plan, cost, run.behavior, frozenset(run.goals), untried)
         self._push(cost * _CUTS_FIRST, partial(self._provoke, base))
         return base
 
@@ -166,13 +167,13 @@ class DetourSearch:
         self._behavior_counts[key] += 1
         return self._behavior_counts[key]
 
-    def _reaction_factor(self, parent: _Base, behavior: Behavior, run: PassedRun) -> float:
+    def _reaction_factor(self, parent: _Base, run: PassedRun) -> float:
         """Return the factor for the cost of a run that adds faults to `parent`, and record the run's actions."""
         # Keep the runs that expect nothing apart. Otherwise they would use up the novelty of an action before it can do harm.
         known = self._known_actions[bool(run.goals)]
-        new_or_early = reactions(behavior, parent.behavior)
+        new_or_early = reactions(run.behavior, parent.behavior)
         is_first = not new_or_early <= known
-        known.update(behavior)
+        known.update(run.behavior)
         if is_first:
             return _FIRST_REACTION
         return _KNOWN_REACTION if new_or_early else _NO_REACTION
@@ -180,7 +181,7 @@ class DetourSearch:
     # -- provocations
 
     def _provoke(self, base: _Base) -> _Step:
-        """Run a base with its next provocation. Keep the run as a base if anything has changed."""
+        """Run a base with its next provocation."""
         if not base.untried:
             return
         target = min(base.untried, key=lambda target: (base.tries[target] + 1) ** 2 / self._success_rate(target))
@@ -189,26 +190,44 @@ class DetourSearch:
             del base.untried[target]
         else:
             base.tries[target] += 1
-        self._push(base.cost * (_CUTS_FIRST + base.tries.total()), partial(self._provoke, base))
-        if provocation is None or not self._is_untried(plan := base.plan | {provocation}):
+        self._push(base.cost * (_CUTS_FIRST + base.tries.total() / _PROVOCATIONS_PER_COST), partial(self._provoke, base))
+        if provocation is not None:
+            yield from self._try_provocation(base, target, provocation)
+
+    def _try_provocation(self, parent: _Base, target: Target, provocation: Provocation) -> _Step:
+        """Run a base with a provocation. Keep the run as a base if anything has changed."""
+        plan = parent.plan | {provocation}
+        if not self._is_untried(plan):
             return
         run = yield plan
         self._tries[target] += 1
-        behavior = behavior_of(run.events, run.goals)
-        if behavior == base.behavior:
+        if run.behavior == parent.behavior:
             return
-        factor = self._reaction_factor(base, behavior, run)
-        repetitions = self._count_behavior(behavior)
+        factor = self._reaction_factor(parent, run)
+        repetitions = self._count_behavior(run.behavior)
+        cost = parent.cost * factor * repetitions**2 * (1.0 if run.goals else _NOTHING_EXPECTED)
+        base = self._add_base(plan, cost, run)
+        self._add_first_cuts(base, cost, run, list(run.goals))
+        self._provoked_bases.append(base)
+        for crash in self._failovers.values():
+            self._add_failover(base, crash)
+        if isinstance(provocation, CrashFault) and not parent.goals.issuperset(run.goals):
+            self._learn_failover(provocation)
         if factor != _NO_REACTION and repetitions == 1:
             self._successes[target] += 1
-        if isinstance(provocation, CrashFault) and not base.goals.issuperset(run.goals):
-            known = self._failovers.get(provocation.node, provocation)
-            self._failovers[provocation.node] = max(known, provocation, key=lambda crash: crash.time)
-        cost = base.cost * factor * repetitions**2 * (1.0 if run.goals else _NOTHING_EXPECTED)
-        new_base = self._add_base(plan, cost, behavior, run)
-        self._add_cuts(new_base, cost, run, list(run.goals))
-        if run.goals:
-            self._push(cost * _FURTHER_CUT, partial(self._fail_over, new_base))
+            if isinstance(provocation, Outage):
+                self._add_false_alarm(parent, base, provocation)
+
+    def _add_false_alarm(self, parent: _Base, base: _Base, outage: Outage) -> None:
+        """Queue an outage once more, but end it as soon as the program has reacted.
+
+        While the outage lasts, it may keep the result away altogether, or make the program repeat what a cut has blocked.
+        """
+        times = (base.behavior[action] for action in reactions(base.behavior, parent.behavior))
+        reacted_s = min((time for time in times if time > outage.start_s), default=outage.end_s)
+        if reacted_s < outage.end_s:
+            shorter = evolve(outage, end_s=reacted_s)
+            self._push(parent.cost * _FIRST_REACTION, partial(self._try_provocation, parent, outage.links, shorter))
 
     def _success_rate(self, target: Target) -> float:
         """Estimate how often a provocation of this target leads to something new, in any base. The estimate starts at one half."""
@@ -216,41 +235,55 @@ class DetourSearch:
 
     # -- cuts
 
-    def _add_cuts(self, base: _Base, cost: float, run: PassedRun, goals: list[Goal]) -> None:
-        """Queue the latest cuts of some rows that the test expected in the run of a base."""
-        bounds = self._bounds_in(run)
-        builder = LineageFormulaBuilder(run.cluster, FormulaFactory(), bounds)
+    def _add_first_cuts(self, base: _Base, cost: float, run: PassedRun, goals: list[Goal]) -> None:
+        """Queue the cuts of some rows that the test expected in the run of a base."""
+        empty_cut = Cut(run.faults, self._bounds)
         for number, goal in enumerate(goals):
-            cut_cost = cost * (1 + number / _CUTS_FIRST)
-            for rank, cut in enumerate(latest_cuts(builder.of(run.goals[goal]()), run.faults, bounds)):
-                plan = base.plan | self._against_retries(cut, base.plan)
-                self._push(cut_cost * (_EARLIER_CUT if rank else 1.0), partial(self._cut, base, cut_cost, plan, goal))
+            self._add_next_cuts(base, cost * (1 + number / _CUTS_FIRST), run, goal, empty_cut)
 
-    def _against_retries(self, cut: Faults, plan: FaultPlan) -> FaultPlan:
-        """Extend each loss of a cut to the end of the faults, if its link had a loss before. Otherwise each retry would take a run."""
-        lossy_links = {(fault.source, fault.target) for fault in plan if isinstance(fault, OmissionFault)}
-        return frozenset(
-            Outage(frozenset([(fault.source, fault.target)]), fault.time, self._bounds.end_s)
-            if isinstance(fault, OmissionFault) and (fault.source, fault.target) in lossy_links
-            else fault
-            for fault in cut
-        )
+    def _add_next_cuts(self, base: _Base, cost: float, run: PassedRun, goal: Goal, survived: Cut) -> None:
+        """Queue the successors of a cut that a row has survived. `run` is the run of the base with that cut."""
+        bounds = self._bounds_in(run)
+        formula = LineageFormulaBuilder(run.cluster, FormulaFactory(), bounds).of(run.goals[goal]())
+        for rank, cut in enumerate(survived.successors(formula, bounds.points)):
+            cut_cost = cost * (_EARLIER_CUT if rank else 1.0)
+            self._push(cut_cost, partial(self._try_cut, base, cut_cost, goal, cut))
 
-    def _fail_over(self, base: _Base) -> _Step:
-        """Queue the crashes that made the test expect further rows in other runs, such as the rows of a new leader."""
-        for node, crash in self._failovers.items():
-            if node in base.untried:
-                self._push(base.cost * _FURTHER_CUT, partial(self._cut, base, base.cost, base.plan | {crash}, None))
-        yield from ()
-
-    def _cut(self, parent: _Base, cost: float, plan: FaultPlan, goal: Goal | None) -> _Step:
-        """Run a plan that adds a cut of `goal` to `parent`. Then cut that row again if it is still there, and all newly expected rows."""
+    def _try_cut(self, base: _Base, cost: float, goal: Goal, cut: Cut) -> _Step:
+        """Run a base with a cut. If the row survives, queue the next cuts."""
+        plan = base.plan | cut.plan
         if not self._is_untried(plan):
             return
         run = yield plan
-        behavior = behavior_of(run.events, run.goals)
-        factor = self._reaction_factor(parent, behavior, run)
-        if goal is not None and goal not in run.goals:
+        factor = self._reaction_factor(base, run)
+        if goal in run.goals:
+            self._add_next_cuts(base, cost * _FURTHER_CUT, run, goal, cut)
+        else:
             factor = min(factor, _NEAR_MISS)
-        base = self._add_base(plan, cost * factor * self._count_behavior(behavior) ** 2, behavior, run)
-        self._add_cuts(base, cost * _FURTHER_CUT, run, [other for other in run.goals if other == goal or other not in parent.goals])
+        self._follow_new_goals(base, cost, factor, plan, run)
+
+    # -- failovers: crashes after which the test expects further rows, such as those of a new leader
+
+    def _learn_failover(self, crash: CrashFault) -> None:
+        """Add a failover to all bases so far, unless a later crash of the same node is known."""
+        known = self._failovers.get(crash.node)
+        if known is None or known.time < crash.time:
+            self._failovers[crash.node] = crash
+            for base in self._provoked_bases:
+                self._add_failover(base, crash)
+
+    def _add_failover(self, base: _Base, crash: CrashFault) -> None:
+        may_crash = crash.node in base.untried
+        if base.goals and may_crash:
+            self._push(base.cost * _FURTHER_CUT, partial(self._try_failover, base, crash))
+
+    def _try_failover(self, base: _Base, crash: CrashFault) -> _Step:
+        plan = base.plan | {crash}
+        if self._is_untried(plan):
+            run = yield plan
+            self._follow_new_goals(base, base.cost, self._reaction_factor(base, run), plan, run)
+
+    def _follow_new_goals(self, parent: _Base, cost: float, factor: float, plan: FaultPlan, run: PassedRun) -> None:
+        """Keep the run of a cut or failover as a base. If the test now expects further rows, cut them at once, however dull the run is."""
+        base = self._add_base(plan, cost * factor * self._count_behavior(run.behavior) ** 2, run)
+        self._add_first_cuts(base, cost * _FURTHER_CUT, run, [goal for goal in run.goals if goal not in parent.goals])

@@ -39,6 +39,9 @@ def provocations(events: Iterable[Event], faults: Faults, bounds: FaultBounds, r
         random: orders the faults that are equally promising.
     """
     by_target: dict[Target, Iterator[Provocation]] = {}
+    crashed = crashed_nodes(faults)
+    if len(crashed) < bounds.crashes:
+        by_target.update((node, _crashes(node, list(times), random)) for node, times in bounds.points.items() if node not in crashed)
     frames = [event for event in events if bounds.omissions and _can_be_lost(event, faults, bounds)]
     times_by_link: dict[tuple[str, str], set[float]] = {}
     for frame in frames:
@@ -46,9 +49,6 @@ def provocations(events: Iterable[Event], faults: Faults, bounds: FaultBounds, r
     for links in _link_sets(frames, list(bounds.points)):
         if times := sorted({time for link in links for time in times_by_link.get(link, ())}):
             by_target.setdefault(links, _outages(links, times, bounds.end_s, random))
-    crashed = crashed_nodes(faults)
-    if len(crashed) < bounds.crashes:
-        by_target.update((node, _crashes(node, list(times), random)) for node, times in bounds.points.items() if node not in crashed)
     return by_target
 
 

@@ -8,10 +8,11 @@ From then on, it may reach its result in a way that no run without these faults 
 from __future__ import annotations
 
 import math
-from collections.abc import Hashable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple, TypeAlias
 
 from bloompy.engine.tick_types import Tick
+from bloompy.ir.nodes import Program
 from bloompy.sim.events import Event
 
 
@@ -35,12 +36,18 @@ Behavior: TypeAlias = dict[Action, float]
 """All actions of a run, each with the time at which it first happened."""
 
 
-def behavior_of(events: Iterable[Event], goals: Iterable[tuple[str, str, Any]]) -> Behavior:
-    """Return the behavior of a run, from its trace and the (node, collection, pattern) of the rows that the test has expected."""
+def behavior_of(events: Iterable[Event], program_of: Callable[[str], Program], goals: Iterable[tuple[str, str, Any]]) -> Behavior:
+    """Return the behavior of a run.
+
+    Args:
+        events: the trace of the run.
+        program_of: returns the program of the node with an address.
+        goals: the (node, collection, pattern) of each row that the test has expected.
+    """
     behavior: Behavior = {}
     for event in events:
         if event.tick is not None:
-            for action in _actions_of_tick(event.node, event.tick):
+            for action in _actions_of_tick(event.node, program_of(event.node), event.tick):
                 behavior.setdefault(action, round(event.time, 9))
     for node, collection, pattern in goals:
         behavior[Action(node, "expect", collection, _without_floats(pattern))] = 0.0
@@ -52,10 +59,11 @@ def reactions(behavior: Behavior, other: Behavior) -> frozenset[Action]:
     return frozenset(action for action, time in behavior.items() if time < other.get(action, math.inf))
 
 
-def _actions_of_tick(node: str, tick: Tick) -> Iterator[Action]:
+def _actions_of_tick(node: str, program: Program, tick: Tick) -> Iterator[Action]:
     inserted = _rows_without_floats(tick.inserted)
-    # If a tick only renews the timestamp in a row, it has not deleted anything.
-    deleted = _rows_without_floats(tick.deleted) - inserted
+    # Only tables count, because other rows vanish with the next tick. And a tick that renews the timestamp in a row deletes nothing.
+    from_tables = {name: rows for name, rows in tick.deleted.items() if program.by_name[name].kind == "table"}
+    deleted = _rows_without_floats(from_tables) - inserted
     for verb, rows in (("insert", inserted), ("delete", deleted), ("send", _rows_without_floats(tick.sent))):
         for collection, row in rows:
             yield Action(node, verb, collection, row)
