@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 
 from benchmarks.measure import Figure, WrongResult, command
-from tests.sim.lineage.cases import CASES, RIGHT, Case, search
+from tests.sim.lineage.cases import CASES, DETOURS, RIGHT, Case, search
 
 _COLUMNS = "{:<46} {:>8} {:>7} {:>9} {:>6} {:>8}  {}"
 
@@ -17,7 +17,7 @@ def searched(case: Case, wrong: bool) -> tuple[int, float]:
         WrongResult: for a search that found what is not there, or did not find what is.
     """
     start = time.process_time()
-    found = search(case)
+    found = search(case, max_runs=1_000)
     seconds = time.process_time() - start
     if found.found != wrong or (not wrong and not found.complete) or (wrong and not found.confirmed):
         raise WrongResult(f"{case.name}: {found}")
@@ -30,7 +30,7 @@ def searched(case: Case, wrong: bool) -> tuple[int, float]:
 def figures(small: bool = False) -> list[Figure]:
     print(_COLUMNS.format("case", "faults", "crashes", "losses", "runs", "CPU", "counterexample"))
     found = []
-    for case in CASES[:2] if small else CASES:
+    for case in CASES[:2] if small else [*CASES, *DETOURS]:
         runs, seconds = searched(case, True)
         found += [Figure(f"{case.name}: runs to the counterexample", runs, "runs", case.runs), Figure(f"{case.name}: CPU", seconds, "s")]
     for case in RIGHT[:1] if small else RIGHT:

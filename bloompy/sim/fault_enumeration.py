@@ -392,7 +392,9 @@ class FaultSetEnumerator:
         reached: each run adds to this how often the condition of each `sometimes` was true.
     """
 
-    def __init__(self, test: Callable[[Simulation], object], frontier: FaultSetFrontier, seed: int, options: Mapping[str, Any], reached: Counter[str]) -> None:
+    def __init__(
+        self, test: Callable[[Simulation], object], frontier: FaultSetFrontier, seed: int, options: Mapping[str, Any], reached: Counter[str]
+    ) -> None:
         self._test = test
         self.frontier = frontier
         self._seed = seed

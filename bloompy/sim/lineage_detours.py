@@ -14,8 +14,8 @@ So this search builds on runs. A *base* is a run that passed, and did something 
 A cut after which the test no longer expects the row is a *near miss*. It becomes a base too, because a provocation may bring the
 expectation back. So the search can find the two halves of a failure in either order.
 
-Each possible run has a cost, and the cheapest is next. A base with twice the cost gets half as many runs. The costs only order the runs:
-this search proves nothing, and each failure that it reports has happened in a run.
+Cuts and provocations take turns, so that neither can use up the runs. Each possible run has a cost, and the cheapest of its kind is next.
+The costs only order the runs: this search proves nothing, and each failure that it reports has happened in a run.
 """
 
 from __future__ import annotations
@@ -51,11 +51,20 @@ _NOTHING_EXPECTED = 2.0  # a further factor, if the test expects nothing after a
 _FURTHER_CUT = 1.2  # it blocks the way that the row took after another cut
 _EARLIER_CUT = 8.0  # there is a later cut for the same row, with the crash of another node
 
-_CUTS_FIRST = 3
-"""The first provocation of a base costs this many times as much as the base, so that the cuts come before it."""
+_CROWDING = 0.25
+"""Each reaction to a base makes the next bases that come from it dearer by this share, but not their first cuts.
 
-_PROVOCATIONS_PER_COST = 3
-"""Each time that a base has had this many provocations, the cost of the next one has grown by the cost of the base."""
+Otherwise, if nearly every outage causes a reaction, the many new bases would leave their parent no runs.
+"""
+
+_PER_SURVIVAL = 0.5
+"""A cut gets dearer by this share for each other base in which the row has survived it. So new ways to a row are cut first."""
+
+_PER_ROW = 0.3
+"""The cuts of each further row of a run are dearer by this share, so that a test with many rows still gets to other bases."""
+
+_PER_PROVOCATION = 0.1
+"""Each provocation of a base makes the next one dearer by this share."""
 
 
 @frozen
@@ -91,6 +100,8 @@ class _Base:
         goals: the rows that the test expected.
         untried: the provocations that have not been added yet, by their target.
         tries: how many provocations were added, by their target.
+        reacting_children: how many of these provocations made the program react.
+        is_novel: whether this run was the first with one of its reactions, or only adds a cut or failover to such a run.
     """
 
     plan: FaultPlan
@@ -99,10 +110,30 @@ class _Base:
     goals: frozenset[Goal]
     untried: dict[Target, Iterator[Provocation]]
     tries: Counter[Target] = field(factory=Counter)
+    reacting_children: int = 0
+    is_novel: bool = False
 
 
 _Step: TypeAlias = Generator[FaultPlan, PassedRun, None]
 """A part of the search. It yields the plan of each run that it wants, and receives the report about that run."""
+
+
+class _StepQueue:
+    """Steps, ordered by their costs. Of two steps with the same cost, the older one comes first."""
+
+    def __init__(self) -> None:
+        self._heap: list[tuple[float, int, Callable[[], _Step]]] = []
+        self._numbers = count()
+
+    def __bool__(self) -> bool:
+        return bool(self._heap)
+
+    def push(self, cost: float, step: Callable[[], _Step]) -> None:
+        heapq.heappush(self._heap, (cost, next(self._numbers), step))
+
+    def pop(self) -> Callable[[], _Step]:
+        _, _, step = heapq.heappop(self._heap)
+        return step
 
 
 class DetourSearch:
@@ -116,8 +147,9 @@ class DetourSearch:
     def __init__(self, bounds: FaultBounds, seed: int) -> None:
         self._bounds = bounds
         self._random = Random(seed)
-        self._steps: list[tuple[float, int, Callable[[], _Step]]] = []  # a heap of (cost, sequence number, step)
-        self._numbers = count()
+        self._cuts = _StepQueue()
+        self._provocations = _StepQueue()
+        self._survivals: Counter[tuple[Goal, FaultPlan]] = Counter()  # in how many bases each row has survived each cut
         self._tried: set[FaultPlan] = set()
         self._faultless: Behavior = {}
         self._known_actions: dict[bool, set[Action]] = {False: set(), True: set()}  # by whether the test expected anything
@@ -136,12 +168,11 @@ class DetourSearch:
         self._count_behavior(self._faultless)
         base = self._add_base(plan, 1.0, run)
         self._add_first_cuts(base, base.cost, run, list(run.goals))
-        while self._steps:
-            _, _, step = heapq.heappop(self._steps)
-            yield from step()
-
-    def _push(self, cost: float, step: Callable[[], _Step]) -> None:
-        heapq.heappush(self._steps, (cost, next(self._numbers), step))
+        while self._cuts or self._provocations:
+            for queue in (self._cuts, self._provocations):
+                runs_before = len(self._tried)
+                while queue and len(self._tried) == runs_before:
+                    yield from queue.pop()()
 
     def _is_untried(self, plan: FaultPlan) -> bool:
         """Return whether a plan has not been run yet, and record that it will be."""
@@ -158,7 +189,7 @@ class DetourSearch:
     def _add_base(self, plan: FaultPlan, cost: float, run: PassedRun) -> _Base:
         untried = provocations(run.events, run.faults, self._bounds_in(run), self._random)
         base = _Base(plan, cost, run.behavior, frozenset(run.goals), untried)
-        self._push(cost * _CUTS_FIRST, partial(self._provoke, base))
+        self._provocations.push(cost, partial(self._provoke, base))
         return base
 
     def _count_behavior(self, behavior: Behavior) -> int:
@@ -168,13 +199,10 @@ class DetourSearch:
         return self._behavior_counts[key]
 
     def _reaction_factor(self, parent: _Base, run: PassedRun) -> float:
-        """Return the factor for the cost of a run that adds faults to `parent`, and record the run's actions."""
-        # Keep the runs that expect nothing apart. Otherwise they would use up the novelty of an action before it can do harm.
+        """Return the factor for the cost of a run that adds faults to `parent`."""
         known = self._known_actions[bool(run.goals)]
         new_or_early = reactions(run.behavior, parent.behavior)
-        is_first = not new_or_early <= known
-        known.update(run.behavior)
-        if is_first:
+        if not new_or_early <= known:
             return _FIRST_REACTION
         return _KNOWN_REACTION if new_or_early else _NO_REACTION
 
@@ -190,7 +218,7 @@ class DetourSearch:
             del base.untried[target]
         else:
             base.tries[target] += 1
-        self._push(base.cost * (_CUTS_FIRST + base.tries.total() / _PROVOCATIONS_PER_COST), partial(self._provoke, base))
+        self._provocations.push(base.cost * (1 + base.tries.total() * _PER_PROVOCATION), partial(self._provoke, base))
         if provocation is not None:
             yield from self._try_provocation(base, target, provocation)
 
@@ -204,9 +232,13 @@ class DetourSearch:
         if run.behavior == parent.behavior:
             return
         factor = self._reaction_factor(parent, run)
+        # Cuts record no actions, and the runs that expect nothing are kept apart. They would use up the novelty of an action in vain.
+        self._known_actions[bool(run.goals)].update(run.behavior)
         repetitions = self._count_behavior(run.behavior)
         cost = parent.cost * factor * repetitions**2 * (1.0 if run.goals else _NOTHING_EXPECTED)
-        base = self._add_base(plan, cost, run)
+        base = self._add_base(plan, cost * (1 + parent.reacting_children * _CROWDING), run)
+        base.is_novel = factor == _FIRST_REACTION
+        parent.reacting_children += factor != _NO_REACTION
         self._add_first_cuts(base, cost, run, list(run.goals))
         self._provoked_bases.append(base)
         for crash in self._failovers.values():
@@ -227,7 +259,7 @@ class DetourSearch:
         reacted_s = min((time for time in times if time > outage.start_s), default=outage.end_s)
         if reacted_s < outage.end_s:
             shorter = evolve(outage, end_s=reacted_s)
-            self._push(parent.cost * _FIRST_REACTION, partial(self._try_provocation, parent, outage.links, shorter))
+            self._provocations.push(parent.cost * _FIRST_REACTION, partial(self._try_provocation, parent, outage.links, shorter))
 
     def _success_rate(self, target: Target) -> float:
         """Estimate how often a provocation of this target leads to something new, in any base. The estimate starts at one half."""
@@ -239,7 +271,7 @@ class DetourSearch:
         """Queue the cuts of some rows that the test expected in the run of a base."""
         empty_cut = Cut(run.faults, self._bounds)
         for number, goal in enumerate(goals):
-            self._add_next_cuts(base, cost * (1 + number / _CUTS_FIRST), run, goal, empty_cut)
+            self._add_next_cuts(base, cost * (1 + number * _PER_ROW), run, goal, empty_cut)
 
     def _add_next_cuts(self, base: _Base, cost: float, run: PassedRun, goal: Goal, survived: Cut) -> None:
         """Queue the successors of a cut that a row has survived. `run` is the run of the base with that cut."""
@@ -247,16 +279,25 @@ class DetourSearch:
         formula = LineageFormulaBuilder(run.cluster, FormulaFactory(), bounds).of(run.goals[goal]())
         for rank, cut in enumerate(survived.successors(formula, bounds.points)):
             cut_cost = cost * (_EARLIER_CUT if rank else 1.0)
-            self._push(cut_cost, partial(self._try_cut, base, cut_cost, goal, cut))
+            self._cuts.push(cut_cost, partial(self._try_cut, base, cut_cost, goal, cut))
 
-    def _try_cut(self, base: _Base, cost: float, goal: Goal, cut: Cut) -> _Step:
-        """Run a base with a cut. If the row survives, queue the next cuts."""
+    def _try_cut(self, base: _Base, cost: float, goal: Goal, cut: Cut, counted_survivals: int = 0) -> _Step:
+        """Run a base with a cut. If the row survives, queue the next cuts.
+
+        If the row has survived this cut in other bases since it was queued, only queue it again at a higher cost. A novel base is exempt,
+        because the test may expect the row there for a new reason.
+        """
+        survivals = self._survivals[goal, cut.plan]
+        if survivals > counted_survivals and not base.is_novel:
+            self._cuts.push(cost * (1 + survivals * _PER_SURVIVAL), partial(self._try_cut, base, cost, goal, cut, survivals))
+            return
         plan = base.plan | cut.plan
         if not self._is_untried(plan):
             return
         run = yield plan
         factor = self._reaction_factor(base, run)
         if goal in run.goals:
+            self._survivals[goal, cut.plan] += 1
             self._add_next_cuts(base, cost * _FURTHER_CUT, run, goal, cut)
         else:
             factor = min(factor, _NEAR_MISS)
@@ -275,7 +316,7 @@ class DetourSearch:
     def _add_failover(self, base: _Base, crash: CrashFault) -> None:
         may_crash = crash.node in base.untried
         if base.goals and may_crash:
-            self._push(base.cost * _FURTHER_CUT, partial(self._try_failover, base, crash))
+            self._cuts.push(base.cost * _FURTHER_CUT, partial(self._try_failover, base, crash))
 
     def _try_failover(self, base: _Base, crash: CrashFault) -> _Step:
         plan = base.plan | {crash}
@@ -286,4 +327,5 @@ class DetourSearch:
     def _follow_new_goals(self, parent: _Base, cost: float, factor: float, plan: FaultPlan, run: PassedRun) -> None:
         """Keep the run of a cut or failover as a base. If the test now expects further rows, cut them at once, however dull the run is."""
         base = self._add_base(plan, cost * factor * self._count_behavior(run.behavior) ** 2, run)
+        base.is_novel = parent.is_novel
         self._add_first_cuts(base, cost * _FURTHER_CUT, run, [goal for goal in run.goals if goal not in parent.goals])

@@ -203,7 +203,9 @@ class FaultHypotheses:
                 cursor = lineage.cursor(crash_own_node)
                 if cursor.least <= size:
                     formulas = lineage.alive if crash_own_node else lineage.formulas
-                    enumerator = HittingSetEnumerator(formulas, self.bounds, lineage.spared, lineage.bases, lineage.expected, self._steps_left)
+                    enumerator = HittingSetEnumerator(
+                        formulas, self.bounds, lineage.spared, lineage.bases, lineage.expected, self._steps_left
+                    )
                     untried = next((faults for faults in enumerator.of_size(size) if faults not in self._tried), None)
                     self._steps_left = enumerator.steps_left
                     if untried is not None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from attrs import frozen
 
 from bloompy.sim.lineage import LineageResult, lineage_driven
+from tests.sim.lineage.programs import detours
 from tests.sim.lineage.programs.broadcast import Acknowledged, OneRetryMissing, Redundant, Retrying, Simple
 from tests.sim.lineage.programs.leading import Hasty, Log
 from tests.sim.lineage.scenarios import Test, broadcast, leading, two_phase
@@ -50,7 +51,19 @@ RIGHT = [
 ]
 """Those that are right within the bounds."""
 
+DETOURS = [
+    Case("a relay that crashes with an entry", detours.relay, 7.0, 1, True, 1_000, ("crash", "drop")),
+    Case("Kafka, read at the last leader", detours.kafka, 6.0, 1, True, 1_000, ("crash", "drop")),
+    Case("a hint that is handed over once", detours.handoff, 8.0, 0, True, 1_000, ("drop",)),
+    Case("a primary that hears no backup", detours.lonely_primary, 6.0, 1, True, 1_000, ("crash", "drop")),
+    Case("a standby that acknowledges alone", detours.hasty_standby, 7.0, 1, True, 1_000, ("crash", "drop")),
+    Case("a chain of nodes that were removed", detours.chain, 6.0, 1, True, 1_000, ("crash", "drop")),
+    Case("a snapshot that is sent once", detours.rejoin, 7.0, 0, True, 1_000, ("drop",)),
+    Case("Kafka with four brokers and a long timeout", detours.patient_kafka, 8.0, 1, True, 1_000, ("crash", "drop")),
+]
+"""Those that are wrong only after faults have changed how they work. Each test also takes `repaired=True`."""
 
-def search(case: Case) -> LineageResult:
+
+def search(case: Case, max_runs: int = 200) -> LineageResult:
     """Run one."""
-    return lineage_driven(case.test, end_of_faults_s=case.end_of_faults_s, crashes=case.crashes, omissions=case.omissions, max_runs=200)
+    return lineage_driven(case.test, end_of_faults_s=case.end_of_faults_s, crashes=case.crashes, omissions=case.omissions, max_runs=max_runs)

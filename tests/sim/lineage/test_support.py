@@ -16,6 +16,8 @@ from bloompy.sim.fault_formulas import (
     MessageLeaf,
     NodeAliveLeaf,
     OmissionFault,
+    crashed_nodes,
+    latest_cuts,
 )
 
 NODES = "abc"
@@ -113,3 +115,16 @@ def test_not_cut_short_means_that_larger_sets_find_nothing_else(tree):
     found = set(search.of_size(2))
     if not search.cut_short:
         assert set(search.of_size(6)) == found
+
+
+@given(trees)
+def test_the_latest_cuts_have_no_needless_fault_and_no_other_cut_begins_later(tree):
+    bounds = FaultBounds(3.0, 1, True, {"a": [0.0, 1.0], "b": [0.0, 1.0]})
+    cuts = latest_cuts(formula(FormulaFactory(), tree), frozenset(), bounds)
+    for cut in cuts:
+        assert not truth(tree, cut)
+        assert all(truth(tree, cut - {fault}) for fault in cut)
+        assert len(crashed_nodes(cut)) <= 1
+    for other in ALL:
+        if len(crashed_nodes(other)) <= 1 and not truth(tree, other):
+            assert min(fault.time for fault in other) <= min(fault.time for fault in cuts[0])

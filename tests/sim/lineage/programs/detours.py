@@ -259,3 +259,55 @@ def handoff(sim: Simulation, repaired: bool = False) -> None:
     with_peers(sim, Coordinator, "abcs", repaired)
     if write(sim, ("a",), 2.5, 12.0) and sim["s"].up:
         expect_everywhere(sim, "bc")
+
+
+# --- a relay that takes responsibility for an entry when the direct link seems dead
+
+
+class Router(Server):
+    """`a` sends to `b`. While `b` is silent, it sends to the relay `r` instead, which passes entries on until they are confirmed."""
+
+    @rule
+    def route(self):
+        self.alive <~ ((h.node, self.me, t.no) for t in self.beat for h in self.heard)
+        self.asked <= ((p.entry,) for p in self.put)
+        self.done <~ (("k", p.entry) for p in self.put)
+        self.copy <~ (("b" if t.time - h.time < 3.5 else "r", self.me, a.entry) for t in self.beat for a in self.asked for h in self.heard
+                      if h.node == "b" and (a.entry, "b") not in self.copies and (self.repaired or (a.entry, "r") not in self.copies))
+        self.copy <~ (("b", self.me, l.entry) for t in self.beat for l in self.log if self.me == "r" and (l.entry, "b") not in self.copies)
+
+
+def relay(sim: Simulation, repaired: bool = False) -> None:
+    """`b` gets what was acknowledged, if `a` is up. The bug: `a` stops sending when the relay has the entry."""
+    with_peers(sim, Router, "abr", repaired)
+    if write(sim, ("a",), 3.5, 11.0) and sim["a"].up:
+        expect_everywhere(sim, "b")
+
+
+# --- a follower that returns after it was given up gets one snapshot
+
+
+class Leader(Server):
+    """`a` copies entries to its followers. It gives up a silent follower, and sends it the whole log when it returns."""
+
+    dropped = table("node")
+    skipped = table("entry, node")
+
+    @rule
+    def replicate(self):
+        self.alive <~ ((h.node, self.me, t.no) for t in self.beat for h in self.heard)
+        self.asked <= ((p.entry,) for p in self.put)
+        self.done <~ (("k", c.entry) for t in self.beat for c in self.copies)
+        self.dropped <+ ((h.node,) for t in self.beat for h in self.heard if t.time - h.time > 2.5)
+        self.dropped <- ((a.sender,) for a in self.alive)
+        self.skipped <= ((a.entry, d.node) for a in self.asked for d in self.dropped if not self.repaired)
+        self.copy <~ ((h.node, self.me, a.entry) for t in self.beat for a in self.asked for h in self.heard
+                      if h.node not in self.dropped and (a.entry, h.node) not in self.copies and (a.entry, h.node) not in self.skipped)
+        self.copy <~ ((b.sender, self.me, a.entry) for b in self.alive for a in self.asked if b.sender in self.dropped)
+
+
+def rejoin(sim: Simulation, repaired: bool = False) -> None:
+    """All followers get what was acknowledged. The bug: the snapshot is sent only once."""
+    with_peers(sim, Leader, "abc", repaired)
+    if write(sim, ("a",), 3.5, 11.0):
+        expect_everywhere(sim, "bc")
