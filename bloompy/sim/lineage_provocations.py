@@ -64,6 +64,7 @@ def _link_sets(frames: list[Event], nodes: list[str]) -> Iterator[Links]:
     """Yield the sets of links that may fail together, with repetitions.
 
     These are each single link, the links on which a node sends or receives one channel, and all links of a node.
+    Last come the links on which a node receives one channel, except one of them. The node then believes that only that sender is left.
     """
     links_by_use: dict[tuple[str, str, str], set[tuple[str, str]]] = {}
     for frame in frames:
@@ -75,6 +76,9 @@ def _link_sets(frames: list[Event], nodes: list[str]) -> Iterator[Links]:
     yield from map(frozenset, links_by_use.values())
     for node in nodes:
         yield frozenset(link for link in permutations(nodes, 2) if node in link)
+    for (_, use, _), links in links_by_use.items():
+        if use == "receives":
+            yield from (frozenset(links - {link}) for link in sorted(links))
 
 
 def _outages(links: Links, times: list[float], end_s: float, random: Random) -> Iterator[Outage]:

@@ -31,7 +31,6 @@ def assert_needs_each_fault(case: Case, faults: frozenset) -> None:
 def test_a_failure_behind_a_detour_is_found(seeds):
     for case in seeds.cases(DETOURS):
         result = search(case, max_runs=case.runs)
-        print(f"{case.name}: {result}")
         assert result.found, f"{case.name}: {result}"
         assert result.confirmed
         assert all(fault.time < case.end_of_faults_s for fault in result.faults)
@@ -50,6 +49,7 @@ def test_a_repaired_protocol_is_neither_blamed_nor_called_proved(seeds):
         assert result.runs == 200
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [{}, {"faults": Faults(delay=0.1)}], ids=["too few runs", "no proof"])
 def test_detours_keep_to_the_limits_and_repeat(options):
     test = broadcast(Redundant, until_s=2.5)
