@@ -6,26 +6,28 @@ import argparse
 import math
 import statistics
 
-from tests.bugs.measuring import NAMES, measure
+from tests.bugs.measuring import NAMES, UNSEEN, measure
 
 
 def main():
     parser = argparse.ArgumentParser(prog="python -m tests.bugs", description=__doc__)
     parser.add_argument("words", nargs="*", help="only the bugs whose folder or name has one of these words")
+    parser.add_argument("--unseen", action="store_true", help="only the bugs that the search was not tuned on")
     parser.add_argument("--campaigns", type=int, default=10, help="how many campaigns each bug gets")
     parser.add_argument("--first", type=int, default=0, help="the number of the first campaign, for other seeds")
     parser.add_argument("--repaired", action="store_true", help="run the repaired programs, in which nothing must be found")
     given = parser.parse_args()
-    names = [name for name in NAMES if not given.words or any(word in name for word in given.words)]
+    known = UNSEEN if given.unseen else NAMES
+    names = [name for name in known if not given.words or any(word in name for word in given.words)]
     if not names:
-        parser.error(f"no bug has such a name; there are {', '.join(NAMES)}")
-    print(f"{'bug':<34} {'found':>7} {'median run':>11} {'ms a run':>9}")
+        parser.error(f"no bug has such a name; there are {', '.join(known)}")
+    print(f"{'bug':<40} {'found':>7} {'median run':>11} {'ms a run':>9}")
     finds = 0
     for name in names:
         found = measure(name, given.campaigns, first=given.first, repaired=given.repaired)
         finds += found.finds
         median = statistics.median(run or math.inf for run in found.first_finds)
-        print(f"{name:<34} {found.finds:>3}/{given.campaigns:<3} {median:>11g} {1000 * found.cpu_s / found.runs:>9.0f}", flush=True)
+        print(f"{name:<40} {found.finds:>3}/{given.campaigns:<3} {median:>11g} {1000 * found.cpu_s / found.runs:>9.0f}", flush=True)
         for error in found.errors if given.repaired else ():
             print(f"    {error}")
     campaigns = len(names) * given.campaigns

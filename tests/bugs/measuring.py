@@ -3,8 +3,7 @@
 Each module in a folder here has BUGGY, REPAIRED, FAULTS and `scenario(sim, program)`: the test that an engineer would write without knowing
 the bug. Most have a WITNESS too, the replay token of a run that shows the bug.
 
-Each folder is a set that was written at one time, without knowledge of the search. The search has been tuned on all sets but `fifth`, so
-only that one says how it does on bugs that it has not seen. Do not tune on it: write a new set, and measure that first.
+Each folder has the bugs of one kind of system. All were written without knowledge of the search.
 """
 
 from __future__ import annotations
@@ -20,7 +19,25 @@ from bloompy.sim.search.campaign import campaign
 from bloompy.sim.search.running import replay
 
 NAMES = sorted(f"{path.parent.name}.{path.stem}" for path in Path(__file__).parent.glob("*/*.py"))
-"""The folder and the module of each bug, such as "original.kip101"."""
+"""The folder and the module of each bug, such as "primary_backup.kip101"."""
+
+UNSEEN = [
+    "consensus.forgotten_vote",
+    "consensus.ignored_prevote",
+    "consensus.restored_voters",
+    "consensus.retained_tree",
+    "file_stores.queued_report",
+    "jobs.recounted_state",
+    "jobs.round_robin_retry",
+    "key_value_stores.future_read",
+    "messaging.pending_duplicate",
+    "orchestration.expired_assumption",
+    "primary_backup.lagging_watermark",
+    "primary_backup.unfenced_read",
+    "primary_backup.unknown_epoch",
+    "transactions.collapsed_rollback",
+]
+"""Bugs of three or more steps that the search was not tuned on. Before you tune it on one, replace it here with a new one."""
 
 
 def load(name):

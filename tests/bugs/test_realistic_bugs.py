@@ -5,17 +5,17 @@ from __future__ import annotations
 import pytest
 
 from bloompy.sim.search.running import replay
-from tests.bugs.measuring import NAMES, load, measure, scenario_of
+from tests.bugs.measuring import NAMES, UNSEEN, load, measure, scenario_of
 
-QUICK = ["original.memory_ack", "original.lease_pause", "first.expired_reply", "second.pruned_tombstone"]
+QUICK = ["primary_backup.memory_ack", "locks.lease_pause", "messaging.expired_reply", "key_value_stores.pruned_tombstone"]
 """Bugs that need a late crash, a pause at a rare moment, or a fault that outlasts a timeout. They are found within a few runs."""
 
 
 @pytest.mark.slow
 @pytest.mark.campaign(size=12)
 def test_the_witness_shows_the_bug_and_not_its_repair(seeds):
-    """These tokens were made with 681e0285, so this also shows that old tokens repeat."""
-    every_sixth_first = [name for offset in range(6) for name in NAMES[offset::6] if not name.startswith("original.")]
+    """Most of these tokens were made with 681e0285, so this also shows that old tokens repeat."""
+    every_sixth_first = [name for offset in range(6) for name in NAMES[offset::6] if hasattr(load(name), "WITNESS")]
     for name in seeds.cases(every_sixth_first):
         bug = load(name)
         assert replay(scenario_of(bug), bug.WITNESS).failed, name
@@ -29,16 +29,35 @@ def test_one_campaign_finds(name):
 
 # In these campaigns, a seed only selects a case. The searches have the seeds of `python -m tests.bugs`, so no verdict is luck.
 
-LEAST_SHARES = {"original": 0.95, "first": 0.85, "second": 0.85, "third": 0.75, "fourth": 0.8, "fifth": 0.85}
-"""For each folder, the share of campaigns that must find their bug."""
+LEAST_SHARES = {
+    "consensus": 0.85,
+    "file_stores": 0.95,
+    "jobs": 0.95,
+    "key_value_stores": 0.95,
+    "locks": 0.8,
+    "membership": 0.95,
+    "messaging": 0.95,
+    "orchestration": 0.6,
+    "primary_backup": 0.9,
+    "transactions": 0.95,
+}
+"""For each folder, the share of campaigns that must find their bug. The bugs of `UNSEEN` count apart."""
+
+LEAST_UNSEEN_SHARE = 0.7
+
+
+def test_the_lists_name_the_bugs_that_exist():
+    assert {name.partition(".")[0] for name in NAMES} == set(LEAST_SHARES)
+    assert {*UNSEEN, *QUICK} <= set(NAMES)
 
 
 @pytest.mark.slow
 @pytest.mark.campaign(size=1)
 def test_most_campaigns_find_their_bug(seeds):
-    folders = [([name for name in NAMES if name.startswith(f"{folder}.")], share) for folder, share in LEAST_SHARES.items()]
-    # A whole folder takes a minute or more, so a small sample comes first.
-    for names, least_share in seeds.cases([(QUICK[2:], 0.85), *folders]):
+    tuned_on = [name for name in NAMES if name not in UNSEEN]
+    folders = [([name for name in tuned_on if name.startswith(f"{folder}.")], share) for folder, share in LEAST_SHARES.items()]
+    # A large folder takes minutes, so a small sample comes first.
+    for names, least_share in seeds.cases([(QUICK[2:], 0.85), *folders, (UNSEEN, LEAST_UNSEEN_SHARE)]):
         finds = {name: measure(name, 5).finds for name in names}
         assert sum(finds.values()) >= least_share * 5 * len(names), finds
 
