@@ -15,6 +15,7 @@ def main():
     parser.add_argument("--unseen", action="store_true", help="only the bugs that the search was not tuned on")
     parser.add_argument("--campaigns", type=int, default=10, help="how many campaigns each bug gets")
     parser.add_argument("--first", type=int, default=0, help="the number of the first campaign, for other seeds")
+    parser.add_argument("--cpu", type=float, metavar="SECONDS", help="give each campaign this much CPU time, in place of 100 runs")
     parser.add_argument("--repaired", action="store_true", help="run the repaired programs, in which nothing must be found")
     given = parser.parse_args()
     known = UNSEEN if given.unseen else NAMES
@@ -24,7 +25,7 @@ def main():
     print(f"{'bug':<40} {'found':>7} {'median run':>11} {'ms a run':>9}")
     finds = 0
     for name in names:
-        found = measure(name, given.campaigns, first=given.first, repaired=given.repaired)
+        found = measure(name, given.campaigns, first=given.first, repaired=given.repaired, cpu_limit_s=given.cpu)
         finds += found.finds
         median = statistics.median(run or math.inf for run in found.first_finds)
         print(f"{name:<40} {found.finds:>3}/{given.campaigns:<3} {median:>11g} {1000 * found.cpu_s / found.runs:>9.0f}", flush=True)

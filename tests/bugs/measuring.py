@@ -15,29 +15,31 @@ from pathlib import Path
 
 from attrs import frozen
 
-from bloompy.sim.search.campaign import campaign
 from bloompy.sim.search.running import replay
+from tests.campaigns.cpu_limit import campaign_within
 
 NAMES = sorted(f"{path.parent.name}.{path.stem}" for path in Path(__file__).parent.glob("*/*.py"))
 """The folder and the module of each bug, such as "primary_backup.kip101"."""
 
 UNSEEN = [
-    "consensus.forgotten_vote",
-    "consensus.ignored_prevote",
-    "consensus.restored_voters",
-    "consensus.retained_tree",
-    "file_stores.queued_report",
-    "jobs.recounted_state",
-    "jobs.round_robin_retry",
-    "key_value_stores.future_read",
-    "messaging.pending_duplicate",
-    "orchestration.expired_assumption",
-    "primary_backup.lagging_watermark",
-    "primary_backup.unfenced_read",
-    "primary_backup.unknown_epoch",
-    "transactions.collapsed_rollback",
+    "consensus.aborted_transfer",
+    "consensus.snapshot_anchor",
+    "file_stores.lost_original",
+    "jobs.zombie_task_set",
+    "key_value_stores.twice_migrated",
+    "locks.repeated_unlock",
+    "membership.rejoined_progress",
+    "membership.resurrected_member",
+    "membership.unstreamed_votes",
+    "messaging.renumbered_batch",
+    "orchestration.dangling_volume",
+    "primary_backup.twin_timelines",
+    "primary_backup.unsaved_tree",
+    "transactions.ambiguous_write",
 ]
 """Bugs of three or more steps that the search was not tuned on. Before you tune it on one, replace it here with a new one."""
+
+_MOST_RUNS = 100_000
 
 
 def load(name):
@@ -69,19 +71,24 @@ class Measured:
         return sum(run is not None for run in self.first_finds)
 
 
-def measure(name, campaigns, *, first=0, repaired=False):
-    """Run campaigns as `@random_faults` does, without shrinking. Campaign k begins with the seed 1000 * k. Each find must replay."""
+def measure(name, campaigns, *, first=0, repaired=False, cpu_limit_s=None):
+    """Run campaigns as `@random_faults` does, in one process and without shrinking. Each find must replay.
+
+    A campaign has 100 runs, or with `cpu_limit_s` as many as fit into that much CPU time. Campaign k begins with the seed 1000 * k,
+    or with a multiple of `_MOST_RUNS` if it has a limit.
+    """
     bug = load(name)
     test = scenario_of(bug, repaired)
-    first_finds, errors, runs, cpu_s = [], [], 0, 0.0
+    runs = 100 if cpu_limit_s is None else _MOST_RUNS
+    first_finds, errors, runs_made, cpu_s = [], [], 0, 0.0
     for number in range(first, first + campaigns):
         start_s = time.process_time()
-        found = campaign(test, first_seed=1000 * number, faults=bug.FAULTS, shrink_runs=0)
+        found = campaign_within(cpu_limit_s, test, runs=runs, first_seed=max(1000, runs) * number, faults=bug.FAULTS, shrink_runs=0)
         cpu_s += time.process_time() - start_s
-        runs += found.runs
+        runs_made += found.runs
         first_finds.append(None if found.failure is None else found.runs)
         if found.failure is not None:
             outcome = found.failure.outcome
             assert replay(test, outcome.word).kind == outcome.kind, f"the token of {name}, {outcome} does not repeat it"
             errors.append(str(outcome))
-    return Measured(tuple(first_finds), runs, cpu_s, tuple(errors))
+    return Measured(tuple(first_finds), runs_made, cpu_s, tuple(errors))

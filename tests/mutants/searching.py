@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
 from typing import Any
 
 from attrs import frozen
 
-from bloompy.sim.search.campaign import Campaign, campaign
+from bloompy.sim.search.campaign import campaign
 from bloompy.sim.search.running import Outcome, replay
+from tests.campaigns.cpu_limit import campaign_within
 
 from .mutant import Mutant
 
@@ -65,10 +65,6 @@ class Found:
         return "found" if self.right else "WRONG" if self.mutant.expected else "FALSE ALARM"
 
 
-class _OutOfCpuError(Exception):
-    """Ends a campaign between two runs. Its argument is the number of runs so far."""
-
-
 def search(
     mutant: Mutant, *, runs: int | None = None, limit_s: float = LIMIT_S, cpu_limit_s: float | None = None, shrink_runs: int = SHRINK_RUNS
 ) -> Found:
@@ -85,11 +81,8 @@ def search(
     test, faults = mutant.test(), mutant.faults or mutant.subject.faults
     start = time.monotonic()
     most = min(runs or (RUNS if mutant.expected else RIGHT_RUNS), mutant.subject.runs or RUNS)
-    limits: dict[str, Any] = {"time_limit_s": limit_s} if cpu_limit_s is None else {"processes": 1, "on_run": _stop_after(cpu_limit_s)}
-    try:
-        first = campaign(test, runs=most, faults=faults, options=_OPTIONS, shrink_runs=shrink_runs, **limits)
-    except _OutOfCpuError as error:
-        first = Campaign(runs=error.args[0])
+    settings: dict[str, Any] = {"runs": most, "faults": faults, "options": _OPTIONS, "shrink_runs": shrink_runs}
+    first = campaign(test, time_limit_s=limit_s, **settings) if cpu_limit_s is None else campaign_within(cpu_limit_s, test, **settings)
     seconds = time.monotonic() - start
     if first.failure is None:
         return Found(mutant=mutant, runs=first.runs, seconds=seconds, search_s=seconds)
@@ -104,17 +97,6 @@ def search(
         words=tuple(shrunk.outcome.schedule.words()),
         replayed=_same(replay(test, shrunk.outcome.word, options=_OPTIONS), shrunk.outcome),
     )
-
-
-def _stop_after(cpu_s: float) -> Callable[[Campaign], None]:
-    """Return a function for `on_run` that ends the campaign when this process has used that much more CPU time."""
-    deadline_s = time.process_time() + cpu_s
-
-    def on_run(so_far: Campaign) -> None:
-        if time.process_time() >= deadline_s:
-            raise _OutOfCpuError(so_far.runs)
-
-    return on_run
 
 
 def _said(outcome: Outcome) -> str:
