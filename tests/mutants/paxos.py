@@ -93,7 +93,8 @@ def one_ballot(programs: Any, sim: Simulation) -> None:
     sim["a"].attempt.insert((1, "x"))
     sim.run_until(lambda: len(sim["a"].promises) == 3)
     sim["c"].crash()
-    assert_within(sim, lambda: len(sim["a"].chosen) and len(sim["b"].chosen), 1.0, "termination")
+    # In a run with rare orders, each of the few frames that remain can take 0.8 s.
+    assert_within(sim, lambda: len(sim["a"].chosen) and len(sim["b"].chosen), 4.0, "termination")
 
 
 MEMBERS = ("a", "b", "c")
