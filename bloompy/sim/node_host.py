@@ -199,7 +199,7 @@ class SimHost:
         self._crash = None
         self._loop = None
         # Each incarnation gets another seed, so that a restart does not repeat the same random numbers.
-        seed = self.sim.seed * 1_000 + self.incarnation
+        seed = self.sim.random_seed * 1_000 + self.incarnation
         program = self._make(*self.version, me=self.me, seed=seed, clock=self.own_clock.now)
         if machine_of(program).me != self.me:
             hint = "create it with the address that the function is given"

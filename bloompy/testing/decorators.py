@@ -105,7 +105,7 @@ def random_faults(
         runs: how many runs to make. The first one has no faults.
         faults: the faults to choose from. By default, `Faults.mix()`.
         first_seed: the seed of the first run. Each further run adds one.
-        time_limit_s: begin no new run after this many seconds.
+        time_limit_s: begin no new run after this many seconds. Under pytest, the test's next search continues one that was ended so.
         processes: how many forked processes make the runs. The result does not depend on it. By default, a long test uses all cores
             as long as its runs have no side effects. With a number, a run's changes to fixtures and other objects may be lost.
         **options: more arguments of `Simulation`, such as `latency_s`.
@@ -403,6 +403,7 @@ def _run_campaign(test: Test, settings: DecoratorSettings, session: Session, nam
         options=settings.options,
         on_run=session.progress,
         processes=settings.processes,
+        archive_path=None if settings.time_limit_s is None else session.archive_path(),
     )
     session.told(_campaign_text(result), result.interrupted, result.out_of_time)
     _conclude_campaign(test, result, session, name, settings)

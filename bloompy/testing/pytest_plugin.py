@@ -151,6 +151,7 @@ class PytestPlugin:
             under_pytest=True,
             full_traceback=bool(option("--full-trace")),
             test=(Path(item.path), item.nodeid),
+            archive_path=lambda: self._archive_path(item),
             progress=lambda status: self._show_progress(name, status),
             told=record_campaign,
             covered=lambda sentence: item.user_properties.append((_COVERED, sentence)),
@@ -158,6 +159,17 @@ class PytestPlugin:
             show=self._pages.write,
             show_counterexample=self._pages.write_counterexample,
         )
+
+    def _archive_path(self, item: pytest.Item) -> Path | None:
+        """Return the file in pytest's cache from which a test's search can continue. Return None if there is no usable cache."""
+        cache = getattr(self._config, "cache", None)
+        if cache is None:
+            return None
+        try:
+            folder: Path = cache.mkdir("bloompy-searches")
+        except OSError:
+            return None
+        return folder / f"{hashlib.sha256(item.nodeid.encode()).hexdigest()[:24]}.json.gz"
 
     def _show_progress(self, name: str, status: object) -> None:
         """Print the status of a long test, at most every `PROGRESS_S` seconds. Print only at a terminal, or with -v."""

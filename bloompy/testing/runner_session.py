@@ -44,6 +44,7 @@ class Session:
         under_pytest: whether the plugin prints reports. Otherwise the report is added to the exception as a note.
         full_traceback: whether tracebacks keep bloompy's own frames.
         test: the file and the pytest id of the current test. With None, the decorator takes both from the test's function.
+        archive_path: returns the file in which the test's search keeps what it has learnt, or None if there is no place for it.
         progress: called repeatedly during a search, with an object whose `str` says how far the search has got.
         told: called when a search ends. It gets a one-line summary, whether Ctrl-C ended the search, and whether the time limit did.
         covered: called after a search that found no failure, with a sentence that says what the search covered.
@@ -62,6 +63,7 @@ class Session:
     under_pytest: bool = False
     full_traceback: bool = False
     test: tuple[Path, str] | None = None
+    archive_path: Callable[[], Path | None] = lambda: None
     progress: Callable[[object], object] | None = None
     told: Callable[[str, bool, bool], object] = lambda text, interrupted, out_of_time: None
     covered: Callable[[str], object] = _print_at_terminal

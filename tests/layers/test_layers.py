@@ -64,6 +64,7 @@ LAYERS = [
         *(f"bloompy.sim.{name}" for name in ("nemesis.simulation", "travel", "lineage", "fault_enumeration", "state_fingerprints")),
         *(f"bloompy.sim.search.{name}" for name in ("running", "shrinking", "campaign", "run_display")),
         *(f"bloompy.sim.search.{name}" for name in ("run_plans", "run_summary", "parallel_runs")),
+        *(f"bloompy.sim.search.{name}" for name in ("archive", "archive_file", "continuation")),
         *(f"bloompy.sim.search.worker_{name}" for name in ("channel", "process", "pool")),
     ],
     [f"bloompy.ui.{name}" for name in ("__init__", "showing", "run.outcome_conversion", "run.what_if")],  # pages that run a test again

@@ -8,14 +8,18 @@ New faults can begin only during this time. The *signature* of a tick says which
 from __future__ import annotations
 
 import math
-from collections import Counter
+from collections import Counter, defaultdict
 
 from attrs import define, field
 
+from bloompy.sim.nemesis.situations import Moment, Situation
 from bloompy.sim.nemesis.tick_signatures import TickFeature, TickSignature, TickSignatureTable
 
 PARTS = ("first", "second", "last")
 """The names of the three parts of a run. Each part has a third of the ticks that happen before the test ends the faults."""
+
+_LEAST_LEADER_TICKS = 5
+"""A leader fires one of its sending rules in at least so many ticks of the first run, and so many times as often as all its peers."""
 
 
 @define(kw_only=True)
@@ -25,22 +29,28 @@ class RunStatistics:
     Attributes:
         programs: the signature table of each class that ran. The dict serves as an ordered set.
         ticks: the number of ticks with each signature while the run was exposed.
+        ticks_by_node: the same by address and signature. Only the first run counts these.
         later: the signatures of the ticks after the test ended the faults.
         frames: the number of frames on each channel while the run was exposed.
         faults: for each crash, pause, partition, disk error and jump, its kind and the number of ticks before this fault.
+        situations: the first moment of each situation that the run has reached while it was exposed.
         ticks_until_calm: the number of ticks until the test ended the faults, or the run ended.
         exposed_s: for how many seconds the run was exposed.
         length_s: how many virtual seconds the run took.
+        has_read_seed: whether the test has read `sim.seed`.
     """
 
     programs: dict[TickSignatureTable, None] = field(factory=dict)
     ticks: Counter[TickSignature] = field(factory=Counter)
+    ticks_by_node: Counter[tuple[str, TickSignature]] = field(factory=Counter)
     later: set[TickSignature] = field(factory=set)
     frames: Counter[str] = field(factory=Counter)
     faults: list[tuple[str, int]] = field(factory=list)
+    situations: dict[Situation, Moment] = field(factory=dict)
     ticks_until_calm: int = 0
     exposed_s: float = 0.0
     length_s: float = 0.0
+    has_read_seed: bool = False
 
 
 @define
@@ -93,6 +103,23 @@ class CampaignStatistics:
         This is false if a test waits with `settle`, because faults then make its runs many times longer.
         """
         return self.runs > 2 and 0 < self._most_exposed_s <= 1.5 * self._least_exposed_s
+
+    @property
+    def has_leader(self) -> bool:
+        """Whether one of several nodes of a class seems to lead: in the first run, it kept sending what its peers hardly sent."""
+        addresses_by_class: defaultdict[str, set[str]] = defaultdict(set)
+        ticks_by_rule: defaultdict[TickFeature, Counter[str]] = defaultdict(Counter)
+        for (address, signature), ticks in self.first.ticks_by_node.items():
+            for feature in signature.moments:
+                addresses_by_class[feature.program].add(address)
+                if feature.operator == "<~":
+                    ticks_by_rule[feature][address] += ticks
+        for feature, ticks_by_address in ticks_by_rule.items():
+            most_ticks = max(ticks_by_address.values())
+            ticks_of_peers = ticks_by_address.total() - most_ticks
+            if len(addresses_by_class[feature.program]) > 1 and most_ticks >= _LEAST_LEADER_TICKS * max(ticks_of_peers, 1):
+                return True
+        return False
 
     def rules(self) -> dict[str, bool]:
         """Return a dict that says, for each rule, whether it has fired in any run. The keys look like "Raft.vote (raft.py:31)"."""

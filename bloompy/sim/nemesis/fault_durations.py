@@ -10,7 +10,7 @@ import math
 from random import Random
 
 from bloompy.sim.faults import Faults, Range, between
-from bloompy.sim.nemesis.fault_planner import Kind, Length
+from bloompy.sim.nemesis.fault_plan import Kind, Length
 from bloompy.sim.node_host import SimHost
 
 RANGE_OF: dict[Kind, str] = {
@@ -19,6 +19,7 @@ RANGE_OF: dict[Kind, str] = {
     "pause": "pause_s",
     "partition": "partition_s",
     "blackout": "partition_s",
+    "cutoff": "partition_s",
     "drop": "delay_s",
     "delay": "delay_s",
     "duplicate": "delay_s",
@@ -85,9 +86,9 @@ class FaultDurations:
             if RANGE_OF[kind] == "delay_s":
                 # With a long tail, the range of a planned delay begins where the test's range ends.
                 low, high = high, max(high, min(_LATE_FRAME_S, self._seconds_until_faults_stop(now)))
-            # "rest" takes 70 to 100 % of the remaining time.
+            # "rest" takes 30 to 100 % of the remaining time.
             if length == "rest" and self.timetable_end_s - now > high:
-                return round(max(high, (self.timetable_end_s - now) * (0.7 + 0.3 * random.random())), 6)
+                return round(max(high, (self.timetable_end_s - now) * (0.3 + 0.7 * random.random())), 6)
             if length == "tail" and (longer_s := self._draw_beyond_range(high, now)) is not None:
                 return round(longer_s, 6)
         if length == "short" and random.random() < 0.5:
@@ -107,6 +108,16 @@ class FaultDurations:
         if self.has_tail("delay") and self._random.random() < 0.6:
             high = max(high, min(1.0, self._seconds_until_faults_stop(now)), self.timetable_end_s - now)
         return between(self._random, (low, high))
+
+    def draw_for_held_frame(self, now: float, cutoff_end_s: float) -> float:
+        """Return the delay of a frame that a cutoff holds. It arrives after the cutoff's planned end, and before the faults end."""
+        latest_s = max(cutoff_end_s, self.timetable_end_s)
+        return round(cutoff_end_s + (latest_s - cutoff_end_s) * self._random.random() - now, 6)
+
+    def limit_delay(self, wanted_s: float, now: float) -> float:
+        """Return the upper end of the test's range of delays. With a long tail, return `wanted_s` instead if that is longer."""
+        _, high = self.range_of("delay")
+        return round(max(high, min(wanted_s, self._seconds_until_faults_stop(now))), 6) if self.has_tail("delay") else high
 
     def _seconds_until_faults_stop(self, now: float) -> float:
         """Return the seconds until `Faults.until_s`, after which no new faults begin. Without such a limit, return infinity."""

@@ -13,8 +13,8 @@ whole run, however long the run is.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable
-from typing import Literal, TypeAlias
+from collections.abc import Iterable, Mapping
+from typing import Any, Literal, TypeAlias
 
 from bloompy.sim.nemesis.campaign_statistics import CampaignStatistics
 from bloompy.sim.nemesis.tick_signatures import RESTART, START, TickFeature, TickSignature
@@ -77,6 +77,25 @@ class TickWeights:
         self.unit["frame"] = self._weight_per_kind(signature for signature in per_run_by_signature if signature.sends)
         self.unit["amnesia"] = self._weight_per_kind(signature for signature in per_run_by_signature if signature.remembers)
 
+    def to_data(self) -> dict[str, Any]:
+        """Return the weights as JSON data, for `from_data`."""
+        return {
+            "features": list(self._feature_counts.items()),
+            "kinds": list(self._per_run_by_kind.items()),
+            "totals": self._run_totals,
+            "unit": self.unit,
+        }
+
+    @classmethod
+    def from_data(cls, data: Mapping[str, Any]) -> TickWeights:
+        """Return the weights that `to_data` has described. They give each tick the same weight as the original."""
+        weights = cls(CampaignStatistics())
+        weights._feature_counts = Counter({TickFeature(*feature): ticks for feature, ticks in data["features"]})
+        weights._per_run_by_kind = {None if kind is None else TickFeature(*kind): ticks for kind, ticks in data["kinds"]}
+        weights._run_totals = data["totals"]
+        weights.unit = data["unit"]
+        return weights
+
     def _weight_per_kind(self, signatures: Iterable[TickSignature]) -> float:
         """Return 1 divided by the number of kinds among these signatures. A kind that occurs less than once a run counts only in part."""
         kinds = dict.fromkeys(self._kinds[signature] for signature in signatures)
@@ -89,6 +108,13 @@ class TickWeights:
             # We use that feature, so that all such ticks of a class have one kind, whatever rules they fire.
             return signature.moments[-1]
         return min(signature.moments, key=self._feature_counts.__getitem__, default=None)
+
+    def kind_and_frequency(self, signature: TickSignature) -> tuple[TickFeature | None, float]:
+        """Return the kind of a tick, and how many ticks of this kind an average run has."""
+        if signature not in self._kinds:  # No earlier run had this signature.
+            self._kinds[signature] = self._kind_of(signature)
+        kind = self._kinds[signature]
+        return kind, self._per_run_by_kind.get(kind, 0.0)
 
     def rarest_channel(self, signature: TickSignature) -> str | None:
         """Find the rarest sending rule that a tick fired, and return its channel. Return None if the tick sends nothing."""
@@ -106,13 +132,12 @@ class TickWeights:
         """Return the weight of one tick, before the weights of a run are scaled to a sum of 1."""
         if scale == "frame" and not signature.sends:
             return 0.0
-        # A run may have a signature that no earlier run had.
-        kind = self._kinds[signature] if signature in self._kinds else self._kind_of(signature)
-        count = max(self._per_run_by_kind.get(kind, 0.0), _MIN_TICKS_PER_RUN)
+        _, ticks_per_run = self.kind_and_frequency(signature)
+        count = max(ticks_per_run, _MIN_TICKS_PER_RUN)
         weight: float = count ** -(1 + _RARITY_EXPONENT)
         crashes_again = scale in ("crash", "amnesia") and signature.idle_start == RESTART
         only_starts = not signature.sends and (signature.idle_start == START or crashes_again)
-        fires_no_rule = not signature.idle_start and not any(feature.rule for feature in signature.moments)
+        fires_no_rule = not signature.idle_start and not signature.acts
         if only_starts or fires_no_rule:
             weight *= _IDLE_FACTOR
         if scale == "amnesia" and not signature.remembers:

@@ -1,21 +1,28 @@
 """Drops, delays or duplicates frames for the nemesis, which injects a test's faults. A frame is a packet of messages.
 
-A fault hits the frames of one tick, or all frames of a link or channel for a while, or a random share of a channel's frames.
+A fault hits the frames of one tick, or all frames of some links or a channel for a while, or a random share of a channel's frames.
+In some runs, a late frame waits only until other input has *overtaken* it. A race needs just that, and a delay of a random length
+seldom gives it: a short one lets nothing pass, and after a long one the receiver has given up on the frame.
 This module works indirectly. The network makes a random decision for each frame, such as whether to drop it.
 This module *prescribes* these decisions: it fixes their outcome in advance.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable
 from random import Random
 
 from bloompy.sim.clock import Call, CallQueue
+from bloompy.sim.events import Partition
 from bloompy.sim.nemesis.fault_durations import FaultDurations
+from bloompy.sim.nemesis.fault_plan import FaultPlan
 from bloompy.sim.nemesis.outages import InjectedFault
 from bloompy.sim.nemesis.targets import FrameSelector
 from bloompy.sim.network import ArrivalCallback, Link, SimFrame
 from bloompy.sim.schedule import DecisionLog
+
+_RELEASE_CHANCE = 0.8
+"""The chance that a frame that waits to be overtaken arrives after the next input of its receiver."""
 
 
 class LateFrame(InjectedFault):
@@ -67,6 +74,21 @@ class FrameFault(InjectedFault):
             late_frame.end_by(max(self.start_s + length_s, late_frame.start_s + self._shortest_delay_s))
 
 
+class Cutoff(InjectedFault):
+    """A fault that loses or holds all frames that a partition would stop. The frames that it holds stay late if it ends early.
+
+    Attributes:
+        partition: has the two sides, and the planned start and end.
+        planned_end_s: the end that the fault had when it began.
+    """
+
+    def __init__(self, partition: Partition) -> None:
+        assert partition.end is not None
+        super().__init__(partition.start, partition.end - partition.start)
+        self.partition = partition
+        self.planned_end_s = partition.end
+
+
 class FrameFaults:
     """Prescribes faults for some frames of one run. It sees each frame before the network chooses its own random faults.
 
@@ -75,15 +97,23 @@ class FrameFaults:
         decisions: the decision log of the run.
         durations: draws the delays.
         random: the source of random numbers.
-        focus: the share of the frames that a fault hits, by kind of fault and then by channel.
+        plan: the plan of the run.
+        has_room: says whether the run may have another "drop" or "delay", or has had all that the mix allows.
 
     Attributes:
         active: the planned frame faults that have begun. `on_send` removes those that have ended.
+        cutoffs: the same for cutoffs.
         late_frames: all frames that were delayed or duplicated, except on links that keep their order.
     """
 
     def __init__(
-        self, agenda: CallQueue, decisions: DecisionLog, durations: FaultDurations, random: Random, focus: Mapping[str, Mapping[str, float]]
+        self,
+        agenda: CallQueue,
+        decisions: DecisionLog,
+        durations: FaultDurations,
+        random: Random,
+        plan: FaultPlan,
+        has_room: Callable[[str], bool],
     ) -> None:
         self._agenda = agenda
         self._decisions = decisions
@@ -91,18 +121,35 @@ class FrameFaults:
         self._random = random
         # For each channel, the kinds of faults that focus on this channel, with their shares.
         self._focus: dict[str, list[tuple[str, float]]] = {}
-        for kind, shares in focus.items():
+        for kind, shares in plan.focus.items():
             for channel, share in shares.items():
                 self._focus.setdefault(channel, []).append((kind, share))
         self.active: list[FrameFault] = []
         self.late_frames: list[LateFrame] = []
+        self.cutoffs: list[Cutoff] = []
+        self._has_room = has_room
+        self._overtaking_wait_s = plan.overtaking_wait_s
+        self._waiting: dict[str, list[LateFrame]] = {}  # The frames that wait to be overtaken, by receiver.
+
+    def on_input(self, address: str) -> None:
+        """Note that a node has reacted to a message or to the test. Let some frames arrive that this input has overtaken."""
+        if not self._waiting.get(address):
+            return
+        now = self._agenda.now
+        shortest_s, _ = self._durations.range_of("delay")
+        for late_frame in self._waiting[address]:
+            if late_frame.start_s + shortest_s <= now < late_frame.end_s and self._random.random() < _RELEASE_CHANCE:
+                late_frame.end_by(now)
+        self._waiting[address] = [late_frame for late_frame in self._waiting[address] if now < late_frame.end_s]
 
     def on_send(self, frame: SimFrame, link: Link) -> None:
         """Prescribe at most one fault for a frame that is being sent.
 
-        The faults in `active` have priority over the random faults of `focus`.
+        Cutoffs and the faults in `active` have priority over the random faults of `focus`.
         """
         now = frame.sent_s
+        if self.cutoffs and self._cut_off(frame, link):
+            return
         if self.active:
             # A fault that drops one tick's frames lasts 0 seconds. The second condition keeps the fault active for these frames.
             self.active = [fault for fault in self.active if now < fault.end_s or now == fault.selector.sent_s]
@@ -116,8 +163,27 @@ class FrameFaults:
         for channel in frame.channels:
             for kind, share in self._focus.get(channel, ()):
                 if self._random.random() < share:
-                    self._prescribe(kind, frame, link, self._durations.draw_for_frame(now))
+                    if self._overtaking_wait_s and kind != "drop":
+                        late_frames = self._prescribe(kind, frame, link, self._durations.limit_delay(self._overtaking_wait_s, now))
+                        self._waiting.setdefault(frame.destination, []).extend(late_frames)
+                    else:
+                        self._prescribe(kind, frame, link, self._durations.draw_for_frame(now))
                     return
+
+    def _cut_off(self, frame: SimFrame, link: Link) -> bool:
+        """Lose or hold a frame if a cutoff separates its nodes, and the run has room for that. Return whether the frame was hit."""
+        now = frame.sent_s
+        self.cutoffs = [cutoff for cutoff in self.cutoffs if now < cutoff.end_s]
+        cutoff = next((cutoff for cutoff in self.cutoffs if cutoff.partition.cuts(frame.source, frame.destination, now)), None)
+        if cutoff is None:
+            return False
+        if self._has_room("drop"):
+            self._prescribe("drop", frame, link, 0.0)
+        elif self._has_room("delay") and self._durations.has_tail("delay"):
+            self._prescribe("delay", frame, link, self._durations.draw_for_held_frame(now, cutoff.planned_end_s))
+        else:
+            return False
+        return True
 
     def _prescribe(self, kind: str, frame: SimFrame, link: Link, length_s: float) -> list[LateFrame]:
         """Prescribe one kind of fault for a frame, and keep the network from drawing the other kinds.

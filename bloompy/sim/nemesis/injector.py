@@ -8,14 +8,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from random import Random
 
-from attrs import define, frozen
+from attrs import define, evolve, frozen
 
 from bloompy.engine.tick_types import Tick
 from bloompy.sim.clock import just_after
 from bloompy.sim.core.simulation import SimulationCore
 from bloompy.sim.events import Partition
-from bloompy.sim.nemesis.fault_planner import FaultPlan, PlannedFault
-from bloompy.sim.nemesis.frame_delivery_faults import FrameFault, FrameFaults
+from bloompy.sim.nemesis.fault_plan import FaultPlan, PlannedFault
+from bloompy.sim.nemesis.frame_delivery_faults import Cutoff, FrameFault, FrameFaults
 from bloompy.sim.nemesis.outages import InjectedCrash, InjectedDiskError, InjectedFault, InjectedPartition, InjectedPause
 from bloompy.sim.nemesis.targets import FrameSelector, TargetChooser
 from bloompy.sim.nemesis.tick_signatures import TickSignature
@@ -31,11 +31,13 @@ class InjectionPoint:
         actor: the node that ticks.
         tick: the result of the tick.
         signature: the features of the tick, such as the rules that fired.
+        novelty: the weight of the tick on the scale "novel".
     """
 
     actor: SimHost
     tick: Tick
     signature: TickSignature
+    novelty: float
 
 
 @frozen
@@ -83,8 +85,8 @@ class FaultInjector:
         if planned.scale == "frame":
             return self._begin_frame_fault(planned, length_s, point)
         candidates = [host.address for host in self.sim.hosts.values() if self._can_hit(host, planned.kind)]
-        lagging_link = self.targets.choose_lagging_link() if planned.role == "lagging" else None
-        if not candidates or (planned.role == "lagging" and lagging_link is None):
+        lagging_link = self.targets.choose_lagging_link() if planned.split == "multicast" else None
+        if not candidates or (planned.split == "multicast" and lagging_link is None):
             return None
         actor = point.actor
         role = planned.role
@@ -92,18 +94,30 @@ class FaultInjector:
         if planned.start == "together" and previous_victim == actor.address and role in ("actor", "previous"):
             role = "other"
         victim = self.targets.choose_victim(role, candidates, actor, point.tick, previous_victim)
-        if planned.kind != "partition":
+        if planned.kind not in ("partition", "cutoff"):
             return FaultHit(victim, self._begin_node_fault(self.sim.hosts[victim], planned.kind, number, length_s, point))
         if lagging_link is not None:
-            sender, receiver = lagging_link
-            return FaultHit(receiver, self._begin_partition([sender], [receiver], number, length_s, point))
-        side, other_side = self.targets.choose_sides(victim, actor, point.tick)
-        return FaultHit(victim, self._begin_partition(side, other_side, number, length_s, point))
+            sender, victim = lagging_link
+            sides = [sender], [victim]
+        elif planned.split == "deafen":
+            sides = [address for address in self.sim.hosts if address != victim], [victim]
+        elif planned.split in ("isolate", "pair"):
+            side = self.targets.choose_minority_pair(victim, previous_victim) if planned.split == "pair" else [victim]
+            sides = side, [address for address in self.sim.hosts if address not in side]
+        else:
+            sides = self.targets.choose_sides(victim, actor, point.tick)
+        partition = self._draw_partition(*sides, length_s, point)
+        if planned.kind == "cutoff":
+            cutoff = Cutoff(evolve(partition, one_way=False) if planned.split in ("isolate", "pair") else partition)
+            self.frame_faults.cutoffs.append(cutoff)
+            return FaultHit(victim, cutoff)
+        self.happened("partition")
+        return FaultHit(victim, InjectedPartition(self.sim.network, number, partition))
 
     def _can_hit(self, host: SimHost, kind: str) -> bool:
-        """Return whether a crash, pause, disk error, partition or jump of the clock can hit a node now."""
+        """Return whether a crash, pause, disk error, partition, cutoff or jump of the clock can hit a node now."""
         sim = self.sim
-        if kind == "partition":
+        if kind in ("partition", "cutoff"):
             return host.up and len(sim.hosts) > 1
         is_spared = sim.is_spared(host.address, sim.faults.spare) or host.stand_in
         if kind == "jump":
@@ -128,10 +142,8 @@ class FaultInjector:
             return InjectedFault(time_s, 0.0)
         return InjectedDiskError(victim, self.decisions, self.random, length_s)
 
-    def _begin_partition(
-        self, side: list[str], other_side: list[str], number: int, length_s: float, point: InjectionPoint
-    ) -> InjectedFault:
-        """Begin a partition between two groups of addresses."""
+    def _draw_partition(self, side: list[str], other_side: list[str], length_s: float, point: InjectionPoint) -> Partition:
+        """Return a partition between two groups of addresses, which begins now or in a moment."""
         sim = self.sim
         actor = point.actor
         start_s = sim.now
@@ -143,9 +155,7 @@ class FaultInjector:
                 start_s = arrival_s
         start_s = just_after(start_s)
         one_way = self.random.random() < sim.faults.one_way
-        self.happened("partition")
-        partition = Partition(start_s, round(start_s + length_s, 6), frozenset(side), frozenset(other_side), one_way)
-        return InjectedPartition(sim.network, number, partition)
+        return Partition(start_s, round(start_s + length_s, 6), frozenset(side), frozenset(other_side), one_way)
 
     def _begin_frame_fault(self, planned: PlannedFault, length_s: float, point: InjectionPoint) -> FaultHit | None:
         """Begin a drop, delay, duplicate, blackout or stall. Return None if the tick sends nothing to another node."""

@@ -15,7 +15,7 @@ from typing import Any
 from bloompy.errors import StoreError
 from bloompy.sim.clock import just_after
 from bloompy.sim.events import Partition
-from bloompy.sim.nemesis.fault_planner import pick
+from bloompy.sim.nemesis.random_draws import pick
 from bloompy.sim.network import Network
 from bloompy.sim.node_faults import way_to_crash, way_to_fail
 from bloompy.sim.node_host import SimHost

@@ -12,19 +12,26 @@ from typing import Any
 
 from bloompy.engine.tick_types import Tick, TickBatch
 from bloompy.sim.core.manual_faults import Restart
+from bloompy.sim.events import EventKind
 from bloompy.sim.faults import Faults
 from bloompy.sim.nemesis.campaign_statistics import RunStatistics
 from bloompy.sim.nemesis.fault_durations import FaultDurations
-from bloompy.sim.nemesis.fault_planner import FaultPlan
+from bloompy.sim.nemesis.fault_plan import Branch, FaultPlan
+from bloompy.sim.nemesis.fault_timing_weights import TickWeights
 from bloompy.sim.nemesis.frame_delivery_faults import FrameFaults
 from bloompy.sim.nemesis.injector import FaultInjector, InjectionPoint
+from bloompy.sim.nemesis.recent_ticks import RecentTicks
+from bloompy.sim.nemesis.situations import Moment, SituationRecorder
 from bloompy.sim.nemesis.targets import TargetChooser
-from bloompy.sim.nemesis.tick_signatures import TickSignatureReader
+from bloompy.sim.nemesis.tick_signatures import TickSignature, TickSignatureReader
 from bloompy.sim.nemesis.triggers import FaultTriggers
 from bloompy.sim.network import Link, SimFrame
 from bloompy.sim.node import SimNode
 from bloompy.sim.node_host import SimHost
 from bloompy.sim.simulation import Simulation
+
+_IDLE_NOVELTY_FACTOR = 0.1
+"""The factor for the novelty of a tick that fires no rule."""
 
 
 class NemesisSimulation(Simulation):
@@ -45,7 +52,7 @@ class NemesisSimulation(Simulation):
         self._random = random = Random(f"{seed} nemesis")
         self._targets = TargetChooser(self.hosts, random)
         self._durations = FaultDurations(self.faults, random, self._start_s + plan.exposed_s)
-        self._frame_faults = FrameFaults(self.agenda, self._decisions, self._durations, random, plan.focus)
+        self._frame_faults = FrameFaults(self.agenda, self._decisions, self._durations, random, plan, self._has_room)
         injector = FaultInjector(
             sim=self,
             decisions=self._decisions,
@@ -56,6 +63,11 @@ class NemesisSimulation(Simulation):
             happened=self._record_outage,
         )
         self._triggers = FaultTriggers(plan, injector, self._durations, random, self._start_s)
+        self._situations = SituationRecorder(self.hosts, self._run_statistics.situations, self._moment)
+        self._recent_ticks = RecentTicks(plan.exposed_s)
+        self._weights = plan.weights
+        self._branches = list(plan.branches)  # The branches that the run has not reached yet.
+        self._exposed_ticks = 0
         self.network.on_send = self._frame_sent
 
     def run_statistics(self) -> RunStatistics:
@@ -68,7 +80,34 @@ class NemesisSimulation(Simulation):
         """Record a crash, pause, partition, disk error or jump, with the number of ticks that came before the current tick."""
         self._run_statistics.faults.append((kind, self._run_statistics.ticks_until_calm - 1))
 
+    def _moment(self) -> Moment:
+        begun = tuple(fault.planned.kind for fault in self._triggers.active)
+        return Moment(self._exposed_ticks, self.now - self._start_s, begun)
+
+    def _has_room(self, kind: str) -> bool:
+        """Return whether a cutoff may add a "drop" or a "delay". Random faults hit up to three times the test's rate, and so may it."""
+        rate: float = getattr(self.faults, kind)
+        return self.counts[kind] + 1 <= 3 * rate * self._fault_plan.frames
+
+    def _take_branch(self, branch: Branch) -> None:
+        """Stop repeating the earlier run: draw other faults from now on, and other choices for the test."""
+        assert self._decisions.draws is not None
+        self._decisions.draws.seed(f"{branch.seed} faults")
+        self._random.seed(f"{branch.seed} nemesis")
+        self._weights = branch.weights
+        self._triggers.branch(branch, self.now)
+
     # -- methods that the test calls
+
+    @property
+    def seed(self) -> int:
+        """The seed of the run. The campaign learns that the test has read it."""
+        self._run_statistics.has_read_seed = True
+        return self.random_seed
+
+    @seed.setter
+    def seed(self, seed: int) -> None:
+        self.random_seed = seed
 
     def place(self, address: str, *arguments: Any, **options: Any) -> SimNode:
         """Add a node, as `Simulation.place` does. If the plan has `extreme_clocks`, make its clock as wrong as the mix allows.
@@ -135,12 +174,19 @@ class NemesisSimulation(Simulation):
     def started(self, node: SimHost) -> None:
         """Begin to classify the ticks of a node that has started or restarted. At its first start, also learn its timeouts."""
         super().started(node)
+        self._situations.standings.started()
         reader = self._signature_readers[node.address] = TickSignatureReader(node)
         # The summary of a campaign lists the user's rules, and not those of a replica's log.
         if node.is_checked:
             self._run_statistics.programs[reader.signatures] = None
         if node.incarnation == 1 and self.faults.long_tail:
             self._durations.learn_timeouts(node)
+
+    def ended(self, node: SimHost, kind: EventKind, text: str) -> None:
+        """Record that a node went down, and keep its durable tables for the standings of its peers."""
+        super().ended(node, kind, text)
+        if self._fault_plan.records_situations:
+            self._situations.standings.ended(node)
 
     def _frame_sent(self, frame: SimFrame, link: Link) -> None:
         """Count a frame that is being sent, and let the frame faults hit it. Do nothing after the faults have ended."""
@@ -173,5 +219,24 @@ class NemesisSimulation(Simulation):
         statistics.ticks[signature] += 1
         if signature.is_fed:
             self._targets.record_input(node, tick)
+        if self._weights is None:
+            statistics.ticks_by_node[node.address, signature] += 1
+        else:
+            self._follow_plan(node, tick, signature, self._weights)
+
+    def _follow_plan(self, node: SimHost, tick: Tick, signature: TickSignature, weights: TickWeights) -> None:
+        """Do what the plan has for a tick: branch, note situations, let late frames arrive, and begin or end faults."""
+        now = self.agenda.now
+        kind, ticks_per_run = weights.kind_and_frequency(signature)
+        self._exposed_ticks += 1
+        if self._branches:
+            # The earlier run has recorded the situations up to here.
+            if self._branches[0].tick == self._exposed_ticks:
+                self._take_branch(self._branches.pop(0))
+        elif self._fault_plan.records_situations:
+            self._situations.on_tick(node, kind, ticks_per_run)
+        if signature.reacts:
+            self._frame_faults.on_input(node.address)
+        novelty = self._recent_ticks.add(node.address, kind, now) * (1.0 if signature.acts else _IDLE_NOVELTY_FACTOR)
         if not self._triggers.are_idle:
-            self._triggers.on_tick(InjectionPoint(node, tick, signature), self.agenda.now)
+            self._triggers.on_tick(InjectionPoint(node, tick, signature, novelty), now)

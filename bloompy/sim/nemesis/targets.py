@@ -17,7 +17,8 @@ from typing import TypeVar
 from attrs import define
 
 from bloompy.engine.tick_types import Tick
-from bloompy.sim.nemesis.fault_planner import Role, pick
+from bloompy.sim.nemesis.fault_plan import Role
+from bloompy.sim.nemesis.random_draws import pick
 from bloompy.sim.network import SimFrame
 from bloompy.sim.node_host import SimHost
 
@@ -150,7 +151,7 @@ class TargetChooser:
             previous: the victim of the fault that this fault follows, or None if there is no such fault.
         """
         match role:
-            case "actor" | "lagging":
+            case "actor":
                 wanted = [actor.address]
             case "sender":
                 wanted = [self._last_sender.get(actor.address, "")]
@@ -158,19 +159,22 @@ class TargetChooser:
                 wanted = self.receivers(actor, tick)
             case "busiest":
                 wanted = self._busiest([address for address in candidates if address != previous])
-            case "quiet":
-                busiest = self._busiest(candidates)
-                wanted = [address for address in candidates if address != previous and address not in busiest]
             case "previous":
                 wanted = [previous or ""]
             case "other":
                 wanted = [address for address in candidates if address != (previous or actor.address)]
+            case "any":
+                wanted = list(candidates)
         possible = [address for address in wanted if address in candidates]
         if possible:
             return self.choose(possible)
         # Call `choose` even for a single option. It consumes a random number, and skipping that number would change all later faults of the
         # run.
         return self.choose([actor.address] if actor.address in candidates else candidates)
+
+    def is_busiest(self, address: str, previous: str | None) -> bool:
+        """Return whether a node is the busiest one, or nearly so. The node `previous` does not compete."""
+        return address in self._busiest([other for other in self._hosts if other != previous])
 
     def _busiest(self, candidates: Sequence[str]) -> list[str]:
         """Return the candidates that sent and received the largest number of recent frames, or nearly as many.
@@ -225,6 +229,12 @@ class TargetChooser:
         links = list(self._multicast_links) or [(frame.source, frame.destination) for frame in self._recent_frames]
         links = [(source, destination) for source, destination in links if destination in self._hosts and destination != source]
         return self.choose(links) if links else None
+
+    def choose_minority_pair(self, victim: str, previous: str | None) -> list[str]:
+        """Return the victim and a node of its class other than `previous`. Return only the victim if two nodes would be a majority."""
+        victim_class = type(self._hosts[victim].program)
+        peers = [address for address, host in self._hosts.items() if address != victim and type(host.program) is victim_class]
+        return [victim, self.choose([peer for peer in peers if peer != previous])] if len(peers) > 2 else [victim]
 
     def choose_sides(self, victim: str, actor: SimHost, tick: Tick) -> tuple[list[str], list[str]]:
         """Return the addresses on the two sides of a partition that hits `victim`. The cluster must have at least two nodes.

@@ -56,6 +56,8 @@ class TickSignature:
         remembers: whether the tick both receives a message and stores a row that a crash right after the tick would lose.
         is_fed: whether the tick has rows for an input interface.
         sends: whether a rule of the tick sends messages.
+        acts: whether the tick fires a rule.
+        reacts: whether the tick has a message or rows for an input interface, and fires a rule.
     """
 
     moments: tuple[TickFeature, ...]
@@ -64,6 +66,8 @@ class TickSignature:
     remembers: bool
     is_fed: bool
     sends: bool
+    acts: bool
+    reacts: bool
 
 
 _BY_CONTENT: WeakValueDictionary[tuple[object, ...], TickSignature] = WeakValueDictionary()
@@ -107,11 +111,14 @@ class TickSignatureTable:
         if signature is None:
             features = tuple(dict.fromkeys(self._features(batch, fired, start)))
             stores = any(feature.operator in ("<=", "<+", "<+-") and feature.collection in self._volatile for feature in features)
-            remembers = stores and any(channel in batch.events for channel in self.channels)
+            receives = any(channel in batch.events for channel in self.channels)
+            remembers = stores and receives
             is_fed = not self._inputs.isdisjoint(batch.events)
             sends = any(feature.operator == "<~" for feature in features)
+            acts = any(feature.rule for feature in features)
+            reacts = acts and (receives or is_fed)
             idle_start = start if batch.empty else ""
-            content = features, idle_start, self.forgets, remembers, is_fed, sends
+            content = features, idle_start, self.forgets, remembers, is_fed, sends, acts, reacts
             signature = self._cache[key] = _BY_CONTENT.setdefault(content, TickSignature(*content))
         return signature
 

@@ -1,6 +1,6 @@
 """Spreads the runs of a campaign over forked processes, if that pays and is safe.
 
-The campaign still takes its runs one by one, in the order of their seeds. For each, it asks `ParallelRuns` whether a worker process has
+The campaign still takes its runs one by one, in order. For each, it asks `ParallelRuns` whether a worker process has
 made it. If not, the campaign makes the run itself. It also does so for every run that fails, warns, logs or has a side effect.
 So a worker only ever saves the campaign a run that passes and changes nothing, and the result is the same for any number of processes.
 

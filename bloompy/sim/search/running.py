@@ -13,7 +13,7 @@ from bloompy.base.notebook_cells import print_as_text
 from bloompy.errors import NotDeterministic, UsageError
 from bloompy.pictures import result_cards
 from bloompy.sim.faults import Faults
-from bloompy.sim.nemesis.fault_planner import FaultPlan
+from bloompy.sim.nemesis.fault_plan import FaultPlan
 from bloompy.sim.nemesis.simulation import NemesisSimulation
 from bloompy.sim.schedule import Schedule, decode_token, encode_token
 from bloompy.sim.search.evidence import Ledger, gathering

@@ -1,4 +1,4 @@
-"""`WorkerPool`: lets worker processes make the coming runs of a campaign, and hands out their results in the order of the seeds."""
+"""`WorkerPool`: lets worker processes make the coming runs of a campaign, and hands out their results in the order of the runs."""
 
 from __future__ import annotations
 
@@ -34,9 +34,9 @@ class WorkerPool:
         self._plans = plans
         self._patience_s = patience_s
         self._workers: list[Worker] = []
-        self._running: dict[Worker, Plan] = {}
-        self._submitted: dict[int, Plan] = {}  # By seed: the plans that are running or have a reply.
-        self._replies: dict[int, Reply] = {}  # By seed.
+        self._running: dict[Worker, int] = {}  # The number of each busy worker's run.
+        self._submitted: dict[int, Plan] = {}  # By the number of the run: the plans that are running or have a reply.
+        self._replies: dict[int, Reply] = {}  # By the number of the run.
 
     def start(self, count: int, test: Test, options: Mapping[str, Any], state: SharedState | None) -> None:
         """Fork `count` workers. `Worker` describes the other arguments.
@@ -69,8 +69,9 @@ class WorkerPool:
         Raises:
             WorkersUnusable: a worker has died, hangs, or has met a side effect.
         """
+        number = self._plans.taken - 1
         while True:
-            if (reply := self._replies.pop(plan.seed, None)) is not None and _is_same_run(self._submitted.pop(plan.seed), plan, reply):
+            if (reply := self._replies.pop(number, None)) is not None and _is_same_run(self._submitted.pop(number), plan, reply):
                 return reply
             self._feed_idle_workers(plan)
             self._collect_replies()
@@ -81,19 +82,21 @@ class WorkerPool:
     def _feed_idle_workers(self, next_plan: Plan) -> None:
         """Give each idle worker the earliest run that nobody has begun, and whose plan is known or can be guessed."""
         idle = [worker for worker in self._workers if worker not in self._running]
-        for seed in range(next_plan.seed, next_plan.seed + 2 * BATCH_RUNS):
+        next_number = self._plans.taken - 1
+        for number in range(next_number, next_number + 2 * BATCH_RUNS):
             if not idle:
                 return
-            if seed in self._submitted:
+            if number in self._submitted:
                 continue
-            plan = next_plan if seed == next_plan.seed else self._plans.guess(seed)
+            plan = next_plan if number == next_number else self._plans.guess(number)
             if plan is not None:
                 worker = idle.pop()
                 try:
                     worker.submit(plan)
                 except Exception as error:
                     raise WorkersUnusable(f"a plan could not be sent to a worker process: {error}") from error
-                self._running[worker] = self._submitted[seed] = plan
+                self._running[worker] = number
+                self._submitted[number] = plan
 
     def _collect_replies(self) -> None:
         """Wait until at least one worker has finished its run, and store the replies."""
@@ -101,14 +104,14 @@ class WorkerPool:
         if not ready:
             raise WorkersUnusable(f"no worker process answered for {self._patience_s:.0f} s")
         for worker in [worker for worker in self._running if worker.channel.connection in ready]:
-            seed = self._running.pop(worker).seed
+            number = self._running.pop(worker)
             try:
                 reply: Reply = worker.channel.receive()
             except Exception as error:
-                raise WorkersUnusable(f"a worker process died in the run with seed {seed}") from error
+                raise WorkersUnusable(f"a worker process died in the run with seed {self._submitted[number].seed}") from error
             if reply.verdict == "side effect":
                 raise WorkersUnusable(reply.detail)
-            self._replies[seed] = reply
+            self._replies[number] = reply
 
 
 def _is_same_run(guess: Plan, plan: Plan, reply: Reply) -> bool:

@@ -13,6 +13,7 @@ from attrs import evolve
 from bloompy import Bloom, channel, interface, param, periodic, rule, table
 from bloompy.errors import SimulationError, UsageError
 from bloompy.sim import Decision, Faults, Schedule, Simulation
+from bloompy.sim.nemesis import fault_planner
 from bloompy.sim.nemesis.frame_delivery_faults import FrameFault
 from bloompy.sim.nemesis.outages import InjectedFault
 from bloompy.sim.nemesis.targets import FrameSelector
@@ -158,10 +159,19 @@ def usual():
     return runs_of(with_a_goal, Faults.mix(), 200, trace=True)
 
 
+@pytest.fixture(scope="module")
+def scattered():
+    """Runs of one shape. The other shapes begin early, or leave outages out: `test_shapes.py` tests those."""
+    with pytest.MonkeyPatch.context() as patch:
+        for name in ("_SHAPES", "_SHAPES_WITH_LEADER"):
+            patch.setattr(fault_planner, name, {"scattered": 1})
+        return runs_of(with_a_goal, Faults.mix(), 200, trace=True)
+
+
 @pytest.mark.slow
-def test_faults_fall_over_the_whole_run(usual):
-    crashes = [time for sim in usual for time in starts_of(sim, "crash")]
-    partitions = [one.start for sim in usual for one in sim.trace.partitions]
+def test_scattered_faults_fall_over_the_whole_run(scattered):
+    crashes = [time for sim in scattered for time in starts_of(sim, "crash")]
+    partitions = [one.start for sim in scattered for one in sim.trace.partitions]
     for times in (crashes, partitions):
         by_second = Counter(int(time) for time in times)
         assert set(by_second) >= {0, 1, 2, 3, 4}
@@ -169,9 +179,9 @@ def test_faults_fall_over_the_whole_run(usual):
 
 
 @pytest.mark.slow
-def test_runs_use_nearly_all_faults_that_they_may_have(usual):
+def test_scattered_runs_use_nearly_all_faults_that_they_may_have(scattered):
     for kind in ("crash", "pause", "partition"):
-        counts = [sim.counts[kind] for sim in usual[1:]]
+        counts = [sim.counts[kind] for sim in scattered[1:]]
         assert max(counts) == 1
         assert sum(counts) > 0.7 * len(counts)
 

@@ -123,9 +123,10 @@ def test_every_run_is_the_same_for_any_number_of_processes(capsys: pytest.Captur
 
 
 @pytest.mark.slow
-def test_the_first_hundred_runs_are_those_of_earlier_releases() -> None:
+def test_the_runs_of_a_campaign_are_the_same_on_every_system() -> None:
+    """Only a change of the search may change these numbers. Then measure it with `python -m tests.bugs`."""
     result = campaign(echoes, faults=FAULTS, processes=2)
-    assert (result.frames, dict(result.counts)) == (365, {'drop': 69, 'partition': 69, 'crash': 44, 'duplicate': 31, 'delay': 29})
+    assert (result.frames, dict(result.counts)) == (403, {"drop": 58, "partition": 69, "crash": 41, "duplicate": 37, "delay": 33})
 
 
 def test_guesses_rely_on_how_often_the_planner_recomputes_its_weights() -> None:
