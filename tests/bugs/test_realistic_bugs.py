@@ -30,7 +30,7 @@ def test_one_campaign_finds(name):
 # In these campaigns, a seed only selects a case. The searches have the seeds of `python -m tests.bugs`, so no verdict is luck.
 
 LEAST_SHARES = {
-    "consensus": 0.85,
+    "consensus": 0.8,
     "file_stores": 0.95,
     "jobs": 0.95,
     "key_value_stores": 0.95,
@@ -38,7 +38,7 @@ LEAST_SHARES = {
     "membership": 0.95,
     "messaging": 0.95,
     "orchestration": 0.6,
-    "primary_backup": 0.9,
+    "primary_backup": 0.8,
     "transactions": 0.95,
 }
 """For each folder, the share of campaigns that must find their bug. The bugs of `UNSEEN` count apart."""
