@@ -30,7 +30,7 @@ def test_one_campaign_finds(name):
 # In these campaigns, a seed only selects a case. The searches have the seeds of `python -m tests.bugs`, so no verdict is luck.
 
 LEAST_SHARES = {
-    "consensus": 0.8,
+    "consensus": 0.85,
     "file_stores": 0.95,
     "jobs": 0.95,
     "key_value_stores": 0.95,
@@ -38,26 +38,45 @@ LEAST_SHARES = {
     "membership": 0.95,
     "messaging": 0.95,
     "orchestration": 0.6,
-    "primary_backup": 0.8,
+    "primary_backup": 0.9,
     "transactions": 0.95,
 }
-"""For each folder, the share of campaigns that must find their bug. The bugs of `UNSEEN` count apart."""
+"""For each folder, the share of campaigns that must find their bug. The bugs of `UNSEEN` and `DEEP` count apart."""
 
-LEAST_UNSEEN_SHARE = 0.7
+DEEP = [
+    "consensus.forgotten_vote",
+    "consensus.ignored_prevote",
+    "consensus.restored_voters",
+    "consensus.retained_tree",
+    "file_stores.queued_report",
+    "jobs.recounted_state",
+    "jobs.round_robin_retry",
+    "key_value_stores.future_read",
+    "messaging.pending_duplicate",
+    "orchestration.expired_assumption",
+    "primary_backup.lagging_watermark",
+    "primary_backup.unfenced_read",
+    "primary_backup.unknown_epoch",
+    "transactions.collapsed_rollback",
+]
+"""Bugs of three or more steps that the search was tuned on."""
+
+LEAST_DEEP_SHARE = 0.7
+"""The share of campaigns that must find their bug in `DEEP`, and in `UNSEEN`."""
 
 
 def test_the_lists_name_the_bugs_that_exist():
     assert {name.partition(".")[0] for name in NAMES} == set(LEAST_SHARES)
-    assert {*UNSEEN, *QUICK} <= set(NAMES)
+    assert {*UNSEEN, *DEEP, *QUICK} <= set(NAMES)
 
 
 @pytest.mark.slow
 @pytest.mark.campaign(size=1)
 def test_most_campaigns_find_their_bug(seeds):
-    tuned_on = [name for name in NAMES if name not in UNSEEN]
-    folders = [([name for name in tuned_on if name.startswith(f"{folder}.")], share) for folder, share in LEAST_SHARES.items()]
+    shallow = [name for name in NAMES if name not in (*UNSEEN, *DEEP)]
+    folders = [([name for name in shallow if name.startswith(f"{folder}.")], share) for folder, share in LEAST_SHARES.items()]
     # A large folder takes minutes, so a small sample comes first.
-    for names, least_share in seeds.cases([(QUICK[2:], 0.85), *folders, (UNSEEN, LEAST_UNSEEN_SHARE)]):
+    for names, least_share in seeds.cases([(QUICK[2:], 0.85), *folders, (DEEP, LEAST_DEEP_SHARE), (UNSEEN, LEAST_DEEP_SHARE)]):
         finds = {name: measure(name, 5).finds for name in names}
         assert sum(finds.values()) >= least_share * 5 * len(names), finds
 
