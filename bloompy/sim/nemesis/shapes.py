@@ -155,7 +155,7 @@ class ShapePlanner:
         """Plan a whole run with these outages. The run is scattered if it lacks the faults for the shape."""
         # A lag differs from any other partition only by its length, or by the restarts beside it.
         may_lag = "partition" in outages and ("crash" in outages or "partition_s" in self._mix.long_tail)
-        if shape in _RELAYS and (self._may_cut_off or len(outages) > 1):
+        if self._is_possible_relay(shape, outages):
             faults = [self._plan_relay(_RELAYS[shape], outages, "alone")]
         elif shape in _LAGGING_SPLITS and may_lag:
             faults = self._plan_lagging(_LAGGING_SPLITS[shape], outages)
@@ -169,7 +169,7 @@ class ShapePlanner:
         """Plan the rest of a run that branches from an earlier run. `outages` are those that the earlier run has left over."""
         random = self._random
         faults = [self._draw_fault(kind, "soon") for kind in self._draw_frame_faults()[: pick(random, _FRAME_FAULT_COUNTS)]]
-        if shape in _RELAYS and (self._may_cut_off or len(outages) > 1):
+        if self._is_possible_relay(shape, outages):
             faults.append(self._plan_relay(_RELAYS[shape], outages, "soon"))
         elif outages:
             faults.append(self._plan_chain(outages, "soon", _STARTS, 1.0, []))
@@ -262,6 +262,10 @@ class ShapePlanner:
         return evolve(self._draw_fault("crash", start), scale="amnesia", threshold=threshold, role="actor", length="short", end="on time")
 
     # -- chasing and rolling runs
+
+    def _is_possible_relay(self, shape: Shape, outages: list[Kind]) -> bool:
+        """Return whether a shape is a relay, and the run has the faults for at least two steps."""
+        return shape in _RELAYS and (self._may_cut_off or len(outages) > 1)
 
     def _plan_relay(self, relay: _Relay, outages: list[Kind], first_start: Start) -> PlannedFault:
         """Plan a relay, and return its first step."""
