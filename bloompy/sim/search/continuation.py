@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import hashlib
+from os import PathLike
 from pathlib import Path
 
 from attrs import asdict
 
 from bloompy.base.human_readable_text import counted
 from bloompy.base.version import __version__
+from bloompy.errors import UsageError
 from bloompy.sim.faults import Faults
 from bloompy.sim.nemesis.campaign_statistics import CampaignStatistics
 from bloompy.sim.search.archive import Archive
@@ -16,10 +18,10 @@ from bloompy.sim.search.archive_file import UnusableArchive, load_archive, save_
 
 
 class Continuation:
-    """Loads and saves the archive of one campaign. A file that cannot be used never fails the test.
+    """Loads and saves the archive of one campaign. A file that cannot be read or written never fails the test.
 
     Args:
-        path: the file.
+        path: the file. Anything else, such as a folder, raises UsageError, before the campaign has spent its time.
         mix: the faults that the test allows.
         first_seed: the seed of the campaign's first run.
 
@@ -28,8 +30,11 @@ class Continuation:
         remarks: what the summary of the campaign must say about the file.
     """
 
-    def __init__(self, path: Path, mix: Faults, first_seed: int) -> None:
-        self._path = path
+    def __init__(self, path: str | PathLike[str], mix: Faults, first_seed: int) -> None:
+        if not isinstance(path, str | PathLike) or Path(path).is_dir():
+            hint = 'give the name of a file, such as archive_path="searches/raft"'
+            raise UsageError(f"archive_path={path!r:.80} does not name a file", hint=hint)
+        self._path = Path(path)
         self._mix = mix
         self._first_seed = first_seed
         self._fingerprint = ""

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from bloompy.errors import UsageError
 from bloompy.sim import Faults
 from bloompy.sim.search import campaign as campaign_module
 from bloompy.sim.search import run_plans
@@ -26,6 +27,18 @@ from tests.sim.search.safe import the_safe_stays_shut
 ROOT = Path(__file__).parents[3]
 PROTOCOL = scenario_of(load("primary_backup.memory_ack"), repaired=True)
 FAULTS = Faults.mix(crashes=2, skew_s=0.1, clock_jumps=1)
+PRINT_SCHEDULES = """
+from bloompy.sim.search import run_plans
+from tests.bugs.measuring import load, scenario_of
+from tests.sim.search.test_branches import outcomes_of
+
+run_plans.EARLY_RUNS = 16
+run_plans.BATCH_RUNS = 4
+run_plans._BRANCH_SHARE = 0.8
+outcomes, _ = outcomes_of(scenario_of(load("consensus.view_change"), repaired=True), 32)
+assert any(outcome.plan.aim.branches for outcome in outcomes)
+print(*(outcome.word for outcome in outcomes))
+"""
 LONG_TEST = """
 from bloompy.sim import Faults
 from bloompy.testing import random_faults
@@ -103,6 +116,17 @@ def test_branches_are_the_same_for_any_number_of_processes():
     alone, together = (campaign(the_safe_stays_shut, runs=1500, faults=Faults(), processes=count, shrink_runs=0) for count in (1, 2))
     assert alone.failure.before.plan.aim.branches
     assert (together.runs, together.situations, together.failure.before.word) == (alone.runs, alone.situations, alone.failure.before.word)
+
+
+@pytest.mark.slow
+def test_shapes_and_branches_do_not_depend_on_the_hash_seed():
+    def output_with(hash_seed):
+        environment = os.environ | {"PYTHONPATH": str(ROOT), "PYTHONHASHSEED": hash_seed}
+        return subprocess.run([sys.executable, "-c", PRINT_SCHEDULES], env=environment, capture_output=True, text=True, check=True).stdout
+
+    schedules = output_with("1").split()
+    assert len(schedules) == 32
+    assert output_with("2").split() == schedules
 
 
 def test_a_campaign_of_a_hundred_runs_records_no_situations():
@@ -203,6 +227,12 @@ def test_a_damaged_file_is_named_and_replaced(search, tmp_path, damage):
     [remark] = search().remarks
     assert remark.startswith(f"began anew, because {path} cannot be read")
     assert search().remarks == ("continued from 60 earlier runs",)
+
+
+@pytest.mark.parametrize("path", [3, b"archive", "", ROOT], ids=["a number", "bytes", "empty", "a folder"])
+def test_a_path_that_names_no_file_is_refused_before_the_first_run(search, path):
+    with pytest.raises(UsageError, match="does not name a file"):
+        search(lambda sim: pytest.fail("a run has begun"), archive_path=path)
 
 
 def test_a_file_with_something_else_stays_as_it_is(search, tmp_path):
