@@ -104,7 +104,12 @@ def _module_program(declaration: ModuleDeclaration, name: str, form: _ModuleForm
 
     The result is cached, because every subclass that inherits the module needs the same program.
     """
-    return prefixed(getattr(declaration.program, form), name, _SHARED_COLLECTIONS, declaration.was)
+    program: nodes.Program = getattr(declaration.program, form)
+    # `partitioned` has taken out the invariants that no partition can check. A module has all its rows at one node, so it gets them back.
+    spanning = getattr(declaration.program, "__spanning_invariants__", None)
+    if spanning is not None and program is declaration.program.program_ir:
+        program = attrs.evolve(program, rules=(*program.rules, *spanning.rules))
+    return prefixed(program, name, _SHARED_COLLECTIONS, declaration.was)
 
 
 # --- rules ------------------------------------------------------------------------------------------------------

@@ -15,6 +15,13 @@ if TYPE_CHECKING:
     from bloompy.engine.explain.plan_description import EvaluatorInternals
 
 
+class RowSource(Protocol):
+    """Has the rows that readers see. That is the evaluator, except at a replica."""
+
+    def read(self, collection: str) -> Mapping[Key, PlainRow]:
+        """Return the rows of a collection, by key. The caller must not change the result."""
+
+
 class Evaluator(Protocol):
     """Runs the ticks of one instance of a program, as docs/meaning.md defines them. An evaluator is not thread-safe."""
 

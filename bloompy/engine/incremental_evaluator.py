@@ -51,7 +51,7 @@ from bloompy.engine.tick_function_binding import RawPending, SlowPathNeeded, Tic
 from bloompy.engine.tick_types import Commit, DurableChanges, Environment, KeyChange, PendingKeyChange, PlainRow, Scope, Tick, TickBatch
 from bloompy.engine.views.component_update import ComponentFixpoint
 from bloompy.engine.views.numpy_threshold import ColumnarBackend
-from bloompy.errors import InvariantViolation, KeyConflict
+from bloompy.errors import InvariantViolation, KeyConflict, UsageError
 from bloompy.ir.nodes import Program, Rule
 from bloompy.schema import Key
 
@@ -116,7 +116,8 @@ class Codegen:
         self._next_targets_to_wake: list[int] = []
 
         self._is_first_tick = True
-        self._runs_bootstrap = True  # False only during `resume`
+        self._runs_bootstrap = True  # False only during `resume` and `follow`
+        self._takes_over = False  # `lead` was called, and no tick has run since
         self._staged_views: frozenset[str] = frozenset()  # the scratches that get rows both from rules and from callers
         self._rebuilt = False  # after `_rebuild` or `resume`, the next tick must collect all pending changes again
         self._profile = _profile() if environment.profile else None
@@ -153,6 +154,7 @@ class Codegen:
         self._pending = {}
         self._pending_moves = {}
         self._is_first_tick = True
+        self._takes_over = False
         self._rebuilt = False
         self._variable_rows = {}
         self._raw_pending = {}
@@ -216,6 +218,9 @@ class Codegen:
                 self._first_updates.add(number)
             _wake_on_change(number, [self._relations[name] for name in fixpoint.woken_by(component_numbers)])
         self._stateful_fixpoints = [fixpoint for fixpoint in self._fixpoints if fixpoint.has_state]
+        # The numbers of the components that fill nothing but tables, and the tables that are in a recursion with a view.
+        self._table_components = {number for number, fixpoint in enumerate(self._fixpoints) if fixpoint.inside <= self._tables}
+        self._tables_among_views = [name for name in self._tables if component_numbers.get(name) not in (None, *self._table_components)]
         self._let_runners_count()
         self._target_updates: dict[str, int] = {}  # for each target, the number of the update that collects its pending changes
         self._target_rules: dict[str, list[Rule]] = {}  # for each target, the rule that fills each relation of right-side rows
@@ -292,6 +297,73 @@ class Codegen:
             self.tick(batch)
         finally:
             self._runs_bootstrap = True
+
+    def follow(self, moves: Mapping[str, Moved], batch: TickBatch) -> Tick:
+        """Change the tables as another evaluator has decided, and update the views. A replica does this while it does not lead.
+
+        No rule changes a table, sends a message or checks an invariant. All pending changes are dropped. Call `lead` before the next tick.
+
+        Args:
+            moves: the new row of each key that changes, by table.
+            batch: has the number and the time that the views see. It has no rows.
+
+        Raises:
+            UsageError: a table is in a recursion with a view, and its rules derive rows that the other evaluator does not have.
+            Exception: a rule of a view has failed. After any error, the tables and views are as they were.
+        """
+        self._check_names()
+        self._constants.now = batch.now
+        self._constants.step = batch.step
+        self._constants.rand = batch.rand
+        self._prepare_general_path(batch)
+        self._pending = {}
+        self._pending_moves = moves
+        self._takes_over = self._runs_bootstrap = False
+        try:
+            self._derive(batch, end=len(self._fixpoints), skipped=self._table_components)
+            for name in self._tables_among_views:
+                _check_only_moved(self._relations[name], moves.get(name, _NO_ROWS))
+        except BaseException:
+            self._roll_back()
+            raise
+        finally:
+            self._pending_moves = {}
+            self._runs_bootstrap = True
+        self._is_first_tick = False
+        self._targets_to_wake = []
+        self._stale_components.clear()
+        if self._watch is not None and self._watch.own:
+            self._watch.settle()
+        return self._finish_tick(batch, {}, moves)
+
+    def lead(self, moves: Mapping[str, Moved], carried: Mapping[str, list[PlainRow]]) -> None:
+        """Prepare the first tick after `follow`. The arguments are the result of `outlook` at the evaluator that ran the last tick.
+
+        That tick must have no input. It runs the bootstrap rules, as after a start. It also runs in full what `follow` has skipped.
+        """
+        self._pending_moves = moves
+        for name, rows in carried.items():
+            if name in self._target_updates and name not in self._tables:  # Another version may no longer fill it with `<+`.
+                pending = self._pending[name] = PendingChanges(name, self._schemas[name], ())
+                pending.places = {self._schemas[name].key_of(row): row for row in rows}
+        self._rebuilt = self._takes_over = True
+
+    def outlook(self) -> tuple[Mapping[str, Moved], dict[str, list[PlainRow]]]:
+        """Return what the next tick gets from the last one: the changes of each table, and the rows that `<+` puts into each scratch."""
+        carried = {name: list(pending.places.values()) for name, pending in self._pending.items() if name not in self._tables}
+        return self._pending_moves, carried
+
+    def transient_rows(self) -> dict[str, Iterable[PlainRow]]:
+        """Return the rows that exist only in the last tick, by relation. This copies no rows, and later ticks leave the result alone."""
+        rows: dict[str, Iterable[PlainRow]] = {name: rows.values() for name, rows in self._variable_rows.items()}
+        for relation in self._with_transient_rows:
+            rows[relation.name] = relation.rows.values() if relation.is_all_transient else relation.transient
+        return rows
+
+    @property
+    def staged_views(self) -> frozenset[str]:
+        """The views into which a caller has ever inserted rows. That decides which rows count as standing."""
+        return self._staged_views
 
     def read(self, collection: str) -> Mapping[Key, PlainRow]:
         """Return the rows of a collection at the end of the last tick, by key."""
@@ -403,7 +475,7 @@ class Codegen:
         applied_moves = self._pending_moves
         self._pending = pending
         self._pending_moves = moves
-        self._is_first_tick = False
+        self._is_first_tick = self._takes_over = False
         self._rebuilt = False
         self._targets_to_wake = []
         if self._stale_components:
@@ -465,10 +537,10 @@ class Codegen:
             self._rebuild(self._views.intersection(batch.events))
         self._catch_up()
 
-    def _derive(self, batch: TickBatch, end: int | None = None) -> None:
+    def _derive(self, batch: TickBatch, end: int | None = None, skipped: Set[int] = frozenset()) -> None:
         """Apply the input of a tick, and run the updates on the agenda. This is the core of the general path.
 
-        With `end`, run only the updates whose numbers are below it.
+        With `end`, run only the updates whose numbers are below it. The updates in `skipped` do not run.
         """
         self._begin()
         for number in self._targets_to_wake:
@@ -480,8 +552,10 @@ class Codegen:
             for number in self._target_updates.values():
                 self._agenda.wake(number)
         from_scratch = self._first_updates if self._is_first_tick else self._stale_components
+        if self._takes_over:
+            from_scratch = from_scratch | self._table_components
         try:
-            self._agenda.run(from_scratch, end)
+            self._agenda.run(from_scratch, end, skipped)
         except (LookupError, ValueError, AssertionError) as error:
             # An error that does not come from a rule comes from the incremental bookkeeping. For example, it tried to delete a row that is
             # missing from a view. Recomputing the views may help, unless this tick is already recomputing views.
@@ -707,7 +781,7 @@ class Codegen:
         if self._needs_tick_row:
             self._put_transient(self._relations[TICK], ((batch.step,),))
         # Bootstrap rules read the relation START, which has a row only in the first tick.
-        if self._is_first_tick and self._runs_bootstrap:
+        if (self._is_first_tick or self._takes_over) and self._runs_bootstrap:
             self._put_transient(self._relations[START], ((batch.step,),))
 
     def _put_transient(self, relation: Relation, rows: Iterable[PlainRow]) -> None:
@@ -1069,6 +1143,13 @@ class _AlwaysEmptyHead(dict[Any, PlainRow]):
 
     def setdefault(self, key: Any, default: PlainRow) -> PlainRow:
         return default
+
+
+def _check_only_moved(table: Relation, moved: Moved) -> None:
+    """Raise UsageError if a rule has changed a table in this tick, in which only `moved` should have changed it."""
+    has_new_rows = any(table.key(row) not in moved for row in table.inserted)
+    if has_new_rows or any(table.rows.get(key) != row for key, row in moved.items()):
+        raise UsageError(f"the rules of this replica derive rows of {table.name} that its leader does not have")
 
 
 def _wake_on_change(number: int, relations: Iterable[Relation]) -> None:

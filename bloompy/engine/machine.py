@@ -25,7 +25,7 @@ from attrs import define, evolve, frozen
 from bloompy.analysis.on_demand_views import questions
 from bloompy.engine.columnar.lazy_relation import LazyRowMapping
 from bloompy.engine.coroutine_callbacks import run_callback
-from bloompy.engine.evaluator_protocols import Evaluator, LookaheadEvaluator, tally_of
+from bloompy.engine.evaluator_protocols import Evaluator, LookaheadEvaluator, RowSource, tally_of
 from bloompy.engine.location_specifier_checks import check_here, check_stored, readdressed_changes, readdressed_rows
 from bloompy.engine.on_demand_view_queries import ViewQuestion, answers, question_of
 from bloompy.engine.rows.rule_tally import RuleTally
@@ -116,6 +116,8 @@ class Machine:
         on_tick: a callback that gets the input and the result of each committed tick.
         intercept: a callback that gets (collection, operation, checked rows) before rows are staged. It may raise an error, or return
             True to take the rows itself.
+        committed: at a replica, the rows that its group has committed. Readers see only these, although the evaluator may be ahead.
+            The replica then calls `on_tick` itself. Anywhere else, this is None.
     """
 
     def __init__(
@@ -139,6 +141,7 @@ class Machine:
         self.on_insert_staged: Callable[[str, Sequence[Any]], None] | None = None
         self.on_tick: Callable[[TickBatch, Tick], None] | None = None
         self.intercept: Callable[[Collection, str, Sequence[StagedRow]], bool] | None = None
+        self.committed: RowSource | None = None
         self._environment = environment
         self._make_evaluator = evaluator
         self._seed = seed
@@ -176,6 +179,7 @@ class Machine:
     def release(self, cause: Callable[[], BaseException]) -> Evaluator | None:
         """Detach the evaluator and return it, or None if there is none yet. From now on, reads and ticks raise `cause()`."""
         evaluator, self._evaluator = self._evaluator, None
+        self.committed = None
 
         def released(program: Program, environment: Environment) -> Evaluator:
             raise cause()
@@ -490,7 +494,7 @@ class Machine:
             elif self._has_soft_tables:
                 # `take` was never called, so the caller builds the batches itself, and this machine expires no rows.
                 drop_refreshes(self.program, tick)
-            if self.on_tick is not None:
+            if self.on_tick is not None and self.committed is None:
                 self.on_tick(batch, tick)
             return tick
 
@@ -601,6 +605,27 @@ class Machine:
             self._lifetimes = SoftRowLifetimes(self.program, evaluator, now)
             self._lifetimes.resume(state.dues, now)
 
+    def resume_timers(self, timers: Mapping[str, tuple[float, int]], now: float) -> None:
+        """Continue the timers of another replica, each given as (next firing, number of firings). All other timers start at `now`."""
+        self._timers = self._start_timers(now)
+        for name, timer in self._timers.items():
+            if name in timers:
+                due, timer.fired = timers[name]
+                timer.due = min(due, timer.due)  # This version may have a shorter period.
+
+    def replicate_lifetimes(self) -> SoftRowLifetimes | None:
+        """Drop all expiry times, and return the object with which a replica sets and follows them. Return None without soft tables."""
+        if self._has_soft_tables:
+            self._lifetimes = SoftRowLifetimes(self.program, cast(LookaheadEvaluator, self.evaluator), None)
+        return self._lifetimes
+
+    def twin(self) -> Machine:
+        """Return a machine with the same program, params and staged input, but without rows. Its ticks do not affect this machine."""
+        twin = Machine(self.program, self._environment, self._make_evaluator, self.me, self._seed, self.clock)
+        with self.lock:
+            twin.give(TickBatch(0, 0.0, changes=self._staged, events={name: tuple(rows) for name, rows in self._events.items()}))
+        return twin
+
     def periods(self) -> dict[str, float]:
         """Return the period of each timer in seconds, leaving out timers that are switched off."""
         return {name: timer.period_s for name, timer in self._start_timers(0.0).items()}
@@ -670,7 +695,7 @@ class Machine:
     def answers(self, view: str, asked: Iterable[ViewQuestion]) -> list[frozenset[Any]]:
         """Return the set of matching rows for each question, from the rows of the last tick."""
         with self.lock:
-            return answers(self.program.by_name[view], self.evaluator, asked)
+            return answers(self.program.by_name[view], self.committed or self.evaluator, asked)
 
     def ask(self, collection: str, columns: Mapping[str, Any]) -> frozenset[Any]:
         """Return the rows of a collection that have these values.
@@ -726,11 +751,21 @@ class Machine:
         """
         return self._is_awaited
 
+    def read(self, collection: str) -> Mapping[Key, PlainRow]:
+        """Return the rows of a collection at the end of the last committed tick, by key. Hold the lock, or be in the node's thread."""
+        return (self.committed or self.evaluator).read(collection)
+
+    def _shown(self, collection: str) -> Mapping[Key, PlainRow]:
+        """Return the rows that the handle of a collection shows. Unlike `read`, this has the latest counts of a `traced` program."""
+        if self._fired_counts is not None and (self.committed is None or self.program.by_name[collection].counts):
+            return self._fired_counts.read(collection)
+        return self.read(collection)
+
     def rows(self, collection: str) -> list[Any]:
         """Return the rows of a collection at the end of the last tick, with named columns."""
         row_class = self.program.by_name[collection].schema.row
         with self.lock:
-            rows_by_key = (self._fired_counts or self.evaluator).read(collection)
+            rows_by_key = self._shown(collection)
             if isinstance(rows_by_key, LazyRowMapping):
                 return rows_by_key.rows_of(row_class)
             rows = list(rows_by_key.values())
@@ -739,12 +774,12 @@ class Machine:
     def row(self, collection: str, key: Key) -> PlainRow | None:
         """Return the row with this key at the end of the last tick, or None."""
         with self.lock:
-            return (self._fired_counts or self.evaluator).read(collection).get(key)
+            return self._shown(collection).get(key)
 
     def count(self, collection: str) -> int:
         """Return the number of rows in a collection at the end of the last tick."""
         with self.lock:
-            return len((self._fired_counts or self.evaluator).read(collection))
+            return len(self._shown(collection))
 
 
 def check_stageable(declared: Collection) -> None:

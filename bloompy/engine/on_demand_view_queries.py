@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from operator import itemgetter
 from typing import Any, NamedTuple
 
-from bloompy.engine.evaluator_protocols import Evaluator
+from bloompy.engine.evaluator_protocols import RowSource
 from bloompy.errors import UsageError
 from bloompy.ir.nodes import Collection
 from bloompy.schema import PlainRow
@@ -71,7 +71,7 @@ def question_of(view: Collection, scratches: Sequence[Collection], values_by_nam
     return ViewQuestion(view.name, columns, values, widest.name, tuple([values_by_name[name] for name in widest.schema.names]))
 
 
-def answers(view: Collection, evaluator: Evaluator, asked: Iterable[ViewQuestion]) -> list[frozenset[Any]]:
+def answers(view: Collection, source: RowSource, asked: Iterable[ViewQuestion]) -> list[frozenset[Any]]:
     """Return the set of matching rows for each question, from the rows of the last tick.
 
     A question that gives the whole key is a lookup by key. Other questions use an index. Questions on the same columns share one index.
@@ -85,23 +85,23 @@ def answers(view: Collection, evaluator: Evaluator, asked: Iterable[ViewQuestion
             values_by_position = dict(zip(question.columns, question.values, strict=True))
             # `key_of` takes a whole row, so fill the columns that the question does not give with None.
             key = schema.key_of(tuple(map(values_by_position.get, range(schema.width))))
-            row = evaluator.read(view.name).get(key)
+            row = source.read(view.name).get(key)
             rows = [row] if row is not None and all(row[i] == value for i, value in values_by_position.items()) else []
         else:
             if question.columns not in indexes:
-                indexes[question.columns] = _index(evaluator, view.name, question.columns)
+                indexes[question.columns] = _index(source, view.name, question.columns)
             rows = indexes[question.columns].get(question.values if len(question.values) > 1 else question.values[0], ())
         results.append(frozenset(map(schema.row.make, rows)))
     return results
 
 
-def _index(evaluator: Evaluator, view: str, columns: tuple[int, ...]) -> Mapping[Any, Iterable[PlainRow]]:
+def _index(source: RowSource, view: str, columns: tuple[int, ...]) -> Mapping[Any, Iterable[PlainRow]]:
     """Return an index of a view on these columns: the evaluator's own index if it offers one, or else a temporary one."""
-    evaluator_index: Mapping[Any, Iterable[PlainRow]] | None = evaluator.indexed(view, columns) if hasattr(evaluator, "indexed") else None
+    evaluator_index: Mapping[Any, Iterable[PlainRow]] | None = source.indexed(view, columns) if hasattr(source, "indexed") else None
     if evaluator_index is not None:
         return evaluator_index
     value_of = itemgetter(*columns)
     index = dict[Any, list[PlainRow]]()
-    for row in evaluator.read(view).values():
+    for row in source.read(view).values():
         index.setdefault(value_of(row), []).append(row)
     return index

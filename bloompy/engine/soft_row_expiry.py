@@ -13,6 +13,7 @@ from __future__ import annotations
 import math
 import weakref
 from collections.abc import Hashable, Iterable, Iterator, Mapping
+from itertools import filterfalse
 from typing import Any, TypeAlias, cast
 
 from attrs import evolve
@@ -39,12 +40,13 @@ class SoftRowLifetimes:
         program: the program that declares the soft tables.
         evaluator: the evaluator of the instance.
         now: the current time. Existing rows get a full lifetime from now on, so they may expire late, but never early.
+            With None, rows have no lifetime until `assign` gives them one, and `take_changes` reports what ticks do. Replicas need that.
 
     Raises:
         UsageError: a `ttl_s` is not a valid number of seconds.
     """
 
-    def __init__(self, program: Program, evaluator: LookaheadEvaluator, now: float) -> None:
+    def __init__(self, program: Program, evaluator: LookaheadEvaluator, now: float | None) -> None:
         self._evaluator = evaluator
         parameters = evaluator.environment.parameters
         self._tables = {
@@ -53,11 +55,14 @@ class SoftRowLifetimes:
             if collection.ttl_s is not None
         }
         self._next_due: float | None = None  # the cached result of `next`; None if it must be computed again
-        self._now = now  # the time of the last call of `shorten`
+        self._now = -math.inf if now is None else now  # the time of the last call of `shorten`
         # The name of each `expired(…)` collection, and the name of its soft table.
         self._expired_collections = [(collection.name, collection.of) for collection in program.collections if collection.kind == "expired"]
         for name, table in self._tables.items():
-            table.refresh(evaluator.read(name), now)
+            if now is None:
+                table.changed = {}
+            else:
+                table.refresh(evaluator.read(name), now)
 
     def next(self) -> float:
         """Return the time at which the next row expires, unless it is refreshed. Return infinity if no row will expire."""
@@ -98,7 +103,7 @@ class SoftRowLifetimes:
             if pending_row is not None and pending_row != row:
                 table.refresh([key], now)
             elif row is None:  # The row was deleted before it could expire.
-                table.dues.pop(key, None)
+                table.forget(key)
             else:
                 expiring[key] = row
         return expiring
@@ -168,6 +173,37 @@ class SoftRowLifetimes:
             table.refresh(table.coming, now)
         self._next_due = None
 
+    def assign(self, name: str, dues: Iterable[tuple[Key, float | None]]) -> None:
+        """Set the expiry times that a leader has decided for some keys of a table. None means that the key has none."""
+        table = self._tables[name]
+        for key, due in dues:
+            if due is None:
+                table.dues.pop(key, None)
+            else:
+                table.dues[key] = due
+                table.deadlines.expect(key, due)
+        self._next_due = None
+
+    def take_changes(self) -> dict[str, dict[Key, float | None]]:
+        """Return the expiry times that have changed since the last call, by table and key. Those of `assign` do not count."""
+        changes = {}
+        for name, table in self._tables.items():
+            if table.changed:
+                changes[name] = {key: table.dues.get(key) for key in table.changed}
+                table.changed = {}
+        return changes
+
+    def adopt(self, now: float, renews_all: bool) -> None:
+        """Fit the expiry times to this version's `ttl_s`: give a full lifetime to each row that has none, or to all rows."""
+        for name, table in self._tables.items():
+            if table.ttl_s == math.inf:
+                for key in list(table.dues):
+                    table.forget(key)
+            else:
+                keys = self._evaluator.read(name)
+                table.refresh(keys if renews_all else list(filterfalse(table.dues.__contains__, keys)), now)
+        self._next_due = None
+
     def state(self) -> Iterator[Hashable]:
         """Yield the expiry times of each table in hashable form, so that simulations can compare the states of a node."""
         for name, table in self._tables.items():
@@ -183,6 +219,7 @@ class _SoftTable:
         coming: the keys for which the last tick has a pending `<+` or `<+-`.
         dues: the time at which the row of each key expires. It may still have keys whose rows were deleted.
         deadlines: a heap over `dues`.
+        changed: at a replica, the keys whose expiry times have changed, as an ordered set. Otherwise None.
     """
 
     def __init__(self, declared: Collection, ttl_s: float) -> None:
@@ -192,14 +229,23 @@ class _SoftTable:
         self.coming: frozenset[Key] = frozenset()
         self.dues: dict[Key, float] = {}
         self.deadlines: Deadlines[float] = Deadlines(self.dues, lambda due: due)
+        self.changed: dict[Key, None] | None = None
 
     def refresh(self, keys: Iterable[Key], now: float) -> None:
         """Give the rows with these keys a full lifetime, starting at `now`."""
         due = now + self.ttl_s
         if due < math.inf:
+            if self.changed is not None:
+                keys = dict.fromkeys(keys)
+                self.changed |= keys
             for key in keys:
                 self.dues[key] = due
                 self.deadlines.expect(key, due)
+
+    def forget(self, key: Key) -> None:
+        """Drop the expiry time of a key whose row is gone."""
+        if self.dues.pop(key, None) is not None and self.changed is not None:
+            self.changed[key] = None
 
     def change(self, changes: Mapping[Key, KeyChange], now: float) -> None:
         """Process the staged changes of a committed tick: refresh the inserted and upserted rows, and forget the expired rows."""
@@ -208,7 +254,7 @@ class _SoftTable:
             if last_operation != "delete":
                 self.refresh((key,), now)
             elif isinstance(change, Expiry):
-                self.dues.pop(key, None)
+                self.forget(key)
 
     def derive(self, rows: list[PlainRow], now: float) -> None:
         """Process the refresh messages of a committed tick. The last column of a message says whether `<+` or `<+-` derived the row."""

@@ -48,8 +48,11 @@ from bloompy.errors.nodes import CallTimeout as CallTimeout
 from bloompy.errors.nodes import CertificateError as CertificateError
 from bloompy.errors.nodes import ClientClosed as ClientClosed
 from bloompy.errors.nodes import GroupMismatch as GroupMismatch
+from bloompy.errors.nodes import GroupSealed as GroupSealed
 from bloompy.errors.nodes import IncompatibleVersion as IncompatibleVersion
 from bloompy.errors.nodes import NodeStopped as NodeStopped
+from bloompy.errors.nodes import NoMajority as NoMajority
+from bloompy.errors.nodes import RequestFailed as RequestFailed
 from bloompy.errors.nodes import StoreError as StoreError
 from bloompy.errors.nodes import TransportError as TransportError
 from bloompy.errors.nodes import WireError as WireError

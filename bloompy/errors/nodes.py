@@ -155,11 +155,10 @@ class WireError(BloomError):
 
 
 class GroupMismatch(BloomError):
-    """A member of a group does not fit its store or the other members: the rules, the params, the address or the partition differ.
+    """A member of a group does not fit its store or the other members: the address, the partition, the history or the tables differ.
 
-    The member stops, and its store keeps all rows. Start all members with the same class, params and group address.
-    Give each its own store.
-    `bloompy group repartition` changes the number of partitions, and `bloompy group seal` prepares replicas for another version.
+    The member stops, and its store keeps all rows. Start all members with the same group address, and give each its own store.
+    If the group has gone on to other tables, start the member with the new version. `bloompy group repartition` changes the partitions.
 
     Example:
         from bloompy.stages import partitioned
@@ -170,3 +169,32 @@ class GroupMismatch(BloomError):
     """
 
     code = "BLM409"
+
+
+class RequestFailed(CallTimeout):
+    """A replicated group has told a `call` that no reply will come. Usually the request made its tick fail, and is a dead letter.
+
+    The message has the name and the text of the error at the group. The same request will probably fail again, so correct it first.
+    This is a `CallTimeout`, because that is what the caller of a single node gets. Catch it first if you retry after a timeout.
+    """
+
+    code = "BLM411"
+
+
+class GroupSealed(CallTimeout):
+    """A `call` went to a group that `bloompy group seal` has sealed. The request has no effect.
+
+    Restart one member to open the group again. If the group has moved, use its new address.
+    """
+
+    code = "BLM412"
+
+
+class NoMajority(CallTimeout):
+    """A replicated group has no leader, so a `call` or `ask` got no answer, or inserted rows could not be committed.
+
+    A partition needs a majority of its members, and `bloompy group status` shows which of them run. A request that was sent may still take
+    effect. If the majority is lost for good, `bloompy group restore --unsealed` makes a new group from the survivors.
+    """
+
+    code = "BLM413"

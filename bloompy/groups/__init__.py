@@ -4,10 +4,10 @@ A group has one or more *partitions*, each with a part of the rows. A partition 
 each other. docs/groups.md explains how to use groups.
 
 - `addresses.py`: the address of a group, which lists its first members.
-- `routing_channels.py`: the two messages with which a sender finds the right member.
+- `routing_channels.py`: the messages with which a sender finds the right member, and numbers its calls.
 - `shape.py`: what a class says about its groups. `membership.py`: the place of one node in its group.
 - `partitioning.py`: `partitioned`. `bloompy.analysis.partitioning` decides where each row lives.
-- `program_version.py`: checksums of rules and params, which members compare.
+- `program_version.py`: checksums of rules and params, which tell one version from another.
 
 `runtime/group_routing.py` sends rows to a group, and `runtime/member_gate.py` receives them. `bloompy_paxos.replication` has `replicated`.
 """

@@ -109,11 +109,11 @@ class Membership:
         return ProgramVersion.of(self.program)
 
     @cached_property
-    def channel_keys(self) -> tuple[tuple[str, tuple[str, ...], int, tuple[int, ...]], ...]:
-        """The partition keys of the channels, in the form of `Route.keys`."""
+    def partition_keys(self) -> tuple[tuple[str, tuple[str, ...], int, tuple[int, ...]], ...]:
+        """The partition keys of the channels, inputs and tables, in the form of `Route.keys`."""
         collections = self.program.program_ir.by_name
-        channels = ((name, key) for name, key in self.owners.keys.items() if collections[name].kind == "channel")
-        return tuple((name, tuple(marked_names(collections[name].schema)), key.column, key.path) for name, key in channels)
+        keys = ((name, key) for name, key in self.owners.keys.items() if collections[name].kind in ("channel", "input", "table"))
+        return tuple((name, tuple(marked_names(collections[name].schema)), key.column, key.path) for name, key in keys)
 
     def is_own(self, collection: str, row: PlainRow) -> bool:
         """Return whether this member's partition may take a row."""

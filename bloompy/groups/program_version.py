@@ -1,6 +1,6 @@
-"""Checksums of a program's rules and params. The members of a group compare them, and the store of a replica keeps them.
+"""Checksums of a program's rules and params, which tell one version from another.
 
-A stored replica opens only if its checksums are still the same. So they must not depend on the process, on the version of Python, or on the
+A log of input opens only if its checksums are still the same. So they must not depend on the process, on the version of Python, or on the
 release of bloompy. `tests/compat/test_kept_groups.py` pins them.
 """
 
@@ -28,7 +28,7 @@ from bloompy.values.hashing import digest
 
 
 class ProgramVersion(NamedTuple):
-    """What must be equal at all members of a group. Python functions that the rules call are not covered.
+    """Identifies what the member of a group runs. Python functions that the rules call are not covered.
 
     Attributes:
         rules: a checksum of the collections, the rules, and the columns by which the rows are partitioned.
@@ -55,13 +55,18 @@ class ProgramVersion(NamedTuple):
     def differences(self, other: ProgramVersion) -> str:
         """Describe how another version differs from this one, such as "other rules and another value of term_s"."""
         names = sorted({name for name, _ in set(self.params) ^ set(other.params)})
-        return summary_differences(self.summary, other.summary, f"another value of {', '.join(names)}")
+        texts = ("other rules", f"another value of {', '.join(names)}", "another group address")
+        return " and ".join(text for text, mine, theirs in zip(texts, self, other, strict=True) if mine != theirs)
 
 
-def summary_differences(own: tuple[int, ...], other: tuple[int, ...], params_text: str = "other params") -> str:
-    """Describe how two summaries differ."""
-    texts = ("other rules", params_text, "another group address")
-    return " and ".join(text for text, mine, theirs in zip(texts, own, other, strict=False) if mine != theirs)
+def version_name(summary: tuple[int, ...]) -> str:
+    """Return a short name for the rules and params in a summary, or "" for none."""
+    return f"{_checksum(repr(summary[:2])):08x}" if summary else ""
+
+
+def has_other_address(own: tuple[int, ...], other: tuple[int, ...]) -> bool:
+    """Return whether two summaries belong to different group addresses. A member shows a user no summary."""
+    return bool(own and other) and own[2] != other[2]
 
 
 def rules_checksum(program: type[Bloom]) -> int:

@@ -1,8 +1,10 @@
-"""The two channels with which a sender finds the right member of a group. Every node and client knows them, and no rule sees them."""
+"""The channels with which a sender finds the right member of a group, and numbers its calls. Every node knows them; no rule sees them."""
 
 from __future__ import annotations
 
-from typing import Any, NamedTuple
+from typing import Annotated, Any, NamedTuple
+
+import msgspec
 
 from bloompy.schema import parse_schema
 
@@ -10,6 +12,10 @@ WHERE = "group:where"
 """A sender asks a member where to send. `asked` is the address under which the sender knows the group."""
 ROUTE = "group:route"
 """The member answers, with a `Route`."""
+TICKET = "group:ticket"
+"""A client numbers the requests in the same frame, with a `Ticket`."""
+RECEIPT = "group:receipt"
+"""A replica says what has become of such requests, with a `Receipt`."""
 
 
 class Route(NamedTuple):
@@ -23,7 +29,8 @@ class Route(NamedTuple):
         partitions: the number of partitions.
         leader: the leader of that partition, or "" if the member knows none.
         members: the current members of that partition.
-        keys: (channel, its column names, position of the partition key, indexes into that column) for each partitioned channel.
+        keys: (name, column names, position of the partition key, indexes into that column) for each partitioned collection.
+            A replica adds (`TICKET`, (), `step`, ()). Clients of earlier releases skip that item, but would reject another column.
         is_replica: whether the program is replicated.
         started: the replicas of that partition that have ever had an entry in its log.
         version: the `ProgramVersion.summary` of the member.
@@ -41,11 +48,76 @@ class Route(NamedTuple):
     started: tuple[str, ...]
     version: tuple[int, ...]
 
+    @property
+    def step(self) -> int | None:
+        """The last tick that the replica knows to be committed, or None if the member takes no tickets."""
+        return next((step for name, _, step, _ in self.keys if name == TICKET), None)
+
+
+Number = Annotated[int, msgspec.Meta(ge=0, lt=2**62)]
+
+
+class CallForm(NamedTuple):
+    """Says which row is the reply to a request, in the client's own columns. The group may declare them in another order.
+
+    Attributes:
+        request, reply: the names of the two collections.
+        request_columns, reply_columns: the names of their columns.
+        matched: (position in the request, position in the reply) for each pair of columns whose values must be equal.
+    """
+
+    request: str
+    request_columns: tuple[str, ...]
+    reply: str
+    reply_columns: tuple[str, ...]
+    matched: tuple[tuple[int, int], ...]
+
+
+class Ticket(msgspec.Struct, array_like=True):
+    """Identifies the calls in one frame, which has one row of `form.request` for each.
+
+    Attributes:
+        since: a tick that the partition had committed before any of these calls was first sent.
+        is_repeated: whether the calls have been sent before.
+        callers: the caller of each call. A caller is a random number, and has one call at a time.
+        numbers: the number of each call. A caller's numbers grow.
+    """
+
+    form: CallForm
+    since: Number
+    is_repeated: bool
+    callers: list[Number]
+    numbers: list[Number]
+
+
+class Receipt(msgspec.Struct, array_like=True):
+    """What has become of some calls.
+
+    Attributes:
+        step: the last committed tick of the partition.
+        outcome: `ANSWERED`, `FAILED`, `SEALED` or `UNFIT`.
+        detail: for `ANSWERED`, the channel whose first rows in this frame are the replies. Otherwise the reason, for people.
+        numbers: the numbers of the calls.
+    """
+
+    step: int
+    outcome: str
+    detail: str
+    numbers: list[int]
+
+
+ANSWERED = "answered"
+FAILED = "failed"
+SEALED = "sealed"
+UNFIT = "unfit"
+"""The member has rejected some rows of the frame, so it cannot tell to which calls the others belong."""
+
 
 _TYPES: dict[str, Any] = {
     "str": str,
     "int": int,
     "bool": bool,
+    "bytes": bytes,
     "Texts": tuple[str, ...],
     "Numbers": tuple[int, ...],
     "Keys": tuple[tuple[str, tuple[str, ...], int, tuple[int, ...]], ...],
@@ -58,5 +130,7 @@ _ROUTE_COLUMNS = (
 ROUTING_CHANNELS = {
     WHERE: parse_schema("@member: str, sender: str, asked: str", _TYPES.__getitem__),
     ROUTE: parse_schema(_ROUTE_COLUMNS, _TYPES.__getitem__),
+    TICKET: parse_schema("@member: str, client: str, ticket: bytes", _TYPES.__getitem__),
+    RECEIPT: parse_schema("@client: str, receipt: bytes", _TYPES.__getitem__),
 }
-"""The schemas of the two channels, by name."""
+"""The schemas of the channels, by name."""

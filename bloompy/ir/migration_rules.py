@@ -40,6 +40,16 @@ def is_once(rule: Rule) -> bool:
     return False
 
 
+def migration_names(program: Program) -> list[tuple[str, str]]:
+    """Return the `migrated` table and the name of each migration method, sorted."""
+    names = set()
+    for rule in program.rules:
+        match rule.query.body:
+            case (Condition(Member(table, Const(method), negated=True)), *_) if is_migrations_table(table):
+                names.add((table, str(method)))
+    return sorted(names)
+
+
 def is_migrations_table(table: str) -> bool:
     """Return whether this full name is the `migrated` table of the program or of an inner module."""
     return table.rpartition(".")[2] == MIGRATED

@@ -173,7 +173,7 @@ def tables_of(program: Bloom, title: str | None = None) -> Tables:
     from bloompy.program import machine_of
 
     machine = machine_of(program)
-    held = {collection.name: machine.evaluator.read(collection.name).values() for collection in of_interest(machine.program)}
+    held = {collection.name: machine.read(collection.name).values() for collection in of_interest(machine.program)}
     return tables_from(machine.program, held, title if title is not None else f"{program.me}, tick {program.step}")
 
 

@@ -13,8 +13,7 @@ from __future__ import annotations
 import logging
 import math
 import os
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from time import monotonic
 from typing import Any
@@ -27,7 +26,7 @@ from bloompy.base.throttled_failure_log import only_watches
 from bloompy.engine.tick_types import PlainRow, Tick, TickBatch
 from bloompy.interfaces import Clock, Timer
 from bloompy.program import Bloom, machine_of
-from bloompy.recording.event_tuple_format import ENDED, FAILED, FRAME_RECEIVED, FRAME_SENT, LEADS, TICK, WAIT, Note, plain_changes
+from bloompy.recording.event_tuple_format import ENDED, FAILED, FRAME_RECEIVED, FRAME_SENT, LEADS, TAG, TICK, WAIT, Note, plain_changes
 from bloompy.recording.file_ring import OPEN_SHARE, FileRing, NoRoom
 from bloompy.recording.gc_pauses import GC_PAUSES
 from bloompy.recording.header import RecordingHeader
@@ -95,6 +94,8 @@ class Recorder:
         # It would also miss the rule counts that the stage `traced` adds to a tick's input.
         self._needs_slow_path = bool(self._derived_tables) or any(collection.counts for collection in collections)
         self._notes: list[Note] = []  # the notes that the writer has not encoded yet
+        self._held_from: int | None = None  # between `hold` and `release`, how many notes came before
+        self._is_flush_due = False  # a flush waits for `release`
         self._cpu_s = 0.0  # the thread's processor time at the last reading
         self._next_cpu_reading = 0.0  # by the monotonic clock
         self._flush_timer: Timer | None = None
@@ -149,7 +150,9 @@ class Recorder:
             events = batch.events
             notes, self._notes = self._notes, []
             notes.append((TICK, batch.step, start, end, self._cpu_s, batch.now, batch.rand, events, changes, moved, carried, tick.sent))
-            if not self._stopped and self._writer.add(notes):
+            if self._held_from is not None:
+                self._notes = notes
+            elif not self._stopped and self._writer.add(notes):
                 # The buffer is full. The write is deferred, so that the messages of this tick leave first.
                 self._clock.call_soon(self.flush)
         except Exception as error:  # the recorder only watches, so its failure ends the recording and not the node
@@ -257,7 +260,9 @@ class Recorder:
         if self._flush_timer is not None:
             self._flush_timer.cancel()
         self._flush_timer = None
-        self._attempt(self._write_and_rotate)
+        self._is_flush_due = self._held_from is not None
+        # While ticks are held back, the tables have rows that no checkpoint may copy.
+        self._attempt(self._writer.write if self._is_flush_due else self._write_and_rotate)
         self._write_checkpoint()
 
     def _write_and_rotate(self) -> None:
@@ -286,15 +291,32 @@ class Recorder:
             self._stop(error)
             return None
 
-    @contextmanager
-    def state_replaced(self) -> Iterator[None]:
-        """Wrap a block that replaces the machine's tables without a tick. The recording continues in a new file, with a new checkpoint."""
-        self._attempt(self._write_last)
-        yield
-        if not self._stopped:
-            self._attempt(self._writer.interrupt, "it took its state from a snapshot")
-            self._attempt(self._writer.begin)
+    # -- Replicas
+
+    def hold(self) -> None:
+        """Keep the next ticks out of the files until `release`. A leader's ticks count only when its group has committed them."""
+        self._held_from = len(self._notes)
+
+    def release(self, is_committed: bool) -> None:
+        """End `hold`. Record the ticks since then if they are committed, and drop them otherwise."""
+        held_from, self._held_from = self._held_from, None
+        if held_from is None:
+            return
+        if not is_committed:
+            self._notes[held_from:] = [note for note in self._notes[held_from:] if note[TAG] not in (TICK, FAILED)]
+            return
+        notes, self._notes = self._notes, []
+        if (notes and self._attempt(self._writer.add, notes)) or self._is_flush_due:
+            self.flush()
+
+    def pause(self, why: str) -> None:
+        """Record only frames and times from now on, because the tables change without ticks. With "", record rows again."""
+        if why != self._writer.paused:
             self._attempt(self._write_last)
+            self._writer.paused = why
+            self._attempt(self._writer.begin)
+            if self._flush_timer is None:
+                self._schedule_flush()
 
     # -- Errors and shortages
 
@@ -332,7 +354,7 @@ class Recorder:
         lost_open_file = was_open and not self._ring.is_open
         if lost_open_file or not self._ring.allowed_bytes:
             self._stop(NoRoom())
-        if monotonic() >= self._retry_at:
+        if monotonic() >= self._retry_at and self._held_from is None:
             self._retry()
         elif not self._stopped and self._writer.is_overdue:
             # An idle node does not flush by itself, but its file must still be closed before the notes in it get too old.
@@ -360,6 +382,8 @@ class Recorder:
         `error` is the error that stopped the node, if any. Without an error, a temporary directory is deleted.
         """
         GC_PAUSES.forget(self._garbage_collected)
+        # The ticks before an error explain it, even if the group has not committed them.
+        self.release(is_committed=error is not None)
         self._trim_timer.cancel()
         if self._flush_timer is not None:
             self._flush_timer.cancel()

@@ -11,6 +11,7 @@ A new file is first *planned*: its header is prepared. The file is created when 
 
 from __future__ import annotations
 
+import math
 import sys
 import time
 from collections import deque
@@ -69,6 +70,7 @@ class RecordingWriter:
     Attributes:
         given: the collections that have received rows from outside the rules. The recorder adds to this set.
         leads: whether the node is the leader. The recorder sets this.
+        paused: the reason why no file may have rows, or "". The recorder sets this, and then calls `begin`.
         left_out: the reason why rows are left out now, or "".
         gaps: the latest periods without rows, as `(since, until, reason)` in times of day. `until` is None while the period lasts.
     """
@@ -83,6 +85,7 @@ class RecordingWriter:
         self.given: set[str] = set()
         self.gaps: deque[tuple[float, float | None, str]] = deque(maxlen=20)
         self.leads = False
+        self.paused = ""
         self.left_out = ""
         self._left_out_until = 0.0  # when to try recording rows again, by the monotonic clock
 
@@ -269,6 +272,9 @@ class RecordingWriter:
 
         A very large snapshot would push everything else out of the ring. If the tables are that large, record only times instead.
         """
+        if self.paused:
+            self._leave_out(self.paused, math.inf, now)
+            return
         start = thread_time()
         tables = {name: _list_unless_packed(self._machine.evaluator.read(name)) for name in self._tables}
         sizes = {name: _estimate_bytes(rows) for name, rows in tables.items()}

@@ -64,7 +64,8 @@ from bloompy.base.limits import Limits
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.engine.coroutine_callbacks import run_callback
 from bloompy.engine.machine import Machine
-from bloompy.engine.tick_types import DurableChanges, Expiry, PlainRow, Tick, TickBatch
+from bloompy.engine.on_demand_view_queries import ViewQuestion
+from bloompy.engine.tick_types import Commit, DurableChanges, Expiry, PlainRow, Tick, TickBatch
 from bloompy.errors import IncompatibleVersion
 from bloompy.groups.routing_channels import ROUTE, ROUTING_CHANNELS, WHERE, Route
 from bloompy.interfaces import Clock, Codec, Store, StoreFull, TendedStore, Timer, Transport
@@ -75,7 +76,7 @@ from bloompy.runtime.erasure_and_full_disk import StoreMaintenance
 from bloompy.runtime.mailbox import Mailbox
 from bloompy.runtime.outgoing_row_batching import Outbox
 from bloompy.runtime.pending_asks import PendingAsks
-from bloompy.runtime.reply_matching import PendingCalls
+from bloompy.runtime.reply_matching import PendingCall, PendingCalls, ReplyFuture
 from bloompy.runtime.tick_coalescing import TickCoalescer
 
 if TYPE_CHECKING:
@@ -103,7 +104,7 @@ class TickFollower(Protocol):
         """Call `write` once, with the changes of a tick and any changes of the follower's own. If `write` raises, nothing is stored."""
 
     def release_results(self) -> None:
-        """Publish what followed from the ticks so far, which are now durable."""
+        """Publish what followed from the ticks so far, which are now durable. Their own messages have left."""
 
 
 class Driver:
@@ -173,7 +174,7 @@ class Driver:
         self._store = store
         self._limits = limits
         self._on_failure = on_failure
-        self._commit = self._write if store is not None else None
+        self._commit: Commit | None = self._write if store is not None else None
 
         # Names of collections. `_undelayed_tables` are the durable tables whose changes need an fsync before messages leave.
         collections = machine.program.collections
@@ -248,10 +249,10 @@ class Driver:
         """
         if self.recorder is not None:
             self.recorder.came(peer, frame, letters)
+        if self.outbox.routers:
+            letters = self.outbox.received(peer, letters)
         for channel, rows in letters:
             self.counters.rows_received += len(rows)
-            if self.outbox.routers:
-                self.outbox.received(peer, channel, rows)
             if channel in ROUTING_CHANNELS:
                 self._take_routing(channel, rows)
             elif self.gate is None:
@@ -280,10 +281,36 @@ class Driver:
         The next ticks may then do what recent ticks did not, such as elect a leader. So none of them may wait for a prediction.
         """
         self._coalescer = TickCoalescer()
+        self.outbox.hung_up(address)
 
     def refuse(self, peer: str, reason: str, error: Exception) -> None:
         """Count and log a frame or message that was rejected."""
         self.counters.refuse(peer, reason, error)
+
+    # -- called by Python code
+
+    def begin_call(self, call: PendingCall) -> None:
+        """Send or insert the request of a call."""
+        if self.machine.program.by_name[call.request].kind == "channel":
+            self.outbox.add_call(call)
+            self.wake()
+        else:
+            self.machine.stage(call.request, "insert", (call.row,))
+
+    def begin_asking(self, question: ViewQuestion, answer: ReplyFuture) -> None:
+        """Let `answer` get the rows that match a question. Only an on-demand view has a scratch for questions, and needs a tick."""
+        if question.scratch:
+            self.askers.ask(question, answer)
+        else:
+            answer.set_result(self.machine.answers(question.view, [question])[0])
+
+    def fail_callers(self, error: Exception) -> None:
+        """Raise an error in all callers that still wait in `call` or `ask`."""
+        self.calls.close(error)
+        self.askers.close(error)
+
+    async def drain(self) -> None:
+        """Wait until `stop` can lose no inserted rows. Only a replica must wait, because it cannot commit them alone."""
 
     # -- turns
 
@@ -704,8 +731,6 @@ class Driver:
         periodic_fired, self._periodic_fired = self._periodic_fired, False
         if ticks:
             self.leaving()
-            if self.follower is not None:
-                self.follower.release_results()
         for tick in ticks:
             for channel, rows in tick.sent.items():
                 if channel in self._stdio:
@@ -714,6 +739,8 @@ class Driver:
                     self.replies[channel](rows, tick.step)
         if ticks:
             self.outbox.flush()
+            if self.follower is not None:
+                self.follower.release_results()
         if ticks and self.askers.answered:
             self.askers.release()
         for tick in ticks:

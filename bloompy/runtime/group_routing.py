@@ -9,6 +9,8 @@ costs a tenth of a second, and a healthy group that answers its requests costs n
 
 A member that answers but knows no leader may be cut off from the majority, or removed. The sender then asks the others, and sends its later
 rows to their leader. It does not send the kept rows again, because that member still has them.
+
+If the connection of the chosen member ends, the sender turns to the next one at once, which passes the rows on to the coming leader.
 """
 
 from __future__ import annotations
@@ -49,9 +51,10 @@ class _Destination:
         was_asked: whether the sender has asked `chosen` for the route since the last silence or change.
         kept: the (channel, rows) that went to `chosen` since it was last heard from.
         kept_count: the number of these rows.
-        silent_since: when the first of these rows left, or None if there are none.
+        silent_since: since when the sender expects to hear from `chosen`, or None.
         asked_all: whether the sender has asked all members during this silence.
         is_stranded: whether `chosen` has ended the last silence with the answer that it knows no leader.
+        lost, lost_at: the last chosen member whose connection has ended, and when. The others may still name it as their leader.
     """
 
     def __init__(self, members: Sequence[str]) -> None:
@@ -63,7 +66,14 @@ class _Destination:
         self.silent_since: float | None = None
         self.asked_all = False
         self.is_stranded = False
+        self.lost = ""
+        self.lost_at = 0.0
         self.timer: Timer | None = None
+
+    def choose_next(self) -> None:
+        """Turn to the member after the chosen one."""
+        position = self.members.index(self.chosen) if self.chosen in self.members else -1
+        self.chosen = self.members[(position + 1) % len(self.members)]
 
     def take_kept(self) -> list[tuple[str, list[PlainRow]]]:
         """End the silence, and return the rows that were kept."""
@@ -86,6 +96,10 @@ class GroupRouter:
         clock: runs the timers.
         transmit: sends rows at once.
         is_unreachable: tells whether the transport knows that it cannot reach a member.
+
+    Attributes:
+        partitions: the number of partitions.
+        may_take_tickets: whether calls to this group should go through `GroupCalls`.
     """
 
     def __init__(
@@ -99,7 +113,9 @@ class GroupRouter:
         is_unreachable: Callable[[str], bool],
     ) -> None:
         self._address = address
-        self._layout = layout
+        self.partitions = len(layout)
+        # A group of partitions alone has no replicas. Members cannot answer a sender that has no address.
+        self.may_take_tickets = bool(me) and (len(layout) == 1 or any(len(members) > 1 for members in layout))
         self._me = me
         self._schemas = schemas
         self._clock = clock
@@ -133,26 +149,64 @@ class GroupRouter:
         if not self._me:
             # No member can answer us. So only the transport can tell that a member is down.
             if self._is_unreachable(destination.chosen):
-                members = destination.members
-                destination.chosen = members[(members.index(destination.chosen) + 1) % len(members)]
+                destination.choose_next()
         elif len(destination.members) > 1:
-            if not destination.was_asked:
-                self._ask(destination, [destination.chosen], outgoing)
+            self._expect_answer(destination, outgoing)
             if destination.kept_count < MAX_KEPT_ROWS:
                 destination.kept.append((channel, rows))
                 destination.kept_count += len(rows)
-            if destination.silent_since is None:
-                destination.silent_since = self._clock.now()
-            if destination.timer is None:
-                self._check_later(destination, SILENCE_S)
         outgoing.setdefault(destination.chosen, {}).setdefault(channel, []).extend(rows)
+
+    def _expect_answer(self, destination: _Destination, outgoing: RowsByAddress) -> None:
+        """Begin a silence, which the chosen member must end soon."""
+        if not destination.was_asked:
+            self._ask(destination, [destination.chosen], outgoing)
+        if destination.silent_since is None:
+            destination.silent_since = self._clock.now()
+        if destination.timer is None:
+            self._check_later(destination, SILENCE_S)
 
     def _ask(self, destination: _Destination, members: Iterable[str], outgoing: RowsByAddress) -> None:
         destination.was_asked = True
         for member in members:
             outgoing.setdefault(member, {})[WHERE] = [(member, self._me, self._address)]
 
+    # -- for `GroupCalls`, which sends its rows itself
+
+    def partition_of(self, channel: str, row: PlainRow) -> int:
+        """Return the index of the partition that owns a row. That is 0 while the keys are not known, or if any partition will do."""
+        key = self._keys.get(channel) if self._keys else None
+        return 0 if key is None else key.owner(row, len(self._partitions))
+
+    def chosen_in(self, partition: int) -> str:
+        """Return the member to which the rows of a partition go."""
+        return self._partitions[partition].chosen
+
+    def watch(self, partition: int, needs_route: bool) -> None:
+        """Expect to hear from a partition soon, and look for another member otherwise. With `needs_route`, ask for the route now."""
+        destination = self._anywhere if self._keys is None else self._partitions[partition]
+        if needs_route and destination.silent_since is None:
+            destination.was_asked = False
+        outgoing: RowsByAddress = {}
+        self._expect_answer(destination, outgoing)
+        if outgoing:
+            self._transmit(outgoing)
+
     # -- silence
+
+    def hung_up(self, member: str) -> None:
+        """Take note that the connection of a node has ended. If it is a chosen replica, turn to another one."""
+        destination = self._destinations.get(member)
+        if destination is None or member != destination.chosen or len(destination.members) == 1:
+            return
+        destination.lost = member
+        destination.lost_at = self._clock.now()
+        destination.choose_next()
+        destination.was_asked = False
+        outgoing: RowsByAddress = {}
+        self.route(destination.take_kept(), outgoing)
+        if outgoing:
+            self._transmit(outgoing)
 
     def _check_later(self, destination: _Destination, pause_s: float, has_asked: bool = False) -> None:
         silent_since = destination.silent_since
@@ -202,6 +256,8 @@ class GroupRouter:
         # If our address of the group is out of date, we cannot tell the partitions apart. The members then pass our rows on.
         is_current = route.partitions == len(self._partitions) and 0 <= route.partition < route.partitions
         own = self._partitions[route.partition] if is_current else self._anywhere
+        if route.leader == own.lost != route.member and 0 <= self._clock.now() - own.lost_at < LONGEST_PAUSE_S:
+            route = route._replace(leader="")  # The member has not noticed yet that its leader is gone.
         lost: list[tuple[str, list[PlainRow]]] = []
         outgoing: RowsByAddress = {}
         for destination in dict.fromkeys([self._anywhere, own]):
@@ -218,7 +274,7 @@ class GroupRouter:
                 lost += destination.take_kept()
                 destination.chosen = route.leader if route.leader not in ("", destination.chosen) else route.member
                 continue
-            elif destination.kept or destination is not own:
+            elif destination.silent_since is not None or destination is not own:
                 continue
             destination.chosen = route.leader or route.member
         if is_current:
@@ -231,10 +287,9 @@ class GroupRouter:
             self._transmit(outgoing)
 
     def learn_keys(self, keys: Iterable[tuple[str, tuple[str, ...], int, tuple[int, ...]]]) -> None:
-        """Remember the partition key of each channel. `keys` has the form of `Route.keys`."""
-        if self._keys is not None:
-            return
-        self._keys = {}
+        """Remember the partition key of each channel. `keys` has the form of `Route.keys`. A deploy may add channels."""
+        if self._keys is None:
+            self._keys = {}
         for channel, names, column, path in keys:
             # We may declare the columns in another order than the group. If they do not match at all, the group rejects our rows.
             with suppress(KeyError, IndexError, WireError):

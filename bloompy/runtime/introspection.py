@@ -123,7 +123,7 @@ class Introspection:
         self._started_at = watch.began
         leader = getattr(type(program), "__leader__", None)
         if leader is not None:
-            counters.pace.leads = lambda: leader_in(self._machine.evaluator.read(leader)) == self._machine.me
+            counters.pace.leads = lambda: leader_in(self._machine.read(leader)) == self._machine.me
 
     def answer(self, question: str, arguments: Mapping[str, str]) -> bytes | Callable[[], bytes]:
         """Answer a question. Return the answer as JSON, or a function that computes it and must be run in another thread.
@@ -169,9 +169,9 @@ class Introspection:
         The optional argument "stories" is the version of the event log that the observer has. With it, the answer also includes the log
         entries that changed since that version. This saves a separate question.
         """
-        description = describe_instance(type(self._program), self._machine.evaluator.read)
+        description = describe_instance(type(self._program), self._machine.read)
         description |= {"address": self._machine.member, "began": self._started_at, "step": self._machine.step}
-        description |= {"knows": known_nodes(type(self._program), self._machine.program.schemas, self._machine.evaluator.read)}
+        description |= {"knows": known_nodes(type(self._program), self._machine.program.schemas, self._machine.read)}
         about = self._monitor.about
         description["knows"] += [(member, description["kind"], None, "") for member in about.members()]
         if about.leader is not None:
@@ -189,7 +189,7 @@ class Introspection:
         assert self._recent is not None
         program = self._machine.program
         evaluator = self._machine.evaluator
-        shown = tables(program, evaluator.read, self._recent, now, arguments.get("table", ""), self._monitor.veil)
+        shown = tables(program, self._machine.read, self._recent, now, arguments.get("table", ""), self._monitor.veil)
         return {**shown, "rules": rules(evaluator), "counts": busy_rules(self._machine) if self._can_count(arguments) else None}
 
     def _can_count(self, arguments: Mapping[str, str]) -> bool:
@@ -226,7 +226,7 @@ class Introspection:
         """
         schema = schema_in(self._machine.program, arguments.get("table", ""))
         # The rows are copied in the node's thread, because ticks continue while the search runs.
-        rows = list(self._machine.evaluator.read(arguments["table"]).values())
+        rows = list(self._machine.read(arguments["table"]).values())
         veil = self._monitor.veil
         return lambda: as_json(find(schema, veil.rows(arguments["table"], rows) if veil else rows, arguments.get("text", "")))
 
@@ -291,7 +291,7 @@ class Introspection:
 
         The argument "view" names the function, which gets all other arguments.
         """
-        return view(type(self._program), self._machine.evaluator.read, arguments)
+        return view(type(self._program), self._machine.read, arguments)
 
     # -- tracking changes of tables
 

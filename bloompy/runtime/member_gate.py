@@ -9,8 +9,8 @@ from bloompy.engine.machine import StagedRow
 from bloompy.errors import GroupMismatch
 from bloompy.groups.addresses import Layout
 from bloompy.groups.membership import Membership
-from bloompy.groups.program_version import summary_differences
-from bloompy.groups.routing_channels import ROUTE, WHERE, Route
+from bloompy.groups.program_version import has_other_address
+from bloompy.groups.routing_channels import ROUTE, TICKET, WHERE, Route
 from bloompy.ir.nodes import Collection
 from bloompy.runtime.outgoing_row_batching import Outbox
 from bloompy.schema import PlainRow
@@ -30,7 +30,8 @@ class MemberGate:
         leader: the leader of the member's partition, or "". The driver of a replica keeps it up to date, and `members` too.
         members: the current members of that partition.
         started: a function that returns the replicas that have ever had an entry in the log.
-        is_checking: whether the member still waits for another partition to confirm its version.
+        step: a function that returns the last tick that a replica knows to be committed.
+        is_checking: whether the member still waits for another partition to confirm its keys.
     """
 
     def __init__(self, membership: Membership, outbox: Outbox) -> None:
@@ -39,9 +40,10 @@ class MemberGate:
         self.members: tuple[str, ...] = membership.layout[membership.partition]
         self.leader = membership.member if membership.shape.create_replica is None else ""
         self.started: Callable[[], tuple[str, ...]] = tuple
+        self.step: Callable[[], int] = int
         self.is_checking = False
         if len(membership.layout) > 1:
-            outbox.router_for(membership.address, membership.layout).learn_keys(membership.channel_keys)
+            outbox.router_for(membership.address, membership.layout).learn_keys(membership.partition_keys)
 
     def own_rows(self, channel: str, rows: list[PlainRow]) -> list[PlainRow]:
         """Return the received rows that belong to this partition, and queue the others for their owners."""
@@ -58,6 +60,12 @@ class MemberGate:
             self._outbox.forward(membership.address, channel, foreign)
         return own
 
+    def own_positions(self, channel: str, rows: list[PlainRow]) -> list[int] | None:
+        """Return the positions of the received rows that belong to this partition, or None if all do."""
+        if channel not in self._membership.owners.keys:
+            return None
+        return [position for position, row in enumerate(rows) if self._membership.is_own(channel, row)]
+
     def check_staged(self, collection: Collection, operation: str, rows: Sequence[StagedRow]) -> bool:
         """Reject rows that a caller inserts at the wrong partition. This is a hook for `Machine.intercept`, and takes no rows."""
         self._membership.check_own(collection, rows)
@@ -68,14 +76,15 @@ class MemberGate:
         membership = self._membership
         place = (membership.member, membership.partition, len(membership.layout))
         is_replica = membership.shape.create_replica is not None
-        known = (self.leader, self.members, membership.channel_keys, is_replica, self.started())
+        keys = (*membership.partition_keys, (TICKET, (), self.step(), ())) if is_replica else membership.partition_keys
+        known = (self.leader, self.members, keys, is_replica, self.started())
         for _, sender, asked in questions:
             # A param may be a secret, so a user does not get the checksum of the params. Only a user's address has a name before "@".
             version = () if sender.rpartition("@")[0] else membership.version.summary
             self._outbox.add(ROUTE, [(sender, asked, *place, *known, version)])
 
     def check_peers(self, call_later: Callable[[float, Callable[[], None]], object]) -> None:
-        """Ask another partition for its version, again and again until `verify` gets the answer.
+        """Ask another partition for its keys, again and again until `verify` gets the answer.
 
         A member has already asked before it opened its store. This finds the members that started at the same time, or were cut off.
         """
@@ -93,27 +102,43 @@ class MemberGate:
         ask()
 
     def verify(self, route: Route) -> None:
-        """Raise GroupMismatch if this is the first answer of another partition, and that partition runs another version."""
+        """Raise GroupMismatch if this is the first answer of another partition, and that partition divides the rows differently."""
         membership = self._membership
         if not self.is_checking or route.asked != membership.address:
             return
         self.is_checking = False
-        check_same_version(membership, route)
+        check_same_group(membership, route)
 
 
 def reference_members(layout: Layout, partition: int) -> tuple[str, ...]:
-    """Return the members with which a partition compares its version. All compare with the first, and the first with the second."""
+    """Return the members with which a partition compares its keys. All compare with the first, and the first with the second."""
     return layout[0 if partition else 1] if len(layout) > 1 else ()
 
 
-def check_same_version(membership: Membership, route: Route) -> None:
-    """Raise GroupMismatch if the member that has sent this route has other rules, params or partitions."""
+def check_same_group(membership: Membership, route: Route) -> None:
+    """Raise GroupMismatch if the member that has sent this route cannot be in one group with us. Its rules and params may differ."""
+    hint = "start all members with the same group address and partition keys; `bloompy group repartition` changes them"
+    is_replica = membership.shape.create_replica is not None
     if route.partitions != len(membership.layout):
-        difference = f"a group of {counted(route.partitions, 'partition')}, and not of {len(membership.layout)}"
-    else:
-        difference = summary_differences(membership.version.summary, route.version)
-    if difference:
-        hint = "start all members with the same class, params and group address; to change any of these, stop all members first"
-        if route.is_replica:
-            hint += ", after `bloompy group seal`"
-        raise GroupMismatch(f"{membership.member} cannot work with {route.member}, which has {difference}", hint=hint)
+        difference = f"has a group of {counted(route.partitions, 'partition')}, and not of {len(membership.layout)}"
+    elif has_other_address(membership.version.summary, route.version):
+        difference = "has another group address"
+    elif is_replica and route.partition == membership.partition and route.step is None:
+        difference = "runs a release of bloompy whose log has another format"
+        hint = "stop all members before you start the first one with this release"
+    elif not (difference := _other_key(membership, route)):
+        return
+    raise GroupMismatch(f"{membership.member} cannot work with {route.member}, which {difference}", hint=hint)
+
+
+def _other_key(membership: Membership, route: Route) -> str:
+    """Say which collection another member partitions by another column, or return ""."""
+    own_keys = {name: (names, column, path) for name, names, column, path in membership.partition_keys}
+    for name, names, column, path in route.keys:
+        if name in own_keys:
+            own_names, own_column, own_path = own_keys[name]
+            # A version may move the column, or rename it in its place.
+            is_same = names[column] == own_names[own_column] or (column == own_column and names[column] not in own_names)
+            if not is_same or path != own_path:
+                return f"partitions {name} by another value than {own_names[own_column]}"
+    return ""

@@ -16,10 +16,10 @@ from bloompy.recording.recorder import Recorder
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.health_status import Health
-from bloompy.runtime.member_gate import check_same_version, reference_members
+from bloompy.runtime.member_gate import check_same_group, reference_members
 from bloompy.runtime.replica_protocol import Replica
 from bloompy.runtime.server_info import ServerInfo
-from bloompy.schema import PlainRow, Schema
+from bloompy.schema import PlainRow
 
 
 class MemberStart:
@@ -35,6 +35,7 @@ class MemberStart:
     Attributes:
         address: the argument of that name, or "".
         membership: the member's place in its group. `join` sets it.
+        replica: the member's replica, or None if the program is not replicated. `join` sets it.
         peers: the members to ask before the start.
         routes: their answers. A member that has not answered may still differ: the log and the `MemberGate` notice that later.
 
@@ -46,7 +47,7 @@ class MemberStart:
         self._program = program
         self._joins = joins
         self._adopt = adopt
-        self._replica: Replica | None = None
+        self.replica: Replica | None = None
         self.address = address or ""
         self.peers: list[str] = []
         self.routes: dict[str, Route] = {}
@@ -55,34 +56,36 @@ class MemberStart:
             partition = partition_of_member(type(program), program.me, layout, address, joins)
             self.peers = [member for member in (*layout[partition], *reference_members(layout, partition)) if member != address]
 
-    def join(self, address: str) -> None:
+    def join(self, address: str, limits: Limits) -> None:
         """Make the program the member that listens at this address."""
         program = self._program
         layout = layout_of(program.me) or ((program.me,),)
         is_alone = layout == ((program.me,),) and self._joins is None
         self.membership = Membership(program, layout, program.me if is_alone else address, self._joins)
         if (create_replica := self.membership.shape.create_replica) is not None:
-            self._replica = create_replica(self.membership, self._adopt)
-
-    @property
-    def log_tables(self) -> dict[str, Schema]:
-        """The tables that a replica keeps beside those of the program. Any other member has none."""
-        return {} if self._replica is None else self._replica.tables
+            self.replica = create_replica(self.membership, limits, self._adopt)
 
     @property
     def channels(self) -> Program:
         """A program with all channels of the member, which for a replica include those of its log."""
-        return self._program.program_ir if self._replica is None else self._replica.channels
+        return self._program.program_ir if self.replica is None else self.replica.channels
 
     def restore(self, rows: dict[str, list[PlainRow]]) -> None:
         """Load the rows of the member's store."""
-        (self._replica or machine_of(self._program)).restore(rows)
+        (self.replica or machine_of(self._program)).restore(rows)
+
+    def rehearse_takeover(self) -> None:
+        """Raise the error that a replica's first tick as the leader would raise."""
+        if self.replica is not None:
+            partition = self.membership.partition
+            leaders = [route for route in self.routes.values() if route.partition == partition and route.leader == route.member]
+            self.replica.rehearse([route.version for route in leaders])
 
     def check_peers(self, has_store: bool) -> None:
-        """Raise an error if `routes` shows that the members have another version, or that this replica has lost its store."""
+        """Raise an error if `routes` shows that the members are of another group, or that this replica has lost its store."""
         member = self.membership.member
         for route in self.routes.values():
-            check_same_version(self.membership, route)
+            check_same_group(self.membership, route)
             if member in route.started and not has_store:
                 message = f"the replica {member} has had a store before, and would have forgotten its votes with this empty one"
                 hint = (
@@ -103,16 +106,19 @@ class MemberStart:
     ) -> Driver:
         """Return the driver of the program. The arguments are those of `Driver`."""
         machine = machine_of(self._program)
-        replica = self._replica
+        replica = self.replica
         if replica is None:
             driver = Driver(machine, codec, clock, transport, store, limits, counters, on_failure, recorder, self.membership)
             assert driver.gate is not None
             machine.intercept = driver.gate.check_staged
         else:
-            replica.log_machine.compile_ahead()  # Otherwise a follower would compile a leader's rules while clients wait for it.
-            log_driver = Driver(replica.log_machine, codec, clock, transport, store, replica.log_limits(limits), Counters(), on_failure)
+            # Otherwise a follower would compile a leader's rules while clients wait for it.
+            replica.log_machine.compile_ahead()
+            machine.compile_ahead()
+            log_codec = replica.log_codec(codec)
+            log_driver = Driver(replica.log_machine, log_codec, clock, transport, store, replica.log_limits, Counters(), on_failure)
             driver = replica.driver_class(machine, codec, clock, transport, None, limits, counters, on_failure, recorder, self.membership)
-            replica.connect(driver, log_driver)
+            replica.connect(driver, log_driver, transport)
         machine.stage_again()
         return driver
 
@@ -123,8 +129,9 @@ class MemberStart:
         layout = self.membership.layout
         others = [member for index, members in enumerate(layout) if index != self.membership.partition for member in members]
         about.members = lambda: [*gate.members, *others]
-        if (replica := self._replica) is not None:
+        if (replica := self.replica) is not None:
             about.leader = lambda: gate.leader
             about.replicas = lambda: gate.members
             counters.pace.leads = lambda: replica.leads
             about.checks.append(lambda: Health(bool(gate.leader), "" if gate.leader else "its partition has no leader"))
+            about.checks.append(lambda: Health(not replica.is_sealed, "its group is sealed" if replica.is_sealed else ""))

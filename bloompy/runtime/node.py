@@ -7,6 +7,7 @@ which thread, all that happens.
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import os
 import threading
@@ -42,9 +43,10 @@ from bloompy.runtime.self_monitor import SelfMonitor
 from bloompy.runtime.server_info import ServerInfo
 from bloompy.runtime.stdin_reader import start_reading, stdio_inputs
 from bloompy.runtime.tick_rate_history import Pace
+from bloompy.schema import PlainRow
 from bloompy.stores.durable_table_schemas import tables_of
-from bloompy.stores.group_identity import with_identity
 from bloompy.stores.member_store import open_member_store
+from bloompy.stores.rehearsal import open_checked, rehearse_if_changed
 from bloompy.transports.addresses import own_address as address_towards
 from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy.transports.frame_codec import FrameCodec
@@ -95,8 +97,8 @@ class Node(NodeLifecycle, Generic[P]):
         member: for a program of `replicated` or `partitioned`, whose `me` is the address of its group: this node's own address in that
             group. You need it only if it differs from `listen`.
         joins: for a new replica, which the group's address does not list: the number of its partition, from 1.
-        adopt: let a replica run other rules or params than those that its log was written for, without `bloompy group seal`.
-            The new rules must give the same rows for the logged input, and must not need a migration. Otherwise the replicas may differ.
+        adopt: let a replica take the tables of a group that seems to run another program. If an earlier release has left input in its
+            log, run that input with other rules or params than it was written for. They must give the same rows for it.
             Let a partition without replicas keep its store although the group's address has changed.
 
     Raises:
@@ -270,7 +272,8 @@ class Node(NodeLifecycle, Generic[P]):
             the reply, a row with named columns.
 
         Raises:
-            CallTimeout: if no reply came in time. The request may or may not have been served.
+            CallTimeout: if no reply came in time. The request may or may not have been served. A replicated group runs it at most once,
+                and may give the reason as one of the subclasses `RequestFailed`, `GroupSealed` and `NoMajority`.
             UsageError: if the two collections have no key columns in common.
             RowError: if the row does not fit the collection.
             any error that made the request's tick fail at this node, or that prevented the row from being sent.
@@ -290,11 +293,12 @@ class Node(NodeLifecycle, Generic[P]):
 
         The optimizer stage `asked` can make a view on-demand: its rows are derived only when somebody asks for them.
         For such a view, the next tick answers this question, together with all other waiting questions.
-        Any other collection is read as the last tick left it.
+        Any other collection is read as the last tick left it. At a replica, the answer has everything that the group has acknowledged.
 
         Raises:
             UsageError: the view or a column does not exist, or an on-demand view needs a column that you did not give.
             NodeStopped: the node stopped before it answered.
+            NoMajority: the node is a replica, and has known no leader after ten seconds.
             any error that made the question's tick fail.
         """
         driver = self._running()
@@ -367,7 +371,7 @@ class Node(NodeLifecycle, Generic[P]):
             make_room(self._recording, self._limits)
         group = self._group_start
         if group is not None:
-            group.join(self._address)
+            group.join(self._address, self._limits)
         if self._on_invariant == "log":
             machine.evaluator.on_violation = self._log_violation
         self._open_store()
@@ -449,8 +453,6 @@ class Node(NodeLifecycle, Generic[P]):
         """Open the store, and load the durable tables from it. Warn if there are durable tables but no store, or the reverse."""
         group = self._group_start
         tables = tables_of(type(self.program))
-        if group is not None:
-            tables = with_identity(tables.extended(group.log_tables))
         if self._store is None:
             if group is not None:
                 group.check_peers(has_store=False)
@@ -469,24 +471,28 @@ class Node(NodeLifecycle, Generic[P]):
         if tables and self._machine.step:
             raise UsageError("a program that has ticked cannot take its durable tables from a store", hint="give the node a new instance")
         if group is None:
-            self._store.open(tables)
+            open_checked(self._store, tables, partial(self._accept_rows, self._store))
             self._store_is_open = True
-            self._machine.restore(self._store.load())
             self._has_restored = True
         else:
-            open_member_store(self._store, tables, group.membership, self._adopt, group.restore, group.check_peers)
+            open_member_store(self._store, group, self._adopt)
             self._store_is_open = True
+
+    def _accept_rows(self, store: Store, rows: dict[str, list[PlainRow]]) -> None:
+        rehearse_if_changed(self._machine, store, rows)
+        self._machine.restore(rows)
 
     # -- closing
 
     async def _close(self) -> None:
         """Shut everything down. The driver stops first: it needs the store for its last fsync, and the transport for its last messages."""
         if self._driver is not None:
+            with suppress(asyncio.CancelledError):  # The event loop is ending. `stop` reports the rows that are left.
+                await self._driver.drain()
             self._driver.stop()
             if self._driver.watch is not None:
                 self._driver.watch.stop()
-            self._driver.calls.close(self._not_running_error())
-            self._driver.askers.close(self._not_running_error())
+            self._driver.fail_callers(self._not_running_error())
         self._machine.on_stage = self._machine.intercept = None
         if self._alarms is not None:
             self._alarms.stop()
@@ -516,8 +522,7 @@ class Node(NodeLifecycle, Generic[P]):
         self._error = error
         if self._driver is not None:
             self._driver.stopped = True  # The error may come from the second driver of a replica.
-            self._driver.calls.close(self._not_running_error())
-            self._driver.askers.close(self._not_running_error())
+            self._driver.fail_callers(self._not_running_error())
         self._announce_failure()
 
     # -- other threads

@@ -34,17 +34,8 @@ async def call_node(driver: Driver, request: str, row: Any, reply: str, timeout_
     """Send or insert a request, and return its reply."""
     if isinstance(timeout_s, bool) or not isinstance(timeout_s, int | float) or not timeout_s >= 0:
         raise UsageError(f"timeout_s={timeout_s!r}", hint="give seconds")
-    declared = driver.calls.collection(request)
-    plain_row = declared.schema.check(request, row)
-
-    def send() -> None:
-        if declared.kind == "channel":
-            driver.outbox.add(request, (plain_row,))
-            driver.wake()
-        else:
-            driver.machine.stage(request, "insert", (plain_row,))
-
-    return await driver.calls.reply_to(request, plain_row, reply, timeout_s, send)
+    plain_row = driver.calls.collection(request).schema.check(request, row)
+    return await driver.calls.reply_to(request, plain_row, reply, timeout_s, driver.begin_call)
 
 
 async def ask_node(driver: Driver, view: str, columns: Mapping[str, Any]) -> frozenset[Any]:
@@ -56,9 +47,4 @@ async def ask_node(driver: Driver, view: str, columns: Mapping[str, Any]) -> fro
 
 def begin_asking(driver: Driver, view: str, columns: Mapping[str, Any], answer: ReplyFuture) -> None:
     """Let `answer` get all rows of a view that have these column values, either now or after the next tick."""
-    question = driver.machine.question(driver.calls.collection(view).name, columns)
-    # Only an on-demand view has a scratch for questions, and needs a tick.
-    if question.scratch:
-        driver.askers.ask(question, answer)
-    else:
-        answer.set_result(driver.machine.answers(view, [question])[0])
+    driver.begin_asking(driver.machine.question(driver.calls.collection(view).name, columns), answer)

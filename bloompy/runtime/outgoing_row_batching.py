@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from bloompy.errors import UsageError
+from bloompy.errors import UsageError, WireError
 from bloompy.groups.addresses import Layout, layout_of
-from bloompy.groups.routing_channels import ROUTE, Route
+from bloompy.groups.routing_channels import RECEIPT, ROUTE, Route
 from bloompy.interfaces import Clock, Codec, Transport, Unsendable
 from bloompy.ir.program import Program
 from bloompy.runtime.counters import Counters
@@ -15,7 +15,9 @@ from bloompy.schema import PlainRow
 
 if TYPE_CHECKING:  # clients use an outbox too, and should not have to import the code that runs programs
     from bloompy.recording.recorder import Recorder
+    from bloompy.runtime.group_calls import GroupCalls
     from bloompy.runtime.group_routing import GroupRouter, RowsByAddress
+    from bloompy.runtime.reply_matching import PendingCall
 
 _MAX_ROUTERS = 1_000
 """An outbox remembers the routes to at most this many groups."""
@@ -63,13 +65,14 @@ class Outbox:
         # The addresses of a simulation are names, so its transport says which of them are groups.
         self._layout_of: Callable[[str], Layout | None] = getattr(transport, "layout_of", layout_of)
         self.routers: dict[str, GroupRouter] = {}
+        self._group_calls: GroupCalls | None = None  # created by the first call to a replicated group
         self.is_closed = False
         self._me = me
         self._transport = transport
         self._codec = codec
         self._counters = counters
         self._to_self = to_self
-        self._unsendable = unsendable
+        self.unsendable = unsendable
         self._recorder = recorder
         self._queued: dict[str, dict[str, list[PlainRow]]] = {}  # by address, then by channel
         self.near: dict[str, Callable[[Mapping[str, list[PlainRow]]], None]] = {}
@@ -89,19 +92,39 @@ class Outbox:
                 self._queued.setdefault(address, {}).setdefault(channel, []).append(row)
             else:
                 error = UsageError(f"{channel}: {address!r:.200} is not an address", hint='an address is a str, "host:port"')
-                self._unsendable(channel, row, error)
+                self.unsendable(channel, row, error)
         if rows_to_self:
             self._to_self(channel, rows_to_self)
 
-    def forward(self, group: str, channel: str, rows: Sequence[PlainRow]) -> None:
-        """Queue rows for a group, whatever their address column says."""
-        self._queued.setdefault(group, {}).setdefault(channel, []).extend(rows)
+    def add_call(self, call: PendingCall) -> None:
+        """Queue the request of a call. If it goes to a replicated group, repeat it until the call ends; it takes effect once."""
+        address = call.row[self._address_columns[call.request] or 0]
+        layout = self._layout_of(address) if type(address) is str else None
+        if layout is None or not (router := self.router_for(address, layout)).may_take_tickets:
+            self.add(call.request, (call.row,))
+            return
+        if self._group_calls is None:
+            from bloompy.runtime.group_calls import GroupCalls  # imported late, because most nodes never call a group
+
+            assert self._clock is not None
+            # A simulation must be repeatable, so its transport has a seed.
+            self._group_calls = GroupCalls(self, self._me, self._schemas, self._clock, getattr(self._transport, "seed", None))
+        self._group_calls.add(call, router)
+
+    def forward(self, address: str, channel: str, rows: Sequence[PlainRow]) -> None:
+        """Queue rows for a node or a group, whatever their address column says."""
+        self._queued.setdefault(address, {}).setdefault(channel, []).extend(rows)
 
     def flush(self) -> None:
         """Send all queued rows, in as few frames per receiver as possible."""
-        if not self._queued:
-            return
-        rows_by_address, self._queued = self._queued, {}
+        if self._queued:
+            rows_by_address, self._queued = self._queued, {}
+            self.route_and_transmit(rows_by_address)
+        if self._group_calls is not None:
+            self._group_calls.flush()
+
+    def route_and_transmit(self, rows_by_address: RowsByAddress) -> None:
+        """Send rows to nodes and groups at once. The queued rows stay queued."""
         if any(map(self._layout_of, rows_by_address)):
             self._route(rows_by_address)
         self.transmit(rows_by_address)
@@ -111,8 +134,9 @@ class Outbox:
         for address in list(rows_by_address):
             if (layout := self._layout_of(address)) is not None:
                 self.router_for(address, layout).route(rows_by_address.pop(address).items(), rows_by_address)
-        for channel, rows in rows_by_address.pop(self._me, {}).items():
-            self._to_self(channel, rows)
+        if self._me not in self.near:
+            for channel, rows in rows_by_address.pop(self._me, {}).items():
+                self._to_self(channel, rows)
 
     def router_for(self, address: str, layout: Layout) -> GroupRouter:
         """Return the router for a group, and create it on first use."""
@@ -124,7 +148,7 @@ class Outbox:
             if len(self.routers) >= _MAX_ROUTERS:
                 # The first router of a group's member is that of its own group, and must stay.
                 self.routers.pop(list(self.routers)[1]).stop()
-            clock = self._clock or LoopClock(self._counters.clock)
+            clock = self._clock = self._clock or LoopClock(self._counters.clock)
             trouble = getattr(self._transport, "trouble", lambda member: "")
             # A node that does not listen has the address "local".
             me = self._me if getattr(self._transport, "address", self._me) else ""
@@ -133,43 +157,86 @@ class Outbox:
             )
         return self.routers[address]
 
-    def received(self, peer: str, channel: str, rows: Sequence[PlainRow]) -> None:
-        """Tell the routers about rows that have arrived: the answer to their question, or a sign of life from `peer`."""
-        if channel == ROUTE:
-            for route in map(Route._make, rows):
-                if route.asked in self.routers:
-                    self.routers[route.asked].learn(route)
-        else:
+    @property
+    def is_routing(self) -> bool:
+        """Whether rows for a group wait for a member that answers."""
+        has_calls = self._group_calls is not None and self._group_calls.is_waiting
+        return has_calls or any(router.is_waiting for router in self.routers.values())
+
+    def received(self, peer: str, letters: list[tuple[str, list[PlainRow]]]) -> list[tuple[str, list[PlainRow]]]:
+        """Tell the routers about a frame: the answer to their question, or a sign of life. Return its rows, without repeated replies."""
+        rows_by_channel = dict(letters)
+        for route in map(Route._make, rows_by_channel.get(ROUTE, ())):
+            if (router := self.routers.get(route.asked)) is not None:
+                router.learn(route)
+                if self._group_calls is not None:
+                    self._group_calls.learn(router, route)
+        if rows_by_channel.keys() - {ROUTE}:
             # The name of a peer begins with its address. TCP adds details after a space.
             address = peer.partition(" (")[0]
             for router in self.routers.values():
                 router.heard_from(address)
+        if RECEIPT not in rows_by_channel or self._group_calls is None:
+            return letters
+        self._group_calls.take_receipts(rows_by_channel)
+        return [(channel, rows) for channel, rows in rows_by_channel.items() if rows]
+
+    def hung_up(self, address: str) -> None:
+        """Tell the routers that the connection of a node has ended."""
+        if not self.is_closed:
+            for router in self.routers.values():
+                router.hung_up(address)
+            if self._group_calls is not None:
+                self._group_calls.follow_routers()
 
     def close(self) -> None:
         """Stop sending rows to groups again."""
         self.is_closed = True
         for router in self.routers.values():
             router.stop()
+        if self._group_calls is not None:
+            self._group_calls.stop()
 
     def transmit(self, rows_by_address: RowsByAddress) -> None:
         """Send rows to nodes at once. The queued rows stay queued."""
         # The statistics count frames per half second. Start the next interval if it is due, so that these frames count towards it.
         self._counters.pace.look(self._counters.ticks)
-        frames_by_address = self._counters.pace.frames
-        recorder = self._recorder
         for address, rows_by_channel in rows_by_address.items():
-            if (deliver := self.near.get(address)) is not None:
-                if recorder is not None:
-                    recorder.went(self._counters.clock(), address, None, rows_by_channel)
-                deliver(rows_by_channel)
+            if (deliver := self.near.get(address)) is None:
+                frames = self._codec.encode(rows_by_channel, self._transport.frame_bytes, self.unsendable)
+                self._send_frames(address, frames, rows_by_channel)
                 continue
-            for frame in self._codec.encode(rows_by_channel, self._transport.frame_bytes, self._unsendable):
-                if recorder is None:
-                    self._transport.send(address, frame)
-                else:
-                    sent_at = self._counters.clock()
-                    self._transport.send(address, frame)
-                    recorder.went(sent_at, address, frame, rows_by_channel)
-                self._counters.frames_sent += 1
-                frames_by_address[address] = frames_by_address.get(address, 0) + 1
-            self._counters.rows_sent += sum(map(len, rows_by_channel.values()))
+            if self._recorder is not None:
+                self._recorder.went(self._counters.clock(), address, None, rows_by_channel)
+            deliver(rows_by_channel)
+
+    def transmit_together(self, address: str, rows_by_channel: dict[str, list[PlainRow]]) -> Exception | None:
+        """Send rows to a node in a single frame. If that is impossible, send nothing, and return the reason."""
+        if address in self.near:
+            self.transmit({address: rows_by_channel})
+            return None
+        errors: list[Exception] = []
+        frame_bytes = self._transport.frame_bytes
+        frames = list(self._codec.encode(rows_by_channel, frame_bytes, lambda channel, row, error: errors.append(error)))
+        if errors:
+            return errors[0]
+        if len(frames) > 1:
+            return WireError(f"the request and its number take more than a frame of {frame_bytes:,} bytes", hint="send it in parts")
+        self._counters.pace.look(self._counters.ticks)
+        self._send_frames(address, frames, rows_by_channel)
+        return None
+
+    def _send_frames(self, address: str, frames: Iterable[bytes], rows_by_channel: Mapping[str, list[PlainRow]]) -> None:
+        counters = self._counters
+        frames_by_address = counters.pace.frames
+        recorder = self._recorder
+        for frame in frames:
+            if recorder is None:
+                self._transport.send(address, frame)
+            else:
+                sent_at = counters.clock()
+                self._transport.send(address, frame)
+                recorder.went(sent_at, address, frame, rows_by_channel)
+            counters.frames_sent += 1
+            frames_by_address[address] = frames_by_address.get(address, 0) + 1
+        counters.rows_sent += sum(map(len, rows_by_channel.values()))

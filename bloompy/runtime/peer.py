@@ -16,7 +16,7 @@ from bloompy.runtime.counters import Counters
 from bloompy.runtime.introspection_rpc import ANSWER, IntrospectionReceiver, client_answer
 from bloompy.runtime.introspection_rpc import PROGRAM as QUESTIONS
 from bloompy.runtime.outgoing_row_batching import Outbox
-from bloompy.runtime.reply_matching import PendingCalls
+from bloompy.runtime.reply_matching import PendingCall, PendingCalls
 from bloompy.schema import parse_schema
 from bloompy.transports.frame_codec import FrameCodec
 
@@ -80,6 +80,8 @@ class ProtocolPeer:
         self._outbox = Outbox(
             self._program, self.address, self._transport, self._codec, self.counters, self._deliver_soon, self._report_unsendable
         )
+        if hasattr(self._transport, "on_hang_up"):
+            self._transport.on_hang_up = partial(self._hung_up, self._transport.on_hang_up)
         # An observer may send introspection questions to any address, so a client must handle them, too.
         answer = partial(client_answer, self.counters, ANSWER in self._program.by_name)
         await self._transport.start(IntrospectionReceiver(self, self._transport, lambda: FrameCodec(QUESTIONS, 1), answer))
@@ -108,6 +110,13 @@ class ProtocolPeer:
         outbox = self._running()
         schema = self._calls.collection(channel).schema
         outbox.add(channel, [schema.check(channel, row) for row in rows])
+        self._flush_soon()
+
+    def _begin_call(self, call: PendingCall) -> None:
+        self._running().add_call(call)
+        self._flush_soon()
+
+    def _flush_soon(self) -> None:
         if not self._flush_scheduled:
             self._flush_scheduled = True
             self._loop.call_soon(self._flush)
@@ -124,7 +133,7 @@ class ProtocolPeer:
         """
         self._running()
         plain_row = self._calls.collection(request).schema.check(request, row)
-        return await self._calls.reply_to(request, plain_row, reply, timeout_s, lambda: self.send(request, plain_row))
+        return await self._calls.reply_to(request, plain_row, reply, timeout_s, self._begin_call)
 
     @property
     def is_running(self) -> bool:
@@ -170,12 +179,19 @@ class ProtocolPeer:
     def receive(self, peer: str, frame: bytes) -> None:
         """Decode a frame, and deliver its rows. The transport calls this."""
         self.counters.frames_received += 1
-        for channel, rows in self._codec.decode(frame, lambda reason, error: self.refuse(peer, reason, error)):
+        letters = self._codec.decode(frame, lambda reason, error: self.refuse(peer, reason, error))
+        if self._outbox is not None and self._outbox.routers:
+            letters = self._outbox.received(peer, letters)
+        for channel, rows in letters:
             self.counters.rows_received += len(rows)
-            if self._outbox is not None and self._outbox.routers:
-                self._outbox.received(peer, channel, rows)
             if channel in self._program.by_name:  # The codec also accepts the routing channels.
                 self._deliver(channel, rows)
+
+    def _hung_up(self, earlier_callback: Callable[[str], object], address: str) -> None:
+        """Tell the transport's earlier callback and the outbox that the connection of a node has ended."""
+        earlier_callback(address)
+        if self._outbox is not None:
+            self._outbox.hung_up(address)
 
     def connect_directly(self, node: NearbyNode) -> None:
         """Exchange messages directly, without a connection, with a node that runs in the same event loop.

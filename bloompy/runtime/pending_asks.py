@@ -29,6 +29,10 @@ class PendingAsks:
     def ask(self, question: ViewQuestion, answer: ReplyFuture) -> None:
         """Stage a question for the next tick. The future `answer` will get the matching rows."""
         self._machine.stage(question.scratch, "insert", (question.row,))
+        self.expect(question, answer)
+
+    def expect(self, question: ViewQuestion, answer: ReplyFuture) -> None:
+        """Wait for the answer to a question that is staged already."""
         self.waiting.setdefault((question.scratch, question.row), []).append((question, answer))
 
     def read(self, batch: TickBatch) -> None:
@@ -42,6 +46,13 @@ class PendingAsks:
             futures = [future for _, future in asked]
             answers = self._machine.answers(view, [question for question, _ in asked])
             self.answered += zip(futures, answers, strict=True)
+
+    def answer(self, scratch: str, row: PlainRow, rows: list[PlainRow]) -> None:
+        """Answer the questions with this row of a scratch at once, from the rows that the leader of a group has derived for it."""
+        for question, future in self.waiting.pop((scratch, row), ()):
+            matching = (derived for derived in rows if tuple([derived[column] for column in question.columns]) == question.values)
+            self.answered.append((future, frozenset(map(self._machine.program.schemas[question.view].row.make, matching))))
+        self.release()
 
     def release(self) -> None:
         """Give the answers to their callers. Call this only when the ticks are durable."""

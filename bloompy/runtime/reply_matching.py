@@ -13,12 +13,14 @@ from typing import Any, Protocol, TypeAlias
 
 from attrs import define
 
-from bloompy.errors import CallTimeout, UsageError
+from bloompy.errors import CallTimeout, NoMajority, UsageError
 from bloompy.ir.program import Collection, Program
 from bloompy.schema import PlainRow
 
 _Columns: TypeAlias = tuple[str, tuple[int, ...]]
 """The name of a reply collection, and the positions of the correlation columns in it."""
+
+NO_MAJORITY_HINT = "`bloompy group status` shows which members run; a request that was sent may still take effect"
 
 _MAX_UNMATCHED_ROWS = 3
 """How many of the latest unmatched reply rows are kept. A timeout error shows them, to help find a wrong key."""
@@ -45,6 +47,16 @@ class HasInsertedRows(Protocol):
         """The new rows, by collection."""
 
 
+class CallCarrier(Protocol):
+    """Takes care of one call to a replicated group."""
+
+    def lack_of_majority(self) -> str:
+        """Return why the group seems to have no majority, or "" if nothing points to that."""
+
+    def end(self) -> None:
+        """Take note that the caller no longer waits."""
+
+
 @define(eq=False)
 class PendingCall:
     """One request that is in flight.
@@ -55,7 +67,10 @@ class PendingCall:
         columns: the reply collection, and the positions of the correlation columns in it.
         values: the values that the reply must have in these columns.
         answer: the future that gets the first matching reply.
+        positions: the positions of the correlation columns in the request.
         begun: how many unmatched rows had arrived before this call began.
+        is_held: whether the request cannot have run yet, so that no row is its reply.
+        carrier: takes care of the call, if it goes to a replicated group.
     """
 
     request: str
@@ -63,7 +78,10 @@ class PendingCall:
     columns: _Columns
     values: tuple[Any, ...]
     answer: ReplyFuture
+    positions: tuple[int, ...]
     begun: int
+    is_held: bool = False
+    carrier: CallCarrier | None = None
 
 
 class PendingCalls:
@@ -87,7 +105,7 @@ class PendingCalls:
         """Return whether any call is waiting."""
         return any(self._waiting.values())
 
-    async def reply_to(self, request: str, row: PlainRow, reply: str, timeout_s: float, send: Callable[[], object]) -> Any:
+    async def reply_to(self, request: str, row: PlainRow, reply: str, timeout_s: float, send: Callable[[PendingCall], object]) -> Any:
         """Register a call, send its request by calling `send`, and return the reply.
 
         Raises:
@@ -98,7 +116,7 @@ class PendingCalls:
         call = self.expect(request, row, reply, loop.create_future())
         timer = loop.call_later(timeout_s, self._expire, call, timeout_s)
         try:
-            send()
+            send(call)
             return await call.answer  # type: ignore[misc]  # this is the asyncio future created above
         finally:
             timer.cancel()
@@ -116,12 +134,15 @@ class PendingCalls:
         """
         columns, positions = self.correlation(request, reply)
         values = tuple([row[i] for i in positions])
-        call = PendingCall(request, row, columns, values, answer, self._unmatched_count)
+        call = PendingCall(request, row, columns, values, answer, positions, self._unmatched_count)
         self._waiting.setdefault(columns, {}).setdefault(values, []).append(call)
         return call
 
     def forget(self, call: PendingCall) -> None:
         """Remove a call, whether or not it was answered."""
+        carrier, call.carrier = call.carrier, None
+        if carrier is not None:
+            carrier.end()
         waiting = self._waiting.get(call.columns, {})
         calls = waiting.get(call.values, [])
         if call in calls:
@@ -142,7 +163,9 @@ class PendingCalls:
                         self._unmatched_rows.setdefault(columns, deque(maxlen=_MAX_UNMATCHED_ROWS)).append((self._unmatched_count, row))
                         continue
                     for call in calls:
-                        if not call.answer.done():
+                        if call.is_held:
+                            waiting.setdefault(call.values, []).append(call)
+                        elif not call.answer.done():
                             call.answer.set_result(make_row(row))
 
     def late(self, call: PendingCall, timeout_s: float) -> CallTimeout:
@@ -162,6 +185,8 @@ class PendingCalls:
                 ]
                 near_misses.append(f"{_short_repr(row)}, whose {' and '.join(differing)}")
         message = f"no answer to {call.request!r} {_short_repr(call.row)} came in {reply!r} within {timeout_s:g} s"
+        if call.carrier is not None and (lack := call.carrier.lack_of_majority()):
+            return NoMajority(f"{message}: {lack}", hint=NO_MAJORITY_HINT)
         if near_misses:
             return CallTimeout(
                 f"{message}; instead came {'; '.join(near_misses)}",
@@ -172,7 +197,7 @@ class PendingCalls:
     def fail(self, request: str, row: PlainRow, error: Exception) -> None:
         """Raise the error in all callers that have sent this row to the collection `request`."""
         for call in self._all():
-            if call.request == request and call.row == row and not call.answer.done():
+            if call.request == request and call.row == row and not (call.is_held or call.answer.done()):
                 call.answer.set_exception(error)
 
     def close(self, error: Exception) -> None:

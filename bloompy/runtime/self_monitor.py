@@ -97,7 +97,7 @@ class SelfMonitor:
         self._figures = UsageHistory(counters, self.began, cpu)
         self.requests = RequestTracker(request_channels_of(declaring, machine.program), machine.clock, self._on_timed)
         me = machine.me if about.leader is None else machine.member
-        self.noticing = EventDetector(declaring, machine.program, me, lambda name: machine.evaluator.read(name), self.diary, about.leader)
+        self.noticing = EventDetector(declaring, machine.program, me, machine.read, self.diary, about.leader)
         self._data_bytes = ThrottledMeasurement(lambda: about.data_bytes())
         self._known_nodes = ThrottledMeasurement(self._find_known)
         self._has_work = self.noticing.has_work or self.requests.declared
@@ -185,7 +185,7 @@ class SelfMonitor:
     def _find_known(self) -> dict[str, KnownNode]:
         """Return the nodes in the program's `__known__` collections, by address."""
         machine = self._machine
-        return {node.address: node for node in listed_nodes(self._declaring, "__known__", machine.program.schemas, machine.evaluator.read)}
+        return {node.address: node for node in listed_nodes(self._declaring, "__known__", machine.program.schemas, machine.read)}
 
     def _advance_half_second(self, now: float) -> None:
         """Begin a new half second in the usage history and in the request tracker, if the current one is over."""
@@ -254,7 +254,7 @@ class SelfMonitor:
             **who,
             **sizes,
             **state,
-            "removed": removed_node_ids(self._declaring, self._machine.evaluator.read),
+            "removed": removed_node_ids(self._declaring, self._machine.read),
             "figures": figures.after(after),
         }
 

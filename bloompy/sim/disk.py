@@ -100,6 +100,15 @@ class Disk:
         self._notes = formatted._notes  # `check` replaces the notes, and never changes them in place
         self._tables = formatted._tables
 
+    def undo_point(self) -> Callable[[], None]:
+        """Return a function that gives the disk its current contents back."""
+        contents = list(self._records), self._torn, dict(self._schemas), self._notes, self._tables
+
+        def undo() -> None:
+            self._records, self._torn, self._schemas, self._notes, self._tables = contents
+
+        return undo
+
     def check(self, tables: Mapping[str, Schema]) -> None:
         """Migrate the stored rows to the durable tables of a program. Raise StoreError if that is not possible."""
         if tables is self._tables:  # the same class opened the disk last time

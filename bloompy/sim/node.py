@@ -234,11 +234,7 @@ class SimNode:
         call = calls.expect(request, plain, reply, answer)
         if sim.notes.is_on:
             sim.notes.node("operation", host, f"{request}{shown(plain)}")
-        if collection.kind == "channel":
-            host.front.outbox.add(request, (plain,))
-            host.front.wake()
-        else:
-            host.front.machine.stage(request, "insert", (plain,))
+        host.front.begin_call(call)
         timer = sim.agenda.at(sim.now + timeout_s, lambda: answer.set_exception(calls.late(call, timeout_s)))
 
         def finish_call() -> None:

@@ -132,6 +132,7 @@ class SimHost:
         hidden: the collections that cluster invariants do not take from this node.
         shown_as: for a replica, the host that stands for all replicas in the trace. Otherwise None.
         version: empty, or a tuple with the class or function that replaces the original program after `SimNode.restart`.
+        lives: the instance and the first rows of each incarnation of a node that stands for replicas, once it has changed its version.
         incarnation: how often the node has started.
         up: whether the node is running.
         batch: the batching mode, which says how many of the waiting messages a tick takes.
@@ -162,6 +163,8 @@ class SimHost:
         self.hidden: frozenset[str] = frozenset()
         self.shown_as: ReplicaSetView | None = None
         self.version: tuple[Make, ...] = ()
+        self.lives: dict[int, tuple[Bloom, Mapping[str, list[PlainRow]]]] = {}
+        self._undo_start: Callable[[], None] | None = None  # takes the disk back to before another version opened it
         self.batch: Batching = "all"
         self.start: IncidentNodeStart | None = None
         self.stand_in = False
@@ -409,6 +412,7 @@ class SimHost:
             return None
         store = self._new_store(self._on_sync_point)
         self.sim.mishaps.rot(self)
+        self._undo_start = self.disk.undo_point() if self.version and self.shown_as is None else None
         try:
             store.open(self._durable_tables())
             rows = store.load()
@@ -527,6 +531,9 @@ class SimHost:
     def stop_failed(self) -> None:
         """Take the node down because of the error in `ended_by`."""
         error = self.ended_by
+        # A real node rehearses its first two ticks before it adapts its store.
+        if self._undo_start is not None and self.machine.step < 2 and not isinstance(error, StoreError):
+            self._undo_start()
         self.end("stop", f"{type(error).__name__}: {getattr(error, 'message', error)}")
 
     def end(self, kind: Any, text: str) -> None:
@@ -540,8 +547,7 @@ class SimHost:
             self.driver.stopped = self.front.stopped = True
             self.machine.on_stage = None
             self.front.outbox.close()
-            self.front.calls.close(NodeStopped(f"{self.address} went down"))
-            self.front.askers.close(NodeStopped(f"{self.address} went down"))
+            self.front.fail_callers(NodeStopped(f"{self.address} went down"))
         self.sim.ended(self, kind, text)
         self.let_go("is down")
 
@@ -655,6 +661,11 @@ class _SimTransport:
         self._node = node
         self._paused = False
         self._waiting: list[SimFrame] = []
+
+    @property
+    def seed(self) -> str:
+        """The seed from which the outbox draws the numbers of its calls. It differs for each start of each node."""
+        return f"{self._node.address} {self._node.incarnation}"
 
     async def open(self) -> str:
         """Return the address of the node. There is no socket to open."""

@@ -143,8 +143,10 @@ class SimulationProvenance(CrossNodeProvenance):
         return "" if sender is None or schema is None else sender._host.insert_sites.sender_of(fact.collection, message, schema)
 
     def _replay(self, run: TracedIncarnation) -> Replay:
-        machine = machine_of(self._sim_nodes[run.node].program)
-        return Replay(machine.program, machine.environment, self._restored_rows(run), run.batches, resumed=run.before > 0)
+        host = self._sim_nodes[run.node]._host
+        program, rows = host.lives.get(run.incarnation) or (host.program, self._restored_rows(run))
+        machine = machine_of(program)
+        return Replay(machine.program, machine.environment, rows, run.batches, resumed=run.before > 0)
 
     def stored(self, prover: Prover, fact: Fact) -> list[Derivation]:
         """Return the derivations of a row that a node had before its first simulated tick.
@@ -152,6 +154,10 @@ class SimulationProvenance(CrossNodeProvenance):
         The row counts as "given" if the node was resumed from an incident (a recording of a real cluster).
         Otherwise the row came from the disk, and the base class explains it.
         """
+        if (earlier := self._sim_nodes[fact.node]._host.lives.get(fact.incarnation - 1)) is not None:
+            schemas = (program.schemas.get(fact.collection) for program in (earlier[0].program_ir, prover.replay.program))
+            if len(set(map(str, schemas))) > 1:  # A deploy has converted the row.
+                return [Derivation(fact, "restored")]
         return [Derivation(fact, "given")] if prover.replay.first else super().stored(prover, fact)
 
     def _restored_rows(self, run: TracedIncarnation) -> Mapping[str, list[PlainRow]]:

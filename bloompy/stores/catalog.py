@@ -34,6 +34,7 @@ class StoreCatalog:
     def __init__(self, main: MainFile) -> None:
         self._main = main
         self._path = main.path
+        self.converts_tables = False  # whether `take_over` has renamed or converted a table
 
     def take_over(self, tables: Mapping[str, Schema], adopt: bool, recovered: Encoded) -> dict[str, int]:
         """Adapt the file to a program: create, rename and convert tables, and update the notes.
@@ -50,6 +51,7 @@ class StoreCatalog:
             StoreError: if the file belongs to another program, or its rows do not fit the tables.
         """
         rename_plan, numbers, notes = self._plan_changes(tables, adopt)
+        self.converts_tables = rename_plan.converts_tables
         # Keys in the encoding of format 4 or earlier are re-encoded first, while the rows still have their old schema.
         for table in rename_plan.tables:
             if table.source and numbers[table.source] in self._main.seal.former:

@@ -50,6 +50,14 @@ class ProgramTables(dict[str, Schema]):
         extended.generic = self.generic.union(tables, ["dead_letter"])
         return extended
 
+    def replaced_by(self, tables: Mapping[str, Schema]) -> ProgramTables:
+        """Return a copy that has only these tables. A replica keeps the rows of its program in them."""
+        bare = copy(self)
+        bare.clear()
+        bare.pasts = {}
+        bare.plain = {}
+        return bare.extended(tables)
+
 
 def _full_name(program: type) -> str:
     """Return "module.Class" for a class. The name is the same whether its file was imported or run as a script."""

@@ -84,7 +84,8 @@ class EmbeddedStore:
             ticks that delete rows. These ticks use its reserve of 5 MB.
         thrifty: whether all ticks may use the reserve. A node sets this flag if its program limits its own writes during a shortage.
         accept_rows: a function that `open` calls with all rows, after it has converted them and before it commits that. If the function
-            raises an error, the files stay as they were. The member of a group sets it. A store on a full disk may not call it.
+            raises an error, the files stay as they were. A node sets it. A store on a full disk may not call it.
+        converts_tables: whether the latest `open` renames or converts a table.
 
     Raises:
         UsageError: if `path` is not the path of a file.
@@ -96,6 +97,7 @@ class EmbeddedStore:
         self.path = checked_path(path)
         self.thrifty = False
         self.accept_rows: Callable[[dict[str, list[PlainRow]]], None] | None = None
+        self.converts_tables = False
         self._adopt = adopt
         self._main: MainFile | None = None  # None while the store is closed
         self._log: WriteAheadLog | None = None  # created by the first write
@@ -180,7 +182,9 @@ class EmbeddedStore:
 
         def take_over(main: MainFile, recovered: Encoded) -> None:
             self._check_owner(main, tables)
-            numbers.update(StoreCatalog(main).take_over(tables, self._adopt, recovered))
+            catalog = StoreCatalog(main)
+            numbers.update(catalog.take_over(tables, self._adopt, recovered))
+            self.converts_tables = catalog.converts_tables
             before_commit(main, numbers)
 
         # The replay and the changes to the tables are one transaction, so a crash cannot leave a table half renamed or half converted.

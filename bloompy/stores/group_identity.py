@@ -21,7 +21,8 @@ if TYPE_CHECKING:  # Every node loads this module, and most are in no group.
 IDENTITY = "bloompy.group"
 """The name of the table."""
 IDENTITY_SCHEMA = parse_schema("-> json: str", {"str": str}.__getitem__)
-FORMAT = 1
+FORMAT = 2
+"""Only a replica writes format 2. So a release whose log has input rejects its store, but still opens that of a plain partition."""
 
 _REPARTITION = "`bloompy group repartition` makes the stores of a group from other stores"
 
@@ -46,11 +47,15 @@ class GroupIdentity(msgspec.Struct, frozen=True):
     member: str = ""
     group: str = ""
     origin: str = ""
-    format: int = FORMAT
+    format: int = 1
 
     def change(self) -> DurableChanges:
         """Return the change that writes this identity into a store."""
-        return DurableChanges({}, {IDENTITY: [(msgspec.json.encode(self).decode(),)]})
+        return DurableChanges({}, {IDENTITY: [(msgspec.json.encode(self.as_written()).decode(),)]})
+
+    def as_written(self) -> GroupIdentity:
+        """Return this identity in the format that this release writes."""
+        return msgspec.structs.replace(self, format=FORMAT if self.is_replica else 1)
 
 
 def keys_of(owners: RowOwners, tables: Mapping[str, object]) -> dict[str, str]:
@@ -124,7 +129,7 @@ def checked_identity(
         if stored_key != (own_key := partition_column(own, [name])):
             places = [f"is partitioned by {key}" if key else "is copied to each partition" for key in (stored_key, own_key)]
             raise GroupMismatch(f"in {place}, the table {name} {places[0]}, but in this program it {places[1]}", hint=_REPARTITION)
-    return msgspec.structs.replace(own, origin=stored.origin)
+    return msgspec.structs.replace(own, origin=stored.origin).as_written()
 
 
 def partition_column(identity: GroupIdentity, names: Sequence[str]) -> str:

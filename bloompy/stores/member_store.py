@@ -3,61 +3,92 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
-from typing import TYPE_CHECKING
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import TYPE_CHECKING, Protocol
 
-from bloompy.schema import PlainRow
-from bloompy.stores.group_identity import IDENTITY, GroupIdentity, checked_identity, identity_in
+from bloompy.program import machine_of
+from bloompy.schema import PlainRow, Schema
+from bloompy.stores.durable_table_schemas import ProgramTables, tables_of
+from bloompy.stores.group_identity import IDENTITY, GroupIdentity, checked_identity, identity_in, with_identity
+from bloompy.stores.rehearsal import open_checked, rehearse_if_changed
 
 if TYPE_CHECKING:  # Every node loads this module, and most are in no group.
     from bloompy.groups.membership import Membership
     from bloompy.interfaces import Store
-    from bloompy.stores.durable_table_schemas import ProgramTables
 
 
-def open_member_store(
-    store: Store,
-    tables: ProgramTables,
-    membership: Membership,
-    adopt: bool,
-    restore: Callable[[dict[str, list[PlainRow]]], None],
-    check_peers: Callable[[bool], None],
-) -> None:
+class StoredReplica(Protocol):
+    """What the store must know of a replica. `runtime/replica_protocol.py` describes it."""
+
+    tables: dict[str, Schema]
+
+    def needs_own_tables(self, rows: Mapping[str, list[PlainRow]]) -> bool:
+        """Return whether a store with these rows of `tables` must be opened with the tables of the user's program, too."""
+
+
+class StartingMember(Protocol):
+    """The member that opens a store. `runtime/member_start.py` describes it. Each method may raise an error, which refuses the start."""
+
+    membership: Membership
+
+    @property
+    def replica(self) -> StoredReplica | None:
+        """The member's replica, or None."""
+
+    def restore(self, rows: dict[str, list[PlainRow]]) -> None:
+        """Take the rows of the store."""
+
+    def check_peers(self, has_store: bool) -> None:
+        """Check that the other members do not object."""
+
+    def rehearse_takeover(self) -> None:
+        """Check that a replica could lead."""
+
+
+class _NeedsOwnTables(Exception):
+    """A replica has opened a store that is not of the current format."""
+
+
+def open_member_store(store: Store, member: StartingMember, adopt: bool) -> None:
     """Open a store, check that it is the member's own, and load its rows. Mark a new store as the member's. After an error, it is closed.
 
-    Opening adapts a store to the program, and another version of the program may not be able to undo that. So an `EmbeddedStore` runs
-    all checks before it commits the adaptation. Any other store is checked after it has opened.
-
-    Args:
-        store, tables: the closed store, and the tables that it must have.
-        membership, adopt: as for `checked_identity`.
-        restore: gives the rows to the member. It raises an error if they were written for another version.
-        check_peers: raises an error if the other members object. It gets whether the member has used this store before.
+    `adopt` is as for `checked_identity`.
     """
     path = getattr(store, "path", None)
-    place = str(path or "the store")
-    if isinstance(path, str | os.PathLike) and not os.path.exists(path):
-        check_peers(False)  # Do not leave an empty store where a lost one belongs.
+    is_new = isinstance(path, str | os.PathLike) and not os.path.exists(path)
+    if is_new:
+        member.check_peers(False)  # Do not leave an empty store where a lost one belongs.
+    tables = tables_of(type(member.membership.program))
+    replica = member.replica
+    if replica is not None:
+        # The program's tables are not among those of a replica's store, so no version adapts it. Any other store needs a second look.
+        with suppress(_NeedsOwnTables):
+            _open(store, with_identity(tables.replaced_by(replica.tables)), member, adopt, None if is_new else replica)
+            return
+    _open(store, with_identity(tables.extended({} if replica is None else replica.tables)), member, adopt, None)
+
+
+def _open(store: Store, tables: ProgramTables, member: StartingMember, adopt: bool, doubting: StoredReplica | None) -> None:
+    """Open a store with these tables. Raise `_NeedsOwnTables` if the replica `doubting` says so."""
+    place = str(getattr(store, "path", None) or "the store")
     identities: list[tuple[GroupIdentity | None, GroupIdentity]] = []  # the stored one and the new one, once the rows are accepted
 
     def accept(rows: dict[str, list[PlainRow]]) -> None:
+        if doubting is not None and doubting.needs_own_tables(rows):
+            raise _NeedsOwnTables
         stored = identity_in(rows, place)
-        own = checked_identity(membership, tables, rows, place, adopt)
-        # A replica first checks its own log, because that error can name the params that differ.
-        restore({name: table_rows for name, table_rows in rows.items() if name != IDENTITY})
-        check_peers(stored is not None)
+        own = checked_identity(member.membership, tables, rows, place, adopt)
+        rows = {name: table_rows for name, table_rows in rows.items() if name != IDENTITY}
+        member.check_peers(stored is not None)
+        if member.replica is None:
+            rehearse_if_changed(machine_of(member.membership.program), store, rows)
+        member.restore(rows)
+        member.rehearse_takeover()
         identities.append((stored, own))
 
-    if hasattr(store, "accept_rows"):
-        store.accept_rows = accept
+    open_checked(store, tables, accept)
     try:
-        store.open(tables)
-    finally:
-        if hasattr(store, "accept_rows"):
-            store.accept_rows = None
-    try:
-        if not identities:
-            accept(store.load())
         [(stored, own)] = identities
         if tables and own != stored:
             store.write(own.change())

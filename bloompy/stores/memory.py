@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from bloompy.engine.tick_types import DurableChanges, PlainRow
@@ -16,9 +16,14 @@ class MemoryStore:
 
     Args:
         adopt: use the rows even if they seem to belong to another program.
+
+    Attributes:
+        accept_rows, converts_tables: as for `EmbeddedStore`.
     """
 
     def __init__(self, *, adopt: bool = False) -> None:
+        self.accept_rows: Callable[[dict[str, list[PlainRow]]], None] | None = None
+        self.converts_tables = False
         self._adopt = adopt
         self._stored_schemas: dict[str, str] = {}  # the schema of each stored table, as text
         self._notes: Notes = {}
@@ -36,7 +41,11 @@ class MemoryStore:
         # Convert all rows before changing anything. If a row does not fit, the store stays as it was.
         converted = {table.name: [table.row(row) for row in self._rows.get(table.source, {}).values()] for table in rename_plan.changed}
         not_renamed = {name: rows for name, rows in self._rows.items() if name not in rename_plan.moved}
-        self._rows = not_renamed | {name: {tables[name].key_of(row): row for row in rows} for name, rows in converted.items()}
+        adapted = not_renamed | {name: {tables[name].key_of(row): row for row in rows} for name, rows in converted.items()}
+        self.converts_tables = rename_plan.converts_tables
+        if self.accept_rows is not None:
+            self.accept_rows({name: list(adapted.get(name, {}).values()) for name in tables})
+        self._rows = adapted
         self._stored_schemas |= rename_plan.schemas
         self._schemas = dict(tables)
         self._notes = rename_plan.notes

@@ -13,7 +13,7 @@ from attrs import frozen
 
 from bloompy.engine.tick_types import PlainRow
 from bloompy.errors import RowError, SchemaError, StoreError
-from bloompy.schema import Schema
+from bloompy.schema import Key, Schema
 from bloompy.stores.column_type_parser import stored_schema
 from bloompy.stores.type_widening import can_hold
 
@@ -42,6 +42,12 @@ class SchemaMigration:
         old_columns = [(column.name, column.type) for column in self.old.columns]
         new_columns = [(column.name, column.type) for column in self.new.columns]
         return old_columns != new_columns
+
+    def key(self, stored: Key) -> Key:
+        """Convert the key of a stored row to the new schema."""
+        names = [self.old.names[index] for index in self.old.key_indexes]
+        values = {**self.added, **dict(zip(names, (stored,) if len(names) == 1 else stored, strict=True))}
+        return self.new.key_of(tuple(map(values.get, self.new.names)))
 
     def row(self, stored: PlainRow) -> PlainRow:
         """Convert a stored row to the new schema.

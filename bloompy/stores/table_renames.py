@@ -94,6 +94,11 @@ class TableRenamePlan:
         return [table for table in self.tables if table.source != table.name or table.reshaping is not None]
 
     @property
+    def converts_tables(self) -> bool:
+        """Whether a stored table gets another name or schema, so that the previous version may no longer open the store."""
+        return any(table.source for table in self.changed)
+
+    @property
     def moved(self) -> dict[str, str]:
         """The new name of each renamed table, by its old name."""
         return {table.source: table.name for table in self.tables if table.source not in ("", table.name)}

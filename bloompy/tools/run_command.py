@@ -39,7 +39,7 @@ _RESTART_S = 2.0
 @click.option("--joins", type=click.IntRange(1), metavar="PARTITION", help="This is a new replica of that partition, counted from 1.")
 @click.option("--local", "is_local", is_flag=True, help="Start a whole group on this machine, each member as a process.")
 @click.option(
-    "--adopt", is_flag=True, help="Accept a store of another class, a replica's log of other rules or params, or a moved partition."
+    "--adopt", is_flag=True, help="Accept a store of another class, an earlier release's log of other rules, or a moved partition."
 )
 @click.option("--batch", type=click.Choice(["all", "message"]), default="all", show_default=True, help="Messages in one tick.")
 @settings_option("A param of the program. Write a tuple as a,b,c.", as_text=True)
@@ -72,7 +72,7 @@ def run(
     from bloompy.tools.program_loader import load_class
 
     program_class = load_class(target)
-    parameters = _parameters(program_class, settings)
+    parameters = parameters_of(program_class, settings)
     if is_local:
         if typed("listen", "address", "group", "joins", "web", "web_secret_file"):
             raise click.UsageError(
@@ -126,7 +126,7 @@ def check_member_options(
 # --- params -----------------------------------------------------------------------------------------------------
 
 
-def _parameters(program_class: type[Bloom], settings: dict[str, Any]) -> dict[str, Any]:
+def parameters_of(program_class: type[Bloom], settings: dict[str, Any]) -> dict[str, Any]:
     """Convert the texts of --set to the types of the params' defaults."""
     from bloompy.construction.param_values import param_defaults
 

@@ -187,6 +187,8 @@ class InboundConnection(asyncio.Protocol):
         self._reader.limit = self._owner.limits.frame_bytes + TAG_BYTES
         self._deadline.cancel()
         self._write(ACCEPTED)
+        if (outgoing := self._owner.outgoing.get(self.address)) is not None:
+            outgoing.peer_is_back.set()
 
     def _check_user(self, user: Subject) -> None:
         """Raise CertificateError if users may not connect here, or if this user claims somebody else's address."""

@@ -14,6 +14,7 @@ import random
 import socket
 import ssl
 from collections import deque
+from contextlib import suppress
 from typing import cast
 
 from bloompy.base.traceback_logger import traceback_logger
@@ -49,6 +50,7 @@ class OutboundConnection(asyncio.Protocol):
     Attributes:
         trouble: why the last attempt to connect failed; "" once the connection is established.
         greeting: the peer's greeting from the last handshake; None if the peer did not authenticate.
+        peer_is_back: ends the pause before the next attempt to connect. It is set when the peer connects to this node.
     """
 
     def __init__(self, owner: TcpTransportBase, address: str) -> None:
@@ -56,6 +58,7 @@ class OutboundConnection(asyncio.Protocol):
         self.address = address
         self.trouble = owner.given_up.pop(address, "")
         self.greeting: Greeting | None = None
+        self.peer_is_back = asyncio.Event()
         self._transport: asyncio.Transport | None = None
         self._queued: deque[bytes] = deque()  # frames that wait for the handshake
         self._queued_bytes = 0
@@ -126,7 +129,11 @@ class OutboundConnection(asyncio.Protocol):
                 self._owner.give_up(self.address, self.trouble)
                 self._owner.drop(self.address, len(self._queued), "it cannot be reached")
                 return
-            await asyncio.sleep(delay_s * random.uniform(0.5, 1.0))  # the jitter keeps the nodes of a cluster from retrying in step
+            with suppress(TimeoutError):
+                # The jitter keeps the nodes of a cluster from retrying in step.
+                async with asyncio.timeout(delay_s * random.uniform(0.5, 1.0)):
+                    await self.peer_is_back.wait()
+            self.peer_is_back.clear()
             delay_s = min(2 * delay_s, _LONGEST_DELAY_S)
 
     async def connect_once(self) -> None:

@@ -16,6 +16,7 @@ from __future__ import annotations
 import types
 import typing
 from collections.abc import Callable, Sequence
+from functools import partial
 from operator import itemgetter
 from typing import Any, TypeAlias
 
@@ -46,15 +47,17 @@ class RowCodec:
         name: the name of the collection, for error messages.
         schema: its columns.
         guarded: whether decoded rows come from untrusted peers. Sets and maps in them are then checked for hash flooding.
+        keeps_names: whether rows and named tuples that are values keep the names of their fields.
 
     Raises:
         UsageError: if a column has a type that cannot be sent.
     """
 
-    def __init__(self, name: str, schema: Schema, guarded: bool = False) -> None:
+    def __init__(self, name: str, schema: Schema, guarded: bool = False, keeps_names: bool = False) -> None:
         self.name = name
         self.schema = schema
         self._guarded = guarded
+        self._pack = partial(pack, keeps_names=True) if keeps_names else pack
         self._types = [_wire_type(name, column) for column in schema.columns]  # Any stands for a dynamic column
         self._dynamic_indexes = tuple(i for i, wire_type in enumerate(self._types) if wire_type is Any)
         self._dynamic_getters = tuple(map(itemgetter, self._dynamic_indexes))
@@ -125,19 +128,23 @@ class RowCodec:
             for i in self._dynamic_indexes:
                 value = row[i]
                 if type(value) not in SCALARS and not (type(value) is tuple and is_plain(value)):
-                    row = (*row[:i], pack(value), *row[i + 1 :])
+                    row = (*row[:i], self._pack(value), *row[i + 1 :])
             packed.append(row)
         return packed
 
     def _encode_slowly(self, rows: Sequence[PlainRow]) -> bytes:
         """Encode the rows value by value. This also handles integers of more than 64 bits, and frozensets that cannot be sorted."""
         try:
-            return ENCODER.encode([list(map(_pack_typed, row, self._types)) for row in rows])
+            return ENCODER.encode([list(map(self._pack_typed, row, self._types)) for row in rows])
         except OverflowError:
             message = f"{self.name}: a value that also has dates, enums or other classes cannot hold an integer of more than 64 bits"
             raise WireError(message, hint=f"give that integer a column of its own; the columns are {self.schema}") from None
         except UNSENDABLE as error:
             raise WireError(f"{self.name}: {error}", hint=f"its columns are {self.schema}") from None
+
+    def _pack_typed(self, value: Any, wire_type: Any) -> Any:
+        """Prepare one value of a column for the slow encoding."""
+        return self._pack(value) if wire_type is Any or type(value) is int else ordered(value)
 
     # -- decoding
 
@@ -198,11 +205,6 @@ class RowCodec:
         return tuple(
             [unpack(value, guarded=self._guarded) if wire_type is Any else _convert(value, wire_type) for value, wire_type in values]
         )
-
-
-def _pack_typed(value: Any, wire_type: Any) -> Any:
-    """Prepare one value of a column for the slow encoding."""
-    return pack(value) if wire_type is Any or type(value) is int else ordered(value)
 
 
 def _convert(value: Any, wire_type: Any) -> Any:

@@ -21,6 +21,7 @@ from msgspec.msgpack import Decoder, Encoder, Ext
 from bloompy.errors import WireError
 from bloompy.lattices import GREATEST, LEAST, Bag, Map
 from bloompy.transports.decode_limits import check_hashes
+from bloompy.transports.named_tuples import TupleDescription, class_for, description_of
 
 NESTING_LIMIT = 32
 """How deeply tuples, frozensets, Maps and Bags may be nested."""
@@ -34,6 +35,7 @@ _FROZENSET = 1
 _INTEGER = 2
 _MAP = 3
 _BAG = 4
+_NAMED_TUPLE = 5
 
 _INTEGER_BYTES = 1024
 """The size limit for an integer. Python can still print an integer of this size, for example in an error message."""
@@ -41,6 +43,7 @@ _INTEGER_BYTES = 1024
 # Sets that msgspec itself encodes (in typed columns) are sorted, so that equal rows encode to the same bytes in every process.
 ENCODER = Encoder(order="deterministic")
 _DECODER = Decoder()
+_NAMED_DECODER = Decoder(tuple[TupleDescription, list[Any]])
 
 PlainValue: Any = None | bool | int | float | str
 """A type that covers most values: scalars, and tuples of them up to four levels deep. msgspec decodes it without `unpack`.
@@ -74,8 +77,10 @@ def is_plain(value: tuple[Any, ...], depth: int = NESTING_LIMIT) -> bool:
     return True
 
 
-def pack(value: Any, depth: int = NESTING_LIMIT) -> Any:
+def pack(value: Any, depth: int = NESTING_LIMIT, keeps_names: bool = False) -> Any:
     """Convert a value of the closed set to a form that `ENCODER` accepts. `depth` is how many more levels of nesting are allowed.
+
+    Rows and named tuples become plain tuples, unless `keeps_names` is true. Only replicas ask for that.
 
     Raises:
         WireError: if the value has another type, is nested too deeply, or has an integer of more than 8,192 bits.
@@ -87,15 +92,18 @@ def pack(value: Any, depth: int = NESTING_LIMIT) -> Any:
         return value
     if depth == 0:
         raise WireError(f"a value is nested deeper than {NESTING_LIMIT}", hint="flatten it into columns or rows")
-    if isinstance(value, tuple):  # this includes rows that are used as values; they arrive as plain tuples
-        return tuple([item if type(item) in _UNPACKED_SCALARS else pack(item, depth - 1) for item in value])
+    if isinstance(value, tuple):
+        values = tuple([item if type(item) in _UNPACKED_SCALARS else pack(item, depth - 1, keeps_names) for item in value])
+        if keeps_names and kind is not tuple and (description := description_of(kind)) is not None:
+            return Ext(_NAMED_TUPLE, ENCODER.encode((description, values)))
+        return values
     if kind is frozenset:
         # Sorting the encoded members gives equal sets the same bytes in every process.
-        items = sorted(ENCODER.encode(pack(item, depth - 1)) for item in value)
+        items = sorted(ENCODER.encode(pack(item, depth - 1, keeps_names)) for item in value)
         return Ext(_FROZENSET, ENCODER.encode([msgspec.Raw(item) for item in items]))
     if kind is Map or kind is Bag:
         pairs = value.items() if kind is Map else value.counts().items()
-        items = sorted(ENCODER.encode(pack(pair, depth - 1)) for pair in pairs)
+        items = sorted(ENCODER.encode(pack(pair, depth - 1, keeps_names)) for pair in pairs)
         return Ext(_MAP if kind is Map else _BAG, ENCODER.encode([msgspec.Raw(item) for item in items]))
     if value is LEAST or value is GREATEST:
         return float(value)
@@ -133,6 +141,9 @@ def unpack(value: Any, depth: int = NESTING_LIMIT, guarded: bool = False) -> Any
         return _unpack_pairs(value, depth, guarded)
     if kind is Ext and value.code == _INTEGER and len(value.data) <= _INTEGER_BYTES:
         return int.from_bytes(value.data, "big", signed=True)
+    if kind is Ext and value.code == _NAMED_TUPLE and not guarded:
+        description, values = _NAMED_DECODER.decode(value.data)
+        return tuple.__new__(class_for(description), unpack(values, depth))
     raise WireError(f"a value of a type that is not sent: {kind.__qualname__}")
 
 

@@ -1,16 +1,16 @@
 """`replicated`, which turns any program into a group of replicas. From outside, the group is one node that never crashes.
 
-A tick depends only on its input. So the replicas agree on the input through a log, and each runs the unchanged program on it.
-This is the state machine approach (Schneider, 1990). `rules/sequencer.py` has the log's rules, and docs/groups.md is the guide.
+Only the leader runs ticks, and a MultiPaxos log is its store: the log holds what the ticks did, and messages leave after the commit.
+So no restart and no other version can change an acknowledged row. `rules/sequencer.py` has the log's rules; docs/groups.md is the guide.
 
 Read the modules in this order:
 
 - `classes.py`: `replicated` itself. `determinism.py` rejects rules that read the clock, files or random numbers.
-- `entries.py`: what the log holds.
-- `state_machine.py`: how a replica turns an entry into ticks. Everything in it is deterministic.
-- `table_changes.py`, `checkpoints.py`: how that state gets into the store and into snapshots.
-- `replica.py`: connects the log to the state machine. `idle_timers.py` tells it which timers need no entry.
-- `driver.py`: connects the replica to its node.
+- `state/`: what the log holds, and how each replica applies and stores it.
+- `leading/`: how the leader turns input into ticks, and ticks into entries.
+- `replica.py`: connects both to the log, through `log_port.py` and `log_reader.py`. `input_logs/` reads the logs of earlier releases.
+- `driver.py`: connects the replica to its node. `fencing.py` keeps other histories out, and `keep_alive.py` excuses long ticks.
 
 Operators use `commands.py`. It builds on `operator_client.py` for running groups, and on `repartitioning.py` for stopped ones.
+`stopped_stores.py` reads their stores.
 """

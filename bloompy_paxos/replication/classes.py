@@ -18,7 +18,8 @@ from bloompy.schema import parse_schema
 from bloompy.stages.pipeline import runs_after_localization
 from bloompy_paxos.parameter_checks import check_parameters
 from bloompy_paxos.replication.determinism import check_deterministic
-from bloompy_paxos.replication.replica import LOG, LogReplica, ReplicaOptions
+from bloompy_paxos.replication.replica import LogReplica, ReplicaOptions
+from bloompy_paxos.rules.sequencer import LOG
 from bloompy_paxos.timeouts_and_size_limits import RHYTHM
 
 P = TypeVar("P", bound=Bloom)
@@ -44,8 +45,9 @@ def replicated(
 
         Locks = replicated(LeaseServer)
 
-    From outside, the group is one node that never crashes. It may pause, and it may lose or repeat messages. A MultiPaxos log decides
-    the input of each tick, and each replica runs the unchanged rules on it. The guide is docs/groups.md.
+    From outside, the group is one node that never crashes. It may pause, and it may lose or repeat messages. The leader runs the
+    unchanged rules, and commits what each tick did to a MultiPaxos log. So you can deploy another version while the group runs.
+    The guide is docs/groups.md.
 
     Args:
         program: a class, or the result of `partitioned`.
@@ -100,7 +102,7 @@ def _allowed_names(allow: object) -> frozenset[str]:
 def _replicated(program: Program) -> Program:
     """Make all tables durable, and let the bootstrap rules run only once.
 
-    A durable table checks the types of its rows, and each tick reports its changes. So a row that no snapshot could hold fails in its tick.
+    A durable table checks the types of its rows, and each tick reports its changes. So a row that no entry could hold fails in its tick.
     """
     for collection in program.collections:
         if collection.name == BOOTSTRAPPED or collection.name.partition(".")[0] == LOG:
@@ -111,7 +113,7 @@ def _replicated(program: Program) -> Program:
         for collection in program.collections
     ]
     rules = list(program.rules)
-    # A sealed group that opens again has a first tick, in which new migrations run. The bootstrap rules must stay out of that tick.
+    # Each new leader has a first tick, in which new migrations run. The bootstrap rules must stay out of that tick.
     if bootstraps := [rule for rule in rules if _is_plain_bootstrap(rule)]:
         collections.append(Collection(BOOTSTRAPPED, "table", parse_schema("done: bool", {"bool": bool}.__getitem__), durable=True))
         rules = [_only_once(rule) if _is_plain_bootstrap(rule) else rule for rule in rules]

@@ -11,6 +11,7 @@ import click
 from bloompy.base.human_readable_text import counted
 from bloompy.tools.command_base import CommandGroup
 from bloompy.tools.credential_options import secret_option
+from bloompy.tools.options import settings_option
 from bloompy.tools.output import json_option, write_json, write_table
 from bloompy.tools.program_name_completion import ProgramTargetParam
 
@@ -80,22 +81,45 @@ def group() -> None:
 @_connection_options
 @json_option
 def status(as_json: bool, **connection: Any) -> None:
-    """Show each member, and who leads. The exit status is 1 if a partition has no leader."""
+    """Show each member, its version, and who leads.
+
+    The exit status is 1 if a partition takes no input, because it has no leader or is sealed, or if its members have different histories.
+    """
     members = _connected(_describe_members, **connection)
     if as_json:
         write_json({"members": members})
     else:
-        columns = ("partition", "member", "role", "applied")
+        columns = ("partition", "member", "role", "applied", "version", "history")
         write_table([columns, *(["" if member[column] is None else str(member[column]) for column in columns] for member in members)])
-    leaderless = {member["partition"] for member in members} - {member["partition"] for member in members if member["leads"]}
-    if leaderless:
-        click.echo(f"partition {', '.join(map(str, sorted(leaderless)))} has no leader", err=True)
+    for member in members:
+        if member["would_switch"]:
+            click.echo(f"{member['member']} has other tables or migrations than its group, and leads only if a majority has them", err=True)
+        if member["offset_s"]:
+            click.echo(f"the group's time is {member['offset_s']:,.0f} s ahead of the clock of its leader {member['member']}", err=True)
+    if problems := _problems(members):
+        click.echo("\n".join(problems), err=True)
         raise click.exceptions.Exit(1)
+
+
+def _problems(members: list[dict[str, Any]]) -> list[str]:
+    """Return a sentence for each thing that an operator must mend."""
+    problems = []
+    for partition in sorted({member["partition"] for member in members}):
+        own = [member for member in members if member["partition"] == partition]
+        if not any(member["leads"] for member in own):
+            problems.append(f"partition {partition} has no leader")
+        if any(member["sealed"] for member in own):
+            problems.append(f"partition {partition} is sealed, and takes no input until one of its members restarts")
+        if len({member["history"] for member in own} - {""}) > 1:
+            problems.append(f"the members of partition {partition} have different histories; stop those from before the last restore")
+    return problems
 
 
 async def _describe_members(client: OperatorClient) -> list[dict[str, Any]]:
     """Return a description of each current member. The first members stand in for a partition of which none answers."""
+    from bloompy.groups.program_version import version_name
     from bloompy.tools.group_directory import checked_layout
+    from bloompy_paxos.rules.sequencer import ReplicaStatus
 
     routes = await client.routes()
     partitions = dict(enumerate(checked_layout(client.address)))
@@ -112,7 +136,11 @@ async def _describe_members(client: OperatorClient) -> list[dict[str, Any]]:
             else:
                 role = "up" if log is None else log.role + ", sealed" * log.sealed
             leads = answer is not None and answer.leader == member
-            described.append({"partition": partition + 1, "member": member, "role": role, "leads": leads, "applied": log and log.applied})
+            # A replica of an earlier release takes no tickets, and has no details.
+            details = ReplicaStatus(*log.details) if log is not None and answer is not None and answer.step is not None else ReplicaStatus()
+            line = {"partition": partition + 1, "member": member, "role": role, "leads": leads, "applied": log and log.applied}
+            version = "" if answer is None else version_name(answer.version)
+            described.append({**line, "version": version, "sealed": bool(log and log.sealed), **details._asdict()})
     return described
 
 
@@ -149,11 +177,11 @@ def _change_members(operation: str, member: str, connection: dict[str, Any]) -> 
 def seal(**connection: Any) -> None:
     """End the input of a replicated group, and let every replica store the same final state.
 
-    Then stop all members. Start them again with another version or other params, or give their stores to `repartition`.
+    Then stop all members, and give their stores to `repartition`. Another version needs no seal.
     The group opens again as soon as one of its members restarts.
     """
     if late := _connected(lambda client: client.seal(), **connection):
-        remedy = "start them with the old version, and repeat this command; or remove them"
+        remedy = "start them, and repeat this command; or remove them"
         raise click.ClickException(f"the group is sealed, but {', '.join(late)} did not confirm that: {remedy}")
     click.echo("sealed: stop all members now")
 
@@ -219,16 +247,28 @@ def repartition(**arguments: Any) -> None:
 
 @group.command()
 @_new_group_options
-def restore(**arguments: Any) -> None:
-    """Make the stores of a new group from a backup. The new group may have another number of partitions.
+@click.option("--unsealed", is_flag=True, help="Accept the stores of replicas that have survived. They may lack the last writes.")
+@click.option("--reset-time", is_flag=True, help="Let the group's time follow the clocks again, although it then goes back.")
+@settings_option("With --unsealed: a param of the old group, if an earlier release of bloompy has written its stores.", as_text=True)
+def restore(settings: dict[str, Any], **arguments: Any) -> None:
+    """Make the stores of a new group from a backup, or from one surviving store of each partition.
 
     \b
     bloompy group restore locks.py:Locks monday --into locks
+    bloompy group restore locks.py:Locks survivor.db --unsealed \\
+        --new-group a:4001,d:4001,e:4001 --into new
+
+    The new group has a new history, and may have another number of partitions. Start each member with its new store.
     """
-    _make_group(**arguments)
+    from bloompy.tools.run_command import parameters_of
+
+    _make_group(**arguments, parameters=parameters_of(_group_class(arguments["target"]), settings) if settings else {})
+    if arguments["unsealed"]:
+        click.echo("warning: writes that only the other replicas had are lost; never start those replicas with their old stores", err=True)
 
 
-def _make_group(target: str, sources: tuple[Path, ...], into: Path, new_group: str | None, partitions: int | None) -> None:
+def _make_group(target: str, sources: tuple[Path, ...], into: Path, new_group: str | None, partitions: int | None, **options: Any) -> None:
+    """Do the work of `repartition` and `restore`. `options` are those of `repartitioning.repartition`."""
     from bloompy.groups.shape import shape_of
     from bloompy.tools.group_directory import GroupDirectory, checked_layout, local_address
     from bloompy_paxos.replication import repartitioning
@@ -246,7 +286,7 @@ def _make_group(target: str, sources: tuple[Path, ...], into: Path, new_group: s
     directory = GroupDirectory.read(into) or GroupDirectory(into, new_group or local_address(shape, partitions))
     if len(directory.layout) != wanted or new_group not in (None, directory.address):
         raise click.UsageError(f"{into} already has the group {directory.address}; give --into a new directory")
-    counts = repartitioning.repartition(program, stores, directory)
+    counts = repartitioning.repartition(program, stores, directory, **options)
     write_table(
         [
             ("member", "store", "rows"),

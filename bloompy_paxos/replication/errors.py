@@ -4,9 +4,10 @@ from bloompy.errors import BloomError, RuleError
 
 
 class NotReplicable(RuleError):
-    """A rule calls a function that reads the clock, a file or random numbers, so the replicas would compute different rows.
+    """A rule calls a function that reads the clock, a file or random numbers, so it gives other rows when it runs again.
 
-    Use `self.now` and `self.rand`, which the log decides. Read files in your own code, and insert the rows.
+    The views of followers, `why` and the simulator all run rules again.
+    Use `self.now` and `self.rand`. Read files in your own code, and insert the rows.
 
     Example:
         import time
@@ -31,10 +32,10 @@ class NotReplicable(RuleError):
 
 
 class ReplicaDiverged(BloomError):
-    """A replica has other rows than the majority, although all had the same input. The replica stops, and the message names the tables.
+    """A replica has computed other rows than its leader from the log of an earlier release. It stops, and the message names the tables.
 
-    A function that the rules call is not deterministic, or differs between the machines. Correct it. Then remove the replica with
-    `bloompy group remove`, and add a new one.
+    Such a log has input, which the first start runs once more. A function of the rules has changed since, or is not deterministic.
+    If the leader's rows are right, replace this replica. Otherwise, give its store to `bloompy group restore --unsealed`.
     """
 
     code = "BLM616"

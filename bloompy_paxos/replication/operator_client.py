@@ -15,15 +15,14 @@ from typing import Any
 from bloompy.base.human_readable_text import counted
 from bloompy.errors import CallTimeout, GroupMismatch, UsageError
 from bloompy.groups.addresses import members_of
-from bloompy.groups.program_version import summary_differences
+from bloompy.groups.program_version import has_other_address
 from bloompy.groups.routing_channels import Route
 from bloompy.runtime.route_query import RouteQuery
 from bloompy.schema import PlainRow
 from bloompy.tools.route_query import route_query
 from bloompy.transports.credentials import Secret
 from bloompy_paxos.replication.errors import GroupUnavailable
-from bloompy_paxos.replication.replica import LOG
-from bloompy_paxos.rules.sequencer import ReplicaLog
+from bloompy_paxos.rules.sequencer import LOG, ReplicaLog
 from bloompy_paxos.snapshot_chunks import rows_of
 
 _ANSWER_S = 1.0
@@ -115,18 +114,18 @@ class OperatorClient:
         def is_done(status: Any) -> bool:
             return status.members == status.coming and (member in status.members) == (operation == "add")
 
-        failure = "a majority of the new members must run, and a new member needs the same class, params and group address"
+        failure = "a majority of the new members must run, and a new member needs a version that can hold the group's tables"
         members: tuple[str, ...] = (await self._insist(partition, operation, member, is_done, failure)).members
         return members
 
     async def _partition_to_join(self, member: str, routes: Mapping[str, Route]) -> int:
-        """Return the partition of a new replica. Raise an error unless it runs, with the same version as the members."""
+        """Return the partition of a new replica. Raise an error unless it runs, with the address of this group."""
         route = routes.get(member) or (await self._first_answers([member])).get(member)
         command = f"bloompy run FILE:CLASS --group {self.address} --listen {member} --joins PARTITION --store FILE"
         if route is None:
             raise GroupUnavailable(f"{member} does not answer", hint=f"start it first: {command}")
-        if difference := summary_differences(next(iter(routes.values())).version, route.version):
-            raise GroupMismatch(f"{member} cannot join, because it has {difference}", hint=f"start it like the other members: {command}")
+        if has_other_address(next(iter(routes.values())).version, route.version):
+            raise GroupMismatch(f"{member} cannot join, because it has another group address", hint=f"start it like the others: {command}")
         return route.partition
 
     def _partition_to_leave(self, member: str, routes: Mapping[str, Route]) -> int:

@@ -6,182 +6,189 @@ So you can interrupt the work at any point, and repeat it.
 
 from __future__ import annotations
 
-import os
+import logging
 import shutil
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager
+from functools import partial
 from pathlib import Path
-from typing import cast
+from typing import Any, NamedTuple, cast
 from zlib import crc32
 
-from attrs import evolve, frozen
+from attrs import evolve
 
 from bloompy.engine.tick_types import DurableChanges
-from bloompy.errors import GroupMismatch, StoreError, UsageError
+from bloompy.errors import GroupMismatch, UsageError
 from bloompy.groups.membership import RowOwners, partition_of_member
 from bloompy.groups.program_version import rules_checksum
 from bloompy.groups.shape import GroupShape, shape_of
 from bloompy.program import Bloom
 from bloompy.schema import PlainRow
 from bloompy.stores.atomic_files import new_file
-from bloompy.stores.backup import private_copy
 from bloompy.stores.durable_table_schemas import ProgramTables, tables_of
 from bloompy.stores.embedded import EmbeddedStore
-from bloompy.stores.group_identity import IDENTITY, IDENTITY_SCHEMA, GroupIdentity, addresses_of, identity_in, keys_of, partition_column
-from bloompy.stores.main_file import is_in_use
+from bloompy.stores.group_identity import GroupIdentity, addresses_of, identity_in, keys_of, with_identity
 from bloompy.tools.group_directory import GroupDirectory
-from bloompy_paxos.batches import commands_of
-from bloompy_paxos.replication.checkpoints import CHECKPOINT, CHECKPOINT_SCHEMA, Progress, progress_from, progress_in, tables_in
-from bloompy_paxos.replication.entries import Open, RowCodecs, decode_entry
-from bloompy_paxos.replication.replica import LOG
-from bloompy_paxos.replication.table_changes import checksum_of
-from bloompy_paxos.rules.sequencer import ReplicaLog
+from bloompy_paxos.replication.input_logs.formats import INPUT_FORMAT, input_progress_from, pending_in, tables_in
+from bloompy_paxos.replication.log_reader import checksum_of
+from bloompy_paxos.replication.state.catalog import DeclaredTables
+from bloompy_paxos.replication.state.checkpoints import CHECKPOINT, ROWS, Progress, format_of, store_key
+from bloompy_paxos.replication.state.committed import CommittedState
+from bloompy_paxos.replication.state.entries import Change, Forgetting, Term, TickState
+from bloompy_paxos.replication.state.row_codecs import RowCodecs
+from bloompy_paxos.replication.state.snapshots import joined, state_in
+from bloompy_paxos.replication.state.table_codecs import OwnTable, first_tables
+from bloompy_paxos.replication.state.tables import PlainTables
+from bloompy_paxos.replication.stopped_stores import StoppedStore, read_stopped, replica_tables, rows_in
 
 _ROWS_PER_WRITE = 10_000
+_LOG = logging.getLogger("bloompy.store")
 
 
-@frozen
-class _Source:
-    """The contents of one store.
-
-    Attributes:
-        identity: whose store it is. The store of a single node counts as partition 1 of 1.
-        progress: the state of a replica beside its tables. It is empty for any other store.
-        tables: the rows of the program's tables.
-    """
-
-    identity: GroupIdentity
-    progress: Progress
-    tables: Mapping[str, list[PlainRow]]
-
-
-def repartition(program: type[Bloom], sources: Sequence[Path], group: GroupDirectory) -> dict[Path, int]:
+def repartition(
+    program: type[Bloom],
+    sources: Sequence[Path],
+    group: GroupDirectory,
+    *,
+    unsealed: bool = False,
+    reset_time: bool = False,
+    parameters: Mapping[str, Any] | None = None,
+) -> dict[Path, int]:
     """Write a store for each member of a new group, and return how many rows each has. One source is in memory at a time.
 
     Args:
         program: the class that the new group runs.
-        sources: stores that together have all partitions. Replicas must be sealed, and one of each partition is enough.
+        sources: stores that together have all partitions. One replica of each partition is enough.
         group: the address of the new group, and the directory for its stores.
+        unsealed, parameters: as for `read_stopped`. Of several unsealed replicas of a partition, the one that has come furthest counts.
+        reset_time: whether the new group's time follows its leader's clock, even if that is behind the old group's time.
 
     Raises:
-        StoreError: a source is in use, damaged, or of another program.
+        StoreError, GroupMismatch: a source is in use, damaged, or of another program.
         UsageError: a partition is missing, a replica is not sealed, or the directory has other stores.
     """
     layout = group.layout
     partition_of_member(program, group.address, layout, layout[0][0], None)
-    chosen, progress = _survey(program, sources)
+    if not tables_of(program):
+        raise UsageError(f"{program.__name__} has no durable tables, so its members need no stores", hint="start them with the new address")
+    read = partial(read_stopped, program, unsealed=unsealed, parameters=parameters)
+    chosen, progress = _survey(sources, read, unsealed)
+    if reset_time:
+        progress.ticks.now = float("-inf")
+        progress.origin += " at a new time"
     owners = RowOwners(program, len(layout))
+    is_replica = cast(GroupShape, shape_of(program)).create_replica is not None
+    progress.catalog, codecs = first_tables(DeclaredTables(program, len(layout), "the new group"))
+    tables = replica_tables(program) if is_replica else with_identity(tables_of(program))
     # A store that is there already may be from an earlier run, and may even be in use. It is never written again.
     missing = [member for member in group.names() if not _is_written(program, group.store_of(member), progress.origin)]
     # With `has_stores`, nobody can start the group with empty stores in place of those that an interrupted run has not written.
     evolve(group, has_stores=True).save()
     counts = [0] * len(layout)
     with ExitStack() as stack:
-        stores = {member: stack.enter_context(_new_store(program, group.store_of(member))) for member in missing}
+        stores = {member: stack.enter_context(_new_store(tables, group.store_of(member))) for member in missing}
         for path in chosen:
-            for partition, rows_by_table in enumerate(_divided(program, _read(program, path), owners, group.address)):
+            for partition, rows_by_table in enumerate(_divided(program, read(path), owners, group.address)):
                 counts[partition] += sum(map(len, rows_by_table.values()))
-                for member in layout[partition]:
-                    if member in stores:
-                        _write_rows(stores[member], rows_by_table)
+                stored_rows = _as_replica_rows(rows_by_table, codecs) if is_replica else rows_by_table
+                for member in stores.keys() & layout[partition]:
+                    _write_rows(stores[member], stored_rows)
         for partition, members in enumerate(layout):
-            for member in members:
-                if member in stores:
-                    _finish(program, stores[member], owners, partition, (member, group.address), progress)
+            for member in stores.keys() & members:
+                addresses = addresses_of(member, group.address, len(layout), is_replica)
+                identity = GroupIdentity(partition + 1, len(layout), keys_of(owners, tables), is_replica, *addresses, progress.origin)
+                _finish(stores[member], identity, progress)
     return {group.store_of(member): counts[partition] for partition, members in enumerate(layout) for member in members}
 
 
-def write_backup(program: type[Bloom], chunks: Sequence[PlainRow], partition: int, partitions: int, path: Path) -> int:
+def write_backup(program: type[Bloom], chunks: list[PlainRow], partition: int, partitions: int, path: Path) -> int:
     """Write the snapshot of a partition into a new store, from which `repartition` can make a group. Return the number of its rows.
 
+    The backup has the group's own tables, whichever version of the program the class is.
+
     Raises:
-        GroupMismatch: the snapshot is of other rules than the class has.
+        GroupMismatch: the class cannot hold the group's rows.
     """
-    progress = progress_in(chunks)
-    if progress.version is not None and progress.version.rules != rules_checksum(program):
+    state = CommittedState(DeclaredTables(program, partitions, "the group's state"), PlainTables())
+    is_of_input = format_of(joined(chunks, CHECKPOINT)) == INPUT_FORMAT
+    progress, changes = _converted_snapshot(program, chunks, state.declared) if is_of_input else state_in(chunks)
+    state.replace(progress, changes)
+    state.checkpoints.begin(progress)
+    with _new_store(replica_tables(program), path) as store:
+        while state.checkpoints.is_writing:
+            store.write(state.checkpoints.next_slice())
+            store.sync()
+        _finish(store, GroupIdentity(partition + 1, partitions, {}, is_replica=True), progress)
+    return sum(len(state.tables.read(name)) for name in tables_of(program))
+
+
+def _converted_snapshot(program: type[Bloom], chunks: list[PlainRow], declared: DeclaredTables) -> tuple[Progress, list[Change]]:
+    """Return the tables in the snapshot of a group that still runs an earlier release. Such a snapshot does not name its columns."""
+    old = input_progress_from(joined(chunks, CHECKPOINT))
+    if old.version is not None and old.version.rules != rules_checksum(program):
         raise GroupMismatch(f"the group runs other rules than {program.__name__} has", hint="name the class that its members run")
     codecs = RowCodecs(program.program_ir)
-    tables = tables_in(chunks, codecs)
-    # The messages of the last tick have left, so its pending changes count as done.
-    for name, (keys, rows) in progress.pending.items():
-        changed = set(codecs.decode_keys(name, keys))
-        key_of = program.program_ir.schemas[name].key_of
-        tables[name] = [*(row for row in tables.get(name, ()) if key_of(row) not in changed), *codecs.decode(name, rows)]
-    with _new_store(program, path) as store:
-        _write_rows(store, tables)
-        _finish(program, store, RowOwners(program, partitions), partition, ("", ""), Progress(now=progress.now, step=progress.step))
-    return sum(map(len, tables.values()))
+    catalog, tables = first_tables(declared)
+    changes = [tables[name].encode((), rows) for name, rows in tables_in(chunks, codecs).items()]
+    changes += [tables[name].encode_moved(pending_in(old, name, codecs)) for name in old.pending]
+    return Progress(catalog=catalog, ticks=TickState(old.step, old.now)), changes
 
 
 # --- reading ----------------------------------------------------------------------------------------------------
 
 
-def _all_tables(program: type[Bloom]) -> ProgramTables:
-    return tables_of(program).extended({**tables_of(ReplicaLog), CHECKPOINT: CHECKPOINT_SCHEMA, IDENTITY: IDENTITY_SCHEMA})
+class _Choice(NamedTuple):
+    """The source of one partition. `checksum` is that of its rows, and `reach` has the term and the number of its last tick."""
+
+    path: Path
+    checksum: int
+    reach: tuple[Term, int]
+    founded: float
 
 
-def _load(program: type[Bloom], path: Path) -> dict[str, list[PlainRow]]:
-    """Return all rows of a store. We open a copy, because opening adapts a store to the program."""
-    with private_copy(path) as (copy, _), closing(EmbeddedStore(copy)) as store:
-        store.open(_all_tables(program))
-        return store.load()
-
-
-def _read(program: type[Bloom], path: Path) -> _Source:
-    """Read a source. Raise an error if its rows could still change."""
-    if path.exists() and is_in_use(os.path.realpath(path)):
-        raise StoreError(f"{path} is in use, so its rows may still change", hint="stop its node first")
-    rows = _load(program, path)
-    identity = identity_in(rows, str(path)) or GroupIdentity(1, 1, {}, is_replica=False)
-    progress = progress_from(rows[CHECKPOINT][0][0]) if rows.get(CHECKPOINT) else Progress()
-    # A replica that has run without ever reaching the others has no version either, but it lacks the group's rows.
-    was_never_sealed = bool(rows.get(f"{LOG}.life")) and not progress.seals
-    if progress.version is not None or was_never_sealed or _opens_later(rows, progress):
-        hint = "start the group, run `bloompy group seal`, and stop all members; leave out the stores of replicas that were removed or down"
-        raise UsageError(f"{path} is the store of a replica that is not sealed", hint=hint)
-    return _Source(identity, progress, {name: rows[name] for name in tables_of(program) if rows.get(name) and name != "dead_letter"})
-
-
-def _opens_later(rows: Mapping[str, list[PlainRow]], progress: Progress) -> bool:
-    """Return whether the log of a replica has an entry that opens the group after its checkpoint, or a vote for such an entry."""
-    values = [row[-1] for table in ("decided", "vote") for row in rows.get(f"{LOG}.{table}", ()) if row[0] > progress.slot]
-    entries = (decode_entry(command) for value in values for session, _, command in commands_of(value) if session)
-    return any(isinstance(entry, Open) and entry.seals == progress.seals for entry in entries)
-
-
-def _survey(program: type[Bloom], sources: Sequence[Path]) -> tuple[list[Path], Progress]:
+def _survey(sources: Sequence[Path], read: Callable[[Path], StoppedStore], unsealed: bool) -> tuple[list[Path], Progress]:
     """Check the sources. Return one for each partition, and the `Progress` with which the new replicas begin."""
-    if not tables_of(program):
-        raise UsageError(f"{program.__name__} has no durable tables, so its members need no stores", hint="start them with the new address")
-    chosen: dict[int, tuple[Path, int]] = {}  # by partition, the store and the checksum of its rows
-    progress = Progress()
+    chosen: dict[int, _Choice] = {}
+    ticks = TickState()
     first: tuple[Path, GroupIdentity] | None = None
     for path in sources:
-        source = _read(program, path)
+        source = read(path)
         identity = source.identity
         first = first or (path, identity)
-        if (identity.partitions, identity.group, identity.origin) != (first[1].partitions, first[1].group, first[1].origin):
+        # A replica that has joined later does not have the origin in its identity.
+        has_other_origin = identity.origin != first[1].origin and not (source.founded and "" in (identity.origin, first[1].origin))
+        if (identity.partitions, identity.group) != (first[1].partitions, first[1].group) or has_other_origin:
             raise UsageError(f"{first[0]} and {path} are stores of different groups", hint="give the stores of one group, or one backup")
+        if source.left_out:
+            _LOG.warning("%s has rows in %s, which the class does not declare; the new group lacks them", path, ", ".join(source.left_out))
         checksum = sum(crc32(name.encode()) * checksum_of(rows) for name, rows in source.tables.items())
-        earlier, earlier_checksum = chosen.setdefault(identity.partition, (path, checksum))
-        if earlier_checksum != checksum:
-            hint = "leave out the store of a replica that was down when the group was last sealed"
-            raise UsageError(f"{earlier} and {path} both have partition {identity.partition}, but their rows differ", hint=hint)
-        progress.now = max(progress.now, source.progress.now)
-        progress.step = max(progress.step, source.progress.step)
+        choice = _Choice(path, checksum, (source.term, source.step), source.founded)
+        chosen[identity.partition] = _better(chosen.get(identity.partition, choice), choice, identity.partition, unsealed)
+        ticks = TickState(max(ticks.step, source.step), max(ticks.now, source.now))
     if first is None:
         raise UsageError("there is no store to read", hint="give stores, or a directory with stores")
     if lacking := [str(number) for number in range(1, first[1].partitions + 1) if number not in chosen]:
         raise UsageError(f"no store has partition {', '.join(lacking)} of {first[1].partitions}", hint="give one store of each partition")
-    progress.origin = f"{sum(checksum for _, checksum in chosen.values()) % 2**64:016x}"
-    return [path for _, (path, _) in sorted(chosen.items())], progress
+    origin = f"{(ticks.step + sum(choice.checksum for choice in chosen.values())) % 2**64:016x}"
+    # The new group has no records of calls. So it must refuse a call that the old group may have run.
+    return [choice.path for _, choice in sorted(chosen.items())], Progress(origin=origin, forgetting=Forgetting(ticks.step), ticks=ticks)
+
+
+def _better(earlier: _Choice, later: _Choice, partition: int, unsealed: bool) -> _Choice:
+    """Return the one of two stores of a partition that has more. Raise UsageError if nobody can tell."""
+    both = f"{earlier.path} and {later.path} both have partition {partition}"
+    if earlier.founded and later.founded and earlier.founded != later.founded:
+        raise UsageError(f"{both}, but their histories differ", hint="leave out the store from before the last restore")
+    if earlier.checksum != later.checksum and not unsealed:
+        raise UsageError(f"{both}, but their rows differ", hint="leave out the store of a replica that was down at the last seal")
+    return max(earlier, later, key=lambda choice: choice.reach)
 
 
 def _is_written(program: type[Bloom], path: Path, origin: str) -> bool:
     """Return whether an earlier run has made this store from the same rows. Raise UsageError if it is any other store."""
     if not path.exists():
         return False
-    identity = identity_in(_load(program, path), str(path))
+    identity = identity_in(rows_in(program, path), str(path))
     if identity is None or identity.origin != origin:
         raise UsageError(f"there is already a {path}, which was not made from these rows", hint="give --into a new directory")
     return True
@@ -190,12 +197,12 @@ def _is_written(program: type[Bloom], path: Path, origin: str) -> bool:
 # --- writing ----------------------------------------------------------------------------------------------------
 
 
-def _divided(program: type[Bloom], source: _Source, owners: RowOwners, address: str) -> list[dict[str, list[PlainRow]]]:
+def _divided(program: type[Bloom], source: StoppedStore, owners: RowOwners, address: str) -> list[dict[str, list[PlainRow]]]:
     """Return the rows of a source that go to each new partition, by table."""
     divided: list[dict[str, list[PlainRow]]] = [{} for _ in range(owners.partitions)]
     for name, rows in source.tables.items():
         # All old partitions have a copy of a table without a key, and we take the first.
-        if source.identity.partition > 1 and not partition_column(source.identity, [name, *tables_of(program).pasts[name].names]):
+        if source.identity.partition > 1 and name in source.copied:
             continue
         column = program.program_ir.schemas[name].address
         for row in rows:
@@ -206,17 +213,22 @@ def _divided(program: type[Bloom], source: _Source, owners: RowOwners, address: 
     return divided
 
 
-def _is_replicated(program: type[Bloom]) -> bool:
-    return cast(GroupShape, shape_of(program)).create_replica is not None
+def _as_replica_rows(rows_by_table: Mapping[str, list[PlainRow]], codecs: Mapping[str, OwnTable]) -> dict[str, list[PlainRow]]:
+    """Return rows in the form in which a replica stores them."""
+    stored: list[PlainRow] = []
+    for name, rows in rows_by_table.items():
+        table = codecs[name]
+        stored += [(store_key(table.number, key), data) for key, data in table.stored_form([(table.key_of(row), row) for row in rows])]
+    return {ROWS: stored}
 
 
 @contextmanager
-def _new_store(program: type[Bloom], path: Path) -> Iterator[EmbeddedStore]:
+def _new_store(tables: ProgramTables, path: Path) -> Iterator[EmbeddedStore]:
     """Yield an open, empty store. It gets its name when the block ends without an error."""
     for leftover in path.parent.glob(f".{path.name}-*/draft"):  # A run that was killed has left this.
         shutil.rmtree(leftover.parent)
     with new_file(path) as draft, closing(EmbeddedStore(draft)) as store:
-        store.open(_all_tables(program) if _is_replicated(program) else tables_of(program).extended({IDENTITY: IDENTITY_SCHEMA}))
+        store.open(tables)
         yield store
 
 
@@ -227,14 +239,9 @@ def _write_rows(store: EmbeddedStore, rows_by_table: Mapping[str, list[PlainRow]
             store.sync()
 
 
-def _finish(
-    program: type[Bloom], store: EmbeddedStore, owners: RowOwners, partition: int, addresses: tuple[str, str], progress: Progress
-) -> None:
-    """Write whose store this is. `addresses` are those of the member and its group."""
-    is_replica = _is_replicated(program)
-    member, group = addresses_of(*addresses, owners.partitions, is_replica)
-    keys = keys_of(owners, tables_of(program))
-    store.write(GroupIdentity(partition + 1, owners.partitions, keys, is_replica, member, group, progress.origin).change())
-    if is_replica:
+def _finish(store: EmbeddedStore, identity: GroupIdentity, progress: Progress) -> None:
+    """Write whose store this is, and for a replica, its state beside the rows."""
+    store.write(identity.change())
+    if identity.is_replica:
         store.write(DurableChanges({}, {CHECKPOINT: [(progress.encoded(),)]}))
     store.sync()

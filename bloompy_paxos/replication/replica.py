@@ -1,59 +1,56 @@
-"""`LogReplica`, which connects the log of one replica to its state machine.
+"""`LogReplica`, which connects the log of one replica to its state, and decides when it leads.
 
-After each tick of the log, the replica applies what that tick has decided, and submits its next entry. Both machines share one store.
-The state machine's tables reach it with the next write of the log that needs them there, in the same transaction.
+    input  ->  `ReplicaDriver`  ->  the `Leader`, here or elsewhere  ->  the log  ->  `CommittedState`  ->  `ReplicaDriver`  ->  results
+
+A replica applies what the log has decided only when the log's ticks are durable, because its own vote may be part of the majority.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, cast
+import logging
+from collections.abc import Callable, Collection, Mapping
+from contextlib import AbstractContextManager, nullcontext
+from typing import Any
 
 from attrs import evolve, frozen
 
+from bloompy.analysis.transient_collections import reads
 from bloompy.base.limits import Limits
 from bloompy.engine.incremental_evaluator import Codegen
 from bloompy.engine.tick_types import DurableChanges, PlainRow
-from bloompy.errors import GroupMismatch, UsageError
+from bloompy.errors import StoreError, UsageError
 from bloompy.groups.membership import Membership
-from bloompy.groups.program_version import summary_differences
+from bloompy.interfaces import Codec, Transport
 from bloompy.ir.nodes import Program
 from bloompy.program import Bloom, machine_of
 from bloompy.runtime.driver import Driver
+from bloompy.runtime.replica_protocol import ReplicaObserver
 from bloompy.stores.durable_table_schemas import tables_of
-from bloompy_paxos.batches import commands_of
-from bloompy_paxos.replication.checkpoints import (
-    CHECKPOINT,
-    CHECKPOINT_SCHEMA,
-    Progress,
-    progress_from,
-    progress_in,
-    snapshot_of,
-    tables_in,
-)
+from bloompy.stores.rehearsal import rehearse_start
 from bloompy_paxos.replication.determinism import check_deterministic
 from bloompy_paxos.replication.driver import ReplicaDriver
-from bloompy_paxos.replication.entries import Check, Entry, Input, InputQueue, Open, Seal, encode_entry
-from bloompy_paxos.replication.errors import ReplicaDiverged
-from bloompy_paxos.replication.idle_timers import IdleTimers
-from bloompy_paxos.replication.state_machine import StateMachine
-from bloompy_paxos.replication.table_changes import merged
-from bloompy_paxos.rules.sequencer import ReplicaLog
+from bloompy_paxos.replication.fencing import Stamp, StampingCodec
+from bloompy_paxos.replication.input_logs.replay import InputReplay
+from bloompy_paxos.replication.keep_alive import KeepAlive
+from bloompy_paxos.replication.leading.inputs import Input, InputQueue, Item, input_from
+from bloompy_paxos.replication.leading.leader import Leader, Proposal
+from bloompy_paxos.replication.leading.results import Results, results_at_follower
+from bloompy_paxos.replication.log_port import Elected, LogPort, Restored
+from bloompy_paxos.replication.log_reader import Decree, LogReader
+from bloompy_paxos.replication.state.catalog import DeclaredTables
+from bloompy_paxos.replication.state.checkpoints import FORMAT, STATE_TABLES, stored_format
+from bloompy_paxos.replication.state.committed import CommittedState
+from bloompy_paxos.replication.state.entries import Begin, Session, Taken, Term, decode_effects, pieces_of
+from bloompy_paxos.replication.state.row_codecs import RowCodecs
+from bloompy_paxos.replication.state.snapshots import snapshot_of
+from bloompy_paxos.replication.state.tables import MachineTables
+from bloompy_paxos.rules.sequencer import ReplicaLog, ReplicaStatus
 from bloompy_paxos.timeouts_and_size_limits import IDLE_LINGER_S, LINGER_S
 
-if TYPE_CHECKING:
-    from bloompy.schema import Key
+PIECE_BYTES = 500_000
+"""The default size of the pieces of an entry or a snapshot."""
 
-LOG = "replica_log"
-"""The prefix of the log's collections."""
-
-CHECK_S = 1.0
-"""The replicas compare their checksums this long after a change."""
-
-_CHECKPOINT_WITH_WRITES = frozenset(f"{LOG}.{name}" for name in ("truncated", "life", "sealed"))
-"""A write to one of these tables of the log takes a checkpoint along: the log loses entries, the replica starts, or the group is sealed."""
-_CHECKPOINT_WITH_DELETES = frozenset(f"{LOG}.{name}" for name in ("received", "sealed"))
-"""So does a deletion from one of these: the log drops its copy of a snapshot, or the group has opened again."""
+_LOG = logging.getLogger("bloompy.node")
 
 
 @frozen
@@ -65,239 +62,409 @@ class ReplicaOptions:
 
 
 class LogReplica:
-    """One replica. It implements the protocols `Replica` of `runtime/replica_protocol.py`, and `TickFollower`.
+    """One replica. It implements the protocols `Replica` of `runtime/replica_protocol.py`, `TickFollower` and `DrivenReplica`.
 
     Args:
         options: the arguments of `replicated`.
         membership: the replica's place in its group.
-        adopt: whether to accept a log that was written for other rules or params.
+        limits: those of its node.
+        adopt: whether to accept the tables of another class, or a log of input that was written for other rules or params.
 
     Attributes:
-        state: the user's program.
-        queue: the input that waits for the log.
+        state: what the group has committed.
+        reader: applies the log to that state.
+        queue: the input that waits for a number.
+        leader: runs the ticks, once the log has decided that this replica's term begins. Otherwise None.
+        awaited: the collections in which callers at this replica have ever waited for a reply.
     """
 
     driver_class: type[Driver] = ReplicaDriver
 
-    def __init__(self, options: ReplicaOptions, membership: Membership, adopt: bool = False) -> None:
+    def __init__(self, options: ReplicaOptions, membership: Membership, limits: Limits, adopt: bool = False) -> None:
         program_class = type(membership.program)
         check_deterministic(program_class)  # A subclass of the replicated class may have added rules.
         self.options = options
         self._membership = membership
-        machine = machine_of(membership.program)
+        self._limits = limits
+        machine = self._machine = machine_of(membership.program)
+        # The log may put two chunks of a snapshot into one frame.
+        self._piece_bytes = max(min(int(options.log_parameters.get("piece_bytes", PIECE_BYTES)), limits.frame_bytes // 4), 1)
         members = membership.layout[membership.partition] if membership.is_founder else ()
-        seed = int(machine.batch({}, 0.0).rand * 2**32)
-        parameters = {"members": members, "version": membership.version.summary, **options.log_parameters}
-        self.log: Bloom = ReplicaLog(membership.member, seed=seed, clock=machine.clock, **parameters)
+        parameters = {**options.log_parameters, "members": members, "piece_bytes": self._piece_bytes}
+        self.log: Bloom = ReplicaLog(membership.member, seed=int(machine.batch({}, 0.0).rand * 2**32), clock=machine.clock, **parameters)
         self.log_machine = machine_of(self.log)
-        # The user's ticks run within those of the log. With one lock, no reader sees their rows before the log's fsync is done.
-        self.log_machine.lock = machine.lock
-        self.tables = {**tables_of(ReplicaLog), CHECKPOINT: CHECKPOINT_SCHEMA}
+        # The log always takes all waiting messages, and saves ticks as a Paxos server does.
+        self.log_limits = evolve(limits, tick_rows=Limits().tick_rows, linger_s=LINGER_S, idle_linger_s=IDLE_LINGER_S)
+        self.port = LogPort(self.log_machine)
+        self.tables = {**tables_of(ReplicaLog), **STATE_TABLES}
         self.channels = Program(machine.program.name, (*machine.program.collections, *self.log_machine.program.collections), ())
-        self.leads = False
-        self._adopt = adopt
-        self._number = 0  # the number of this member's last entry
-        self._is_waiting = False  # that entry is not decided yet
+        self.observer: ReplicaObserver | None = None
+        self._keep_alive: KeepAlive | None = None
+
+        self._codecs = RowCodecs(machine.program)
+        self._rows = MachineTables(machine, reads(machine.program, "rand"))
+        declared = DeclaredTables(program_class, len(membership.layout), f"the store of {membership.member}", adopt)
+        self.state = CommittedState(declared, self._rows)
+        self.reader = LogReader(self.state, lambda: InputReplay(membership, adopt))
+        self._about: PlainRow = ()  # the last row that the log's table `about` has got
+        self._needs_checkpoint = False
+
+        # This member's input.
+        self.queue = InputQueue(self._codecs, limits.frame_bytes)
+        self.awaited: tuple[str, ...] = ()
+        self._session = Session(0.0, 0, 0)  # that of the last input
+        self._input: Input | None = None  # the input that no committed entry has named yet
+        self._input_item = Item()  # what waits for that input
+        self._is_relayed = False  # the log offers that input to the leader
+        self._opens = 0  # as in `Input`
+
+        # Leading.
+        self.leader: Leader | None = None
+        self._term: Term | None = None  # while the log says that this replica leads
+        self._attempts = 0
+        self._proposal: Proposal | None = None  # the entry in flight
+        self._inbox: dict[str, Input] = {}  # the latest input of other members
         self._should_seal = False
-        self._is_marked_sealed = False  # the log's table `sealed` has a row, or will have one in its next tick
-        self._quiet_until = float("-inf")  # no timer needs an entry before this time
 
     # -- starting
 
-    def log_limits(self, limits: Limits) -> Limits:
-        """Return the limits for the log's driver. It always takes all waiting messages, and saves ticks as a Paxos server does."""
-        return evolve(limits, tick_rows=Limits().tick_rows, linger_s=LINGER_S, idle_linger_s=IDLE_LINGER_S)
+    def needs_own_tables(self, rows: Mapping[str, list[PlainRow]]) -> bool:
+        """Return whether a store with these rows of `tables` may have further rows, in the tables of the user's program."""
+        return stored_format(rows) != FORMAT
 
     def restore(self, rows: Mapping[str, list[PlainRow]]) -> None:
-        """Load the log and the last checkpoint, and apply the later entries again.
+        """Load the log and the last checkpoint, and apply the later entries.
 
         Raises:
-            GroupMismatch: the store was written for other rules or params.
-            UsageError: the program was made with an evaluator that cannot load a checkpoint.
+            GroupMismatch: this version cannot hold the rows of the store.
+            UsageError: the program was made with an evaluator that cannot follow a leader.
         """
-        if type(machine_of(self._membership.program).evaluator) is not Codegen:
+        if type(self._machine.evaluator) is not Codegen:
             raise UsageError("a replica needs the default evaluator", hint="leave out evaluator= and provenance=; `why` works without them")
-        self.state = state = StateMachine(self._membership, self._adopt)
-        self.queue = InputQueue(state.codecs)
-        self._idle_timers = IdleTimers(state.machine)
         self.log_machine.restore({name: rows.get(name, []) for name in tables_of(ReplicaLog)})
-        checkpoint = rows.get(CHECKPOINT)
-        state.load(progress_from(checkpoint[0][0]) if checkpoint else Progress(), self._own_tables(rows), is_stored=True)
-        if received := self._read("received"):
-            self._install(received)
-        self._replay()
-        self._created, starts = next(iter(self._read("life").values()), (self.log_machine.clock(), 0))
-        self._starts = starts + 1
-        self._session = f"{self._membership.member} {self._created!r} {self._starts}"
-        self._is_marked_sealed = bool(self._read("sealed"))
-        state.check_own_store(self._created, self._starts)
+        self.reader.load(rows, self._tell_observer)
+        self._needs_checkpoint = stored_format(rows) != FORMAT
+        self._session = Session(self.port.value("life", self.log_machine.clock()), self.port.value("life", 0, column=1) + 1, 0)
+        self._opens = 0 if self.reader.progress.version else self.reader.progress.seals
+        self._check_own_store()
+        self._show_rows()
 
-    def _own_tables(self, rows: Mapping[str, list[PlainRow]]) -> dict[str, list[PlainRow]]:
-        return {name: rows[name] for name in tables_of(type(self._membership.program)) if rows.get(name)}
+    def rehearse(self, leaders_versions: Collection[tuple[int, ...]]) -> None:
+        """Take over for a trial, and undo it. So a version whose migration fails stops here, while the others still run the old one."""
+        machine = self._machine
+        if (replay := self.reader.replay) is not None:
+            if replay.progress.version is None:
+                rehearse_start(machine, {name: list(machine.read(name).values()) for name in tables_of(type(self._membership.program))})
+        # If the leader has switched to this version already, our rows are just too old for it.
+        elif self.state.codecs and not (self.state.would_switch and self._membership.version.summary in leaders_versions):
+            Leader(self._membership, self._codecs, self._limits.tick_rows, self.state, machine.run).rehearse(machine.clock())
+            self._rows.roll_back()
 
-    def _replay(self) -> None:
-        """Apply the entries that the log had applied before the restart, but that came after the checkpoint."""
-        decided = self._read("decided")
-        for slot in range(self.state.progress.slot + 1, self._applied_slot() + 1):
-            # A slot that is missing here was empty. The log drops no other entry without a checkpoint.
-            if slot in decided:
-                _, value = decided[slot]
-                for session, number, command in commands_of(value):
-                    self.state.apply(slot, value[0], session, number, command)
-        self.state.checked = None
+    def log_codec(self, codec: Codec) -> Codec:
+        """Return the codec for the log's driver."""
+        self.stamping = StampingCodec(codec)
+        return self.stamping
 
-    def connect(self, driver: ReplicaDriver, log_driver: Driver) -> None:
-        """Connect the two drivers, and submit the first entry."""
+    def connect(self, driver: ReplicaDriver, log_driver: Driver, transport: Transport | None = None) -> None:
+        """Connect the two drivers, and start the log. Only a real node gives its transport."""
         self._driver = driver
-        self.state.observer = driver
         driver.attach(self, log_driver)
         log_driver.follower = self
         self.log_machine.on_stage = log_driver.wake
+        if transport is not None:
+            pulse_s = self.options.log_parameters["pulse_s"]
+            self._keep_alive = KeepAlive(log_driver, transport, pulse_s, lambda: driver.members, lambda: self.leads)
         # This row is on disk before the log's first tick sends anything, so no later start can have the same session.
-        self._stage("life", "upsert", (self._created, self._starts))
-        state = self.state
-        # A replica that joins has no state yet, and must not take the group for a new one.
-        may_open = not state.is_open and (self._membership.is_founder or state.progress.slot > 0)
-        seed = state.machine.batch({}, 0.0).rand
-        self._submit(Open(state.progress.seals if may_open else -1, self._membership.version, state.progress.origin, seed))
+        self.port.stage("life", self._session[:2], "upsert")
+        self._tell_log()
+        self._write_checkpoint()
+        # The first input has no rows. It tells the group of this store, and opens a group that is sealed.
+        self._number_input()
+        self._relay_input()
 
-    # -- submitting
+    def stop(self) -> None:
+        """Ask the other members to elect another leader at once, if this replica leads."""
+        if self._keep_alive is not None:
+            self._keep_alive.stop()
+        if self.leads:
+            self.port.stage("resign", ("it stops",))
+
+    # -- what others may know
+
+    @property
+    def leads(self) -> bool:
+        """Whether this replica is the leader."""
+        return self._term is not None
 
     @property
     def is_busy(self) -> bool:
-        """Whether this replica has input that the log has not decided yet."""
-        return self._is_waiting or bool(self.queue)
+        """Whether this replica has input or ticks that the log has not decided yet."""
+        return bool(self._input or self.queue or self._proposal) or (self.leads and self.leader is None)
 
     @property
     def is_sealed(self) -> bool:
         """Whether the group takes no input, and this replica is not about to open it."""
-        return not self.state.is_open and not (self._is_waiting and self._number == 1)
+        progress = self.reader.progress
+        return not progress.version and progress.seals not in (0, self._opens)
+
+    @property
+    def uncommitted_rows(self) -> int:
+        """How many rows callers have inserted or deleted here that the group has not committed yet."""
+        return self.queue.inserted_rows + self._input_item.inserted_rows
 
     @property
     def runs_callbacks(self) -> bool:
-        """Whether `on_insert` callbacks run at this replica now."""
-        return self.leads or self.options.callbacks_at_all
+        """Whether `on_insert` callbacks run here for the ticks of other leaders."""
+        return self.options.callbacks_at_all
 
-    def submit_next(self, now: float, tick_rows: int) -> float | None:
-        """Submit an entry if one is needed and none is under way. Return when to call this again without new input, or None."""
-        state = self.state
-        if self._is_waiting or not state.is_open:
+    @property
+    def own_session(self) -> Session | None:
+        """The last input since this start that the group has committed, or None."""
+        last = self.reader.progress.sessions.get(self._membership.member)
+        return last if last is not None and last[:2] == self._session[:2] else None
+
+    def _check_own_store(self) -> None:
+        """Raise StoreError if the log shows that this member once had another store, or a later state of this one."""
+        member = self._membership.member
+        last = self.reader.progress.sessions.get(member)
+        if last is not None and (last.created != self._session.created or last[:3] > self._session[:3]):
+            hint = f"run `bloompy group remove {member}`, and add a replica with another address; never restore an older copy of a store"
+            raise StoreError(f"{member} has lost its store, or has an older copy of it, so it has forgotten its votes", hint=hint)
+
+    # -- input
+
+    def advance(self, reading: float) -> float | None:
+        """Pass on the waiting input, or propose the next entry. Return when to call this again without new input, or None."""
+        leader = self.leader
+        if self._proposal is not None or (self.leads and leader is None):
             return None
-        check_due = None if state.unchecked_since is None or not self.leads else state.unchecked_since + CHECK_S
-        timer_due = state.machine.next_timer() if self.leads else None
-        if timer_due is not None:
-            timer_due = max(timer_due, self._quiet_until)
-        if self._should_seal:
-            self._should_seal = False
-            self._submit(Seal())
-        elif check_due is not None and check_due <= now:
-            self._submit(Check())
-        elif self.queue or (self.leads and state.is_unfinished):
-            self._submit(Input(tick_rows, self.queue.take()))
-        elif timer_due is not None and timer_due <= now:
-            if self._idle_timers.need_entry(max(now, state.progress.now)):
-                self._submit(Input(tick_rows, []))
-            else:
-                self._quiet_until = timer_due = state.machine.next_timer_after(now) or float("inf")
-        dues = [due for due in (check_due, timer_due) if due is not None and due < float("inf")]
-        return None if self._is_waiting else min(dues, default=None)
+        if self._input is None and self.queue:
+            self._number_input()
+        if leader is None:
+            self._relay_input()
+            return None
+        progress = self.state.progress
+        inbox, self._inbox = self._inbox, {}
+        inputs = [given for given in (*inbox.values(), self._input) if given and given.session.follows(progress.sessions.get(given.member))]
+        if not (inputs or self._should_seal):
+            due = leader.next_entry_at(reading)
+            if due is None or due > reading:
+                return due
+        with self._working(announce=not leader.has_started or any(given.is_repeated for given in inputs)):
+            self._propose(leader, reading, inputs)
+        return None
 
-    def _submit(self, entry: Entry) -> None:
-        self._number += 1
-        self._is_waiting = True
-        self._stage("submit", "insert", (self._session, self._number, encode_entry(entry)))
+    def _number_input(self) -> None:
+        created, starts, number, _ = self._session
+        self._session = Session(created, starts, number + 1, self.awaited)
+        self._input_item = self.queue.take()
+        self._input = Input(self._membership.member, self._session, self._input_item.parts, self._opens)
 
-    def hung_up(self, address: str) -> None:
-        """Tell the log that the connection of another member has ended, so that it need not wait for a timeout."""
-        self._stage("hung_up", "insert", (address,))
+    def _relay_input(self) -> None:
+        if self._input is not None and not self._is_relayed:
+            self._is_relayed = True
+            self.port.stage("submit", (self._session.number, self._input.encoded(self._codecs)))
+
+    def input_taken(self, session: Session | None) -> None:
+        """Take note that the group has committed an input of this member, and call what waits for it."""
+        if self._input is not None and session == self._session:
+            if self._is_relayed:
+                self.port.stage("withdraw", (self._session.number,))
+            item, self._input_item = self._input_item, Item()
+            self._input = None
+            self._is_relayed = False
+            for on_taken in item.on_taken:
+                on_taken()
+
+    # -- leading
+
+    def _working(self, announce: bool) -> AbstractContextManager[None]:
+        return nullcontext() if self._keep_alive is None else self._keep_alive.working(announce)
+
+    def _propose(self, leader: Leader, reading: float, inputs: list[Input]) -> None:
+        progress = self.state.progress
+        seals, self._should_seal = self._should_seal, False
+        self._driver.ticks_begin()
+        proposal = self._proposal = leader.propose(reading, inputs, any(given.opens == progress.seals for given in inputs), seals)
+        proposal.effects.checksums = self.reader.checksums
+        if self.observer is not None:
+            self.observer.proposed((progress.term, progress.number + 1))
+        for piece in pieces_of(proposal.effects, progress.term, progress.number + 1, self._piece_bytes):
+            self.port.propose(piece)
+
+    def _elected(self, ballot: tuple[int, str] | None) -> None:
+        """End the current term. With a ballot, ask the log to begin a new one."""
+        self._step_back()
+        self._term = None
+        if ballot is not None:
+            self._attempts += 1
+            self._term = Term(*ballot, self._attempts)
+            self.port.propose(Begin(self._term))
+
+    def _step_back(self) -> None:
+        """Stop running ticks, and undo those that are not committed. If the log decides them after all, we apply them as a follower."""
+        if self._proposal is not None:
+            self._driver.ticks_end(are_committed=False)
+            if self._input is not None:
+                self._input.was_tried = True
+        if self.leader is not None:
+            self._rows.roll_back()
+            self._driver.pause_recording()
+        self.leader = self._proposal = None
+        self._should_seal = False
+
+    def _begin_leading(self) -> None:
+        """Create the `Leader`, now that the state has all entries of earlier terms."""
+        assert self._term is not None
+        if self.state.would_switch and self.port.value("mandate", None) != self._term[:2]:
+            # The group had switched before the election, but this replica did not know. A minority must not switch it back.
+            self.port.stage("resign", ("it has other tables",))
+            return
+        arguments = (self._membership, self._codecs, self._limits.tick_rows, self.state, self._driver.run_tick)
+        self.leader = Leader(*arguments, self.options.callbacks_at_all, self.observer)
 
     # -- following the log
 
     def follow_tick(self) -> None:
-        """Apply what the log's last tick has decided, and answer what it asks for."""
-        read = self._read
-        was_leader = self.leads
-        self.leads = bool(read("leading"))
-        self._stop_if_wrong()
-        has_news = self.leads != was_leader
-        is_restoring = bool(read("restoring"))
-        if is_restoring:
-            self._install({no: (no, name, data) for name, rows in read("restored").values() for no, data in rows})
-            has_news = True
-        # A new leader that lags may get a snapshot. It never runs the ticks in which the standing rows of that snapshot appeared.
-        if self.leads and (is_restoring or not was_leader) and self.state.is_open:
-            self._driver.send_again(self.state.outgoing(cast(Codegen, self.state.machine.evaluator).standing_messages()))
-        if decrees := read("decree"):
-            for _, slot, session, number, command, time in sorted(decrees.values()):
-                self.state.apply(slot, time, session, number, command)
-                if (session, number) == (self._session, self._number):
-                    self._is_waiting = False
-            has_news = True
-        if read("wanted"):
-            snapshot = snapshot_of(self.state.save(), self.state.changes.tables(), self.state.codecs)
-            self._stage("snapshot", "insert", (next(iter(read("turn")), self._applied_slot()), snapshot))
-        if self.leads and self.state.is_open and any(order[3] == "seal" for order in read("order").values()):
-            self._should_seal = has_news = True
-        if has_news:
-            self._after_news()
-
-    def _after_news(self) -> None:
-        """Tell the log what has followed from new entries or a new leader, and submit the next entry."""
-        state = self.state
-        state.check_own_store(self._created, self._starts)
-        if state.checked is not None:
-            self._stage("checksum", "insert", state.checked)
-            state.checked = None
-        is_sealed = not state.is_open and state.progress.seals > 0
-        if is_sealed != self._is_marked_sealed:
-            self._is_marked_sealed = is_sealed
-            self._should_seal = False
-            self._stage("sealed", "upsert" if is_sealed else "delete", (state.progress.slot,) if is_sealed else ())
-        self._quiet_until = float("-inf")
-        self._driver.plan()
-
-    def _stop_if_wrong(self) -> None:
-        """Raise an error if the log has found that this replica differs from the majority."""
-        member = self._membership.member
-        for other, slot, tables in self._read("outvoted").values():
-            _, _, own_tables = self._read("latest")[member]
-            names = sorted({name for name, _ in set(tables) ^ set(own_tables)})
-            hint = "look for a function of the rules that is not deterministic, or differs between the machines; then replace this replica"
-            raise ReplicaDiverged(f"after slot {slot}, {member} has other rows in {', '.join(names)} than {other}", hint=hint)
-        for leader, version in self._read("stranger").values():
-            difference = summary_differences(self._membership.version.summary, version)
-            hint = "start all members with the same class, params and group address; `bloompy group seal` prepares them for another version"
-            raise GroupMismatch(f"{member} cannot follow the leader {leader}, which has {difference}", hint=hint)
-
-    def _install(self, chunks: Mapping[Key, PlainRow]) -> None:
-        """Replace the state by a snapshot."""
-        progress = progress_in(chunks.values())
-        self.state.check_version(progress.version)
-        self.state.load(progress, tables_in(chunks.values(), self.state.codecs), is_stored=False)
+        """Collect what the log's last tick has brought."""
+        self.port.follow_tick()
 
     def write_with(self, change: DurableChanges, write: Callable[[DurableChanges], None]) -> None:
-        """Write the changes of one tick of the log. If the log could no longer rebuild the state without it, add a checkpoint."""
-        if _CHECKPOINT_WITH_WRITES.isdisjoint(change.upserted) and _CHECKPOINT_WITH_DELETES.isdisjoint(change.deleted):
-            write(change)
-            return
-        deleted, upserted = self.state.changes.unstored()
-        write(merged(change, deleted, upserted | {CHECKPOINT: [(self.state.save().encoded(),)]}))
-        self.state.changes.stored()
+        """Write the changes of one tick of the log, perhaps with a slice of a checkpoint."""
+        self.port.write_with(change, write)
 
     def release_results(self) -> None:
-        """Let the results of the user's ticks leave, and show senders the current leader and members."""
-        leader = next(iter(self._read("leader").values()), ("",))[0]
-        _, coming, _ = next(iter(self._read("config").values()), ((), (), 0))
-        self._driver.release(self._membership.member if self.leads else leader, coming)
+        """Apply what the log's ticks have decided, publish the results, and go on with the next input."""
+        port = self.port
+        driver = self._driver
+        if driver.stopped:
+            return
+        has_news = bool(port.news or port.relayed or port.wishes)
+        if port.news:
+            for results in self._apply_news():
+                driver.publish(results)
+            if driver.stopped:  # In a simulation, a callback may have crashed this replica.
+                return
+            self.input_taken(self.own_session)  # A snapshot may have skipped the entry that names it.
+        driver.show_leader(self._membership.member if self.leads else port.value("leader", ""), port.value("config", (), column=1))
+        if has_news:
+            with self._machine.lock:
+                self._take_wishes()
+                self._tell_log()
+                driver.plan()
+        self._write_checkpoint()
 
-    # -- the log's collections
+    def _apply_news(self) -> list[Results]:
+        news, self.port.news = self.port.news, []
+        results = []
+        # The last piece of a large entry takes long, and so does a snapshot, or undoing a large entry.
+        is_large = bool(self.state.progress.pieces) or self.reader.is_converting or any(type(event) is Restored for event in news)
+        with self._working(announce=is_large), self._machine.lock:
+            for event in news:
+                if isinstance(event, Decree):
+                    results += self._take_decree(event)
+                elif isinstance(event, Elected):
+                    self._elected(event.ballot)
+                else:
+                    self._install(event.chunks)
+            self._check_own_store()
+            if self._machine.committed is None:
+                self._show_rows()
+            if self.leader is None and self._term == self.state.progress.term:
+                self._begin_leading()
+            if not self.state.would_switch:
+                self.queue.unpark()
+        return results
 
-    def _read(self, name: str) -> Mapping[Key, PlainRow]:
-        return self.log_machine.evaluator.read(f"{LOG}.{name}")
+    def _take_decree(self, decree: Decree) -> list[Results]:
+        entry = self.reader.take(decree)
+        if self.leader is not None and self._term != self.state.progress.term:
+            self._step_back()
+        if entry is None:
+            return []
+        # While its term lasts, the next entry can only be the leader's own.
+        proposal, self._proposal = self._proposal, None
+        effects = decode_effects(entry) if proposal is None else proposal.effects
+        switches = effects.start is not None and effects.start.catalog is not None
+        self._tell_observer()
+        self.reader.apply(effects, None if proposal is None or switches else proposal.decoded)
+        if effects.start is not None:
+            self._show_rows()
+        if switches and self.state.progress.number > 1:
+            self._needs_checkpoint = True  # A later version need not know how to convert the tables from before the switch.
+            if self.state.would_switch:
+                _LOG.warning("the group of %s has gone on to other tables or migrations; restart it with that version", self.log.me)
+        member = self._membership.member
+        if proposal is None:
+            return [results_at_follower(effects, member, self._codecs, self._driver.wants_rows)]
+        self._driver.ticks_end(are_committed=True)
+        for notice in effects.notices:
+            if isinstance(notice, Taken) and notice.member != member:
+                self.port.stage("notify", (notice.member,))
+        if effects.seals:
+            self._step_back()
+        return [proposal.results]
 
-    def _stage(self, name: str, operation: str, row: PlainRow) -> None:
-        self.log_machine.stage(f"{LOG}.{name}", operation, (row,))
+    def _install(self, chunks: list[PlainRow]) -> None:
+        # The snapshot may have any of our own commands, so a leader begins a new term.
+        self._elected(None if self._term is None else self._term[:2])
+        self.reader.install(chunks)
+        self._show_rows()
 
-    def _applied_slot(self) -> int:
-        slot: int = next(iter(self._read("applied").values()), (0, 0))[0]
-        return slot
+    def _show_rows(self) -> None:
+        """Let readers see the committed rows, and derive the views. The replay of a log of input shows its rows itself."""
+        if self.reader.replay is None:
+            self._machine.committed = self._rows
+            if self.state.progress.version:
+                self._rows.warm_up()
+
+    def _tell_observer(self) -> None:
+        """Report that the next entry is committed. This replica may yet turn out to be unable to apply it."""
+        if self.observer is not None:
+            self.observer.committed((self.state.progress.term, self.state.progress.number + 1))
+
+    def _take_wishes(self) -> None:
+        port = self.port
+        state = self.state
+        relayed, port.relayed = port.relayed, []
+        for given in map(input_from, relayed):
+            if not given.session.follows(state.progress.sessions.get(given.member)):
+                port.stage("notify", (given.member,))  # A member that was removed gets no other heartbeats.
+            elif given.member not in self._inbox or given.session > self._inbox[given.member].session:
+                self._inbox[given.member] = given
+        if self._inbox and not port.read("ballot"):
+            self._inbox = {}  # Only a candidate keeps input until it leads. The members offer it to each new leader.
+        if not port.wishes:
+            return
+        wishes, port.wishes = port.wishes, set()
+        self._needs_checkpoint |= "checkpoint" in wishes and not state.checkpoints.is_writing
+        if self.leader is not None:
+            self._should_seal |= "seal" in wishes and not state.progress.is_sealed
+            self.leader.notice_clock(self.log_machine.clock())
+        if "snapshot" in wishes and not self.reader.is_converting:
+            with self._working(announce=True):
+                state.progress.slot = port.applied_slot
+                port.stage("snapshot", (port.applied_slot, snapshot_of(state.progress, state.all_rows(), self._piece_bytes)))
+
+    def _write_checkpoint(self) -> None:
+        state = self.state
+        if self._needs_checkpoint and not (self.reader.is_converting or state.progress.pieces):
+            self._needs_checkpoint = not self.port.begin_checkpoint(state.checkpoints, state.progress)
+        self.port.continue_checkpoint(state.checkpoints)
+
+    def _tell_log(self) -> None:
+        """Bring the log's knowledge of the state up to date: the stamp of its frames, and its tables `about` and `sealed`."""
+        port = self.port
+        state = self.state
+        progress = self.reader.progress
+        if not self.stamping.stamp.founded:
+            has_state = self._membership.is_founder or progress.slot > 0
+            self.stamping.stamp = Stamp.of(progress.origin if has_state else None, port.value("founded", 0.0), self._session.created)
+        is_sealed = not progress.version and progress.seals > 0
+        offset_s = 0.0 if self.leader is None else self.leader.clock.offset_s
+        about = (state.would_switch, self.reader.is_converting, is_sealed, self.stamping.stamp, offset_s)
+        if about != self._about:
+            self._about = about
+            status = ReplicaStatus(self.stamping.stamp.history, state.would_switch, offset_s)
+            port.stage("about", (state.declared.signature, state.would_switch, not self.reader.is_converting, tuple(status)), "upsert")
+            port.stage("sealed", (progress.slot,) if is_sealed else (), "upsert" if is_sealed else "delete")

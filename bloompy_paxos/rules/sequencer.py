@@ -1,103 +1,114 @@
-"""The log of a `replicated` program: MultiPaxos, and the rules that get each member's input into the log.
+"""The log of a `replicated` program: MultiPaxos, and the rules that a group needs around it. Only liveness depends on these rules.
 
 The user's program is not a module of these rules. It runs beside them, and `bloompy_paxos/replication/replica.py` connects the two.
-That code inserts the member's input into `submit`, and runs the user's ticks for each `decree`.
+At the leader, that code runs the user's ticks, and inserts their effects into `propose`. At each replica, it applies each `decree`.
 
-A member has at most one entry under way. It offers that entry to each new leader until the entry is decided. So the log may have an entry
-twice, but never has a member's entries out of order. The replicas skip duplicates by the entry's `session` and `number`.
+Four rules replace those of the same name in `MultiPaxos`: `canvassing`, `stepping_down`, `taking` and `truncation`.
 """
 
 from math import inf
+from typing import NamedTuple
 
-from bloompy import Bloom, channel, interface, module, param, row, rule, scratch, table
-from bloompy_paxos.quorums import LOWEST
+from bloompy import Bloom, agg, channel, interface, module, param, row, rule, scratch, table
+from bloompy_paxos.quorums import LOWEST, both_reached
 from bloompy_paxos.rules.multipaxos import MultiPaxos
-from bloompy_paxos.timeouts_and_size_limits import RESENT_BYTES, SELDOM
+from bloompy_paxos.timeouts_and_size_limits import DOUBLINGS, RESENT_BYTES, SELDOM
 
-CHECKSUM_PULSES = 25
-"""A member repeats its latest checksums after this many pulses, in case they were lost."""
-STRANGER_TRIES = 3
-"""A member gives up after this many pre-votes in vain, if a member with another version leads meanwhile."""
+LOG = "replica_log"
+"""The prefix of the log's collections."""
+
+CLOCKS_APART_S = 60.0
+"""A member does not support a candidate whose clock differs from its own by more than this."""
+LAST_RESORT_TRIES = 3
+"""From this pre-vote on, a candidate's clock no longer matters. A leader with a wrong clock is better than none."""
 
 
-def member_of(session: str) -> str:
-    """Return the address in a session. A session has the form "address, time at which the store was created, number of the start"."""
-    return session.rsplit(" ", 2)[0]
+class ReplicaStatus(NamedTuple):
+    """What an operator learns about a replica, beside the state of its log.
+
+    Attributes:
+        history: a short name for the replica's history.
+        would_switch: whether its version has other tables or migrations than the group.
+        offset_s: at the leader, how far the group's time is ahead of its clock.
+    """
+
+    history: str = ""
+    would_switch: bool = False
+    offset_s: float = 0.0
 
 
 class Sequencer(MultiPaxos):
-    """Puts the input of all members into one order, and watches that the members agree.
+    """Brings the input of all members to a leader that can run it, and keeps the log until the replica has stored its effects."""
 
-    Params:
-        version: checksums of the user's program. Members with different versions ignore each other's elections and heartbeats.
-    """
-
-    version: tuple[int, ...] = param(())
-
-    # When this member's store was created, and how often the member has started. Together they make each session unique.
+    # When this member's store was created, and how often the member has started.
     life = table("-> created: float, starts: int", durable=True)
+    # The replica's version declares the tables with this `signature`, and `would_switch` if the group has others.
+    # It cannot send snapshots while it converts a log of input. `details` is a `ReplicaStatus`.
+    about = table("-> signature: int, would_switch: bool, has_snapshots: bool, details: tuple", default=(0, False, True, ()))
+    # The log asks the replica for a "snapshot", a "checkpoint" or a "seal", or to read its "clock".
+    wish = interface.output("what: str")
 
     # --- Input
 
-    # This member has a new entry for the log.
-    submit = interface.input("session: str, number: int -> command")
-    # A follower passes its entry to the leader.
-    relay = channel("@leader: str, session: str, number: int -> command")
-    # This member's entry that is not decided yet. It was last offered at `time`, to the leader of `ballot`.
-    unconfirmed = table("session: str, number: int -> command, ballot: tuple, time: float")
-    # An entry that reached this node while it was a candidate. It is proposed as soon as the node leads.
-    held = table("session: str, number: int -> command")
-    # This member's entry, in a tick in which the member offers it to the leader.
-    offer = scratch("session, number -> command")
-    # Any member's entry that this node should propose.
-    offered = scratch("session, number -> command")
-    # A follower whose entry was decided in the previous tick. It waits for that news before it submits its next entry.
-    owed = scratch("node")
+    # This member has a new input for the leader.
+    submit = interface.input("number: int -> data: bytes")
+    # The group has committed this member's input.
+    withdraw = interface.input("number: int")
+    # A follower passes its input to the leader.
+    relay = channel("@leader: str, data: bytes")
+    # This member's input that is not committed yet. It was last offered at `time`, to the leader of `ballot`.
+    unconfirmed = table("number: int -> data: bytes, ballot: tuple, time: float")
+    # This member's input, in a tick in which the member offers it to the leader.
+    offer = scratch("number -> data")
+    # The input of this follower is committed. The follower waits for that news before it submits its next input.
+    notify = interface.input("node: str")
 
-    # --- Snapshots
+    # --- Elections
 
-    # The state of the user's program after `slot`, in pieces. The replica inserts it in the tick after `wanted` had a row.
-    snapshot = interface.input("-> slot: int, state: tuple")
-    # A piece of a snapshot that this node has just restored. It stays on disk until the replica has stored the rows in it.
+    # `member` cannot answer for a while, and asks for `wait_s` seconds. `sent` orders its messages.
+    busy = channel("@node: str, member: str, sent: float, wait_s: float")
+    # The latest `busy` of a member, which may be this one. The member's silence means nothing between `since` and `until`.
+    excuse = table("member: str -> sent: float, since: float, until: float", default=(-inf, 0.0, 0.0))
+    # The `busy` of a member that counts in this tick.
+    plea = scratch("member -> sent, wait_s")
+    # A member whose excuse holds, in a tick in which somebody could be suspected.
+    excused = scratch("member")
+    # The replica gives up leading.
+    resign = interface.input("why: str")
+    # A leader has resigned, so that nobody need wait for a timeout.
+    farewell = channel("@node: str, leader: str, ballot: tuple")
+    # This node asks for support in this tick, for its pre-vote number `tries`.
+    courting = scratch("-> ballot, tries")
+    # The pre-vote for this ballot has counted only members with this node's signature. So its leader may switch the tables.
+    mandate = table("-> ballot: tuple")
+    # A pre-vote of this node's own group. The candidate `needs` members with this signature, or any members if that is 0.
+    suitor = scratch("candidate, ballot, applied, needs, time, tries")
+    # A candidate that this node does not support, because it lags or has other tables.
+    unfit = scratch("candidate")
+
+    # --- Snapshots and checkpoints
+
+    # The state of the user's program after `slot`, in chunks. The replica inserts it when the log has wished for it.
+    snapshot = interface.input("slot: int, state: tuple")
+    # A chunk of the snapshot that this node has restored. It stays on disk until the replica has stored the rows in it.
     received = table("no: int -> name: str, data: bytes", durable=True)
-
-    # --- Checks
-
-    # This member has computed a checksum of each table after `slot`. `tables` has pairs of a name and a checksum.
-    checksum = interface.input("-> slot: int, tables: tuple")
-    # One member tells another its latest checksums.
-    compare = channel("@node: str, member: str, slot: int -> tables: tuple")
-    # The latest checksums of a member, which may be this one.
-    latest = table("member: str -> slot: int, tables: tuple", default=(0, ()))
-    # A member that has other checksums than this one, for the same slot.
-    differing = scratch("member -> slot, tables")
-    # This member cannot be part of any majority with equal checksums. `member` is one of those that differ from it.
-    outvoted = interface.output("member: str -> slot: int, tables: tuple")
-    # A member with another version leads the group, and this member finds no majority of its own.
-    stranger = interface.output("leader: str, version: tuple")
+    # The store has a checkpoint of the state after `slot`. The replica counts its `slices` here, so that each of them causes a write.
+    stored = table("-> slot: int, slices: int", durable=True, default=(0, 0))
 
     # --- Operators
 
     # An operator asks for the status. `operation` is "status", "read", "seal", "snapshot", "add" or "remove".
     order = channel("@member: str, client: str, number: int -> operation: str, argument")
-    # The answer to an `order`. `coming` differs from `members` during a change of the members. `sealed` is as in the table `sealed`.
+    # The answer to an `order`. `coming` differs from `members` during a change of the members. `sealed` and `details` are as above.
     status = channel("@client: str, member: str, number: int -> role: str, leader: str, applied: int, members: tuple, coming: tuple, "
-                     "sealed: bool, version: tuple")
-    # The user's program takes no more input after this slot, and this member has stored its final state.
+                     "sealed: bool, details: tuple")
+    # The user's program takes no more input after this slot. Writing the row also makes the log durable up to there.
     sealed = table("-> slot: int", durable=True)
     # An order that this member answers in this tick.
     answering = scratch("client, number")
 
-    def group(self, founded: float) -> tuple[float, int, tuple[int, ...]]:  # type: ignore[override]
-        """Return the `group` column for messages of this node. It also has the version."""
-        return founded, self.window, self.version
-
-    def is_own(self, group: tuple[float, int, tuple[int, ...]], founded: float) -> bool:  # type: ignore[override]
-        """Return whether a message with this `group` column may come from this node's own group and version."""
-        return group[2:] == (self.version,) and MultiPaxos.is_own(self, group[:2], founded)
-
     def relay_wait_s(self, size_bytes: int) -> float:
-        """Return how long a follower waits before it repeats an entry. Each copy gets a slot in the log, so a large entry waits longer."""
+        """Return how long a follower waits before it repeats an input. A large input waits longer."""
         return float(self.pulse_s * min(1 + size_bytes // RESENT_BYTES, 2 * SELDOM))
 
     @rule
@@ -109,34 +120,95 @@ class Sequencer(MultiPaxos):
 
     @rule
     def submitting(self) -> None:
-        # Offer an entry when it is new, and to each new leader. A follower also repeats it, since a relay can be lost.
-        open_entries = (row(u) for u in self.unconfirmed if not self.decree(session=u.session, number=u.number))
-        self.offer <= self.submit
-        self.offer <= (row(u) for u in open_entries if u.ballot != self.following.ballot)
-        self.offer <= (row(u) for p in self.pulse for u in open_entries if not self.leads
-                       and not 0 <= p.time - u.time < self.relay_wait_s(len(u.command)))
+        # Offer an input when it is new, and to each new leader. Also repeat it, since a relay can be lost.
+        open_inputs = (row(u) for u in self.unconfirmed if u.number not in self.withdraw)
+        self.offer <= (s for s in self.submit if s.number not in self.withdraw)
+        self.offer <= (row(u) for u in open_inputs if u.ballot != self.following.ballot)
+        self.offer <= (row(u) for p in self.pulse for u in open_inputs if not 0 <= p.time - u.time < self.relay_wait_s(len(u.data)))
         self.unconfirmed <+- (row(o, ballot=self.following.ballot, time=self.now) for o in self.offer)
-        self.unconfirmed <- ((d.session, d.number) for d in self.decree if (d.session, d.number) in self.unconfirmed)
-        self.relay <~ (row(o, leader=f.leader) for o in self.offer for f in self.following if f.leader not in ("", self.me))
+        self.unconfirmed <- (u for w in self.withdraw for u in self.unconfirmed(w.number))
+        self.relay <~ ((f.leader, o.data) for o in self.offer for f in self.following if f.leader not in ("", self.me))
+        # Followers usually learn a decision with the next proposal or heartbeat. One that waits for it gets a heartbeat at once.
+        self.greeted <= (n for n in self.notify if self.leads)
 
     @rule
-    def proposing(self) -> None:
-        # The members follow a candidate from the moment of their promise, so their entries can arrive before it leads.
-        self.offered <= self.offer
-        self.offered <= (row(r) for r in self.relay)
-        self.offered <= self.held
-        self.propose <= (row(o) for o in self.offered if self.leads)
-        self.held <+ (o for o in self.offered if self.ballot and not self.leads and o not in self.held)
-        self.held <- (h for h in self.held if self.leads or not self.ballot)
-        # Followers usually learn a decision with the next proposal or heartbeat. One that waits for it gets a heartbeat at once.
-        self.owed <+ (member_of(d.session) for d in self.decree if self.leads and d.session and member_of(d.session) != self.me)
-        self.greeted <= (o for o in self.owed if self.leads)
+    def excusing(self) -> None:
+        # A member sends `busy` over two connections, so its messages can overtake each other. A wait of 0 only keeps a connection open.
+        self.plea <= ((m.member, agg.max(m.sent), agg.argmax(m.wait_s, m.sent)) for m in self.busy
+                      if m.wait_s > 0 and m.sent > self.excuse[m.member].sent and m.member in self.audience)
+        self.excuse <+- (row(x, since=self.now, until=self.now + x.wait_s) for x in self.plea)
+        self.excuse <- (x for p in self.pulse for x in self.excuse if not x.since <= p.time < x.until)
+        self.excuse <- (x for g in self.gone for x in self.excuse(g.node))
+        self.excused <= (x.member for x in self.plea)
+        self.excused <= (x.member for p in self.pulse for x in self.excuse if x.since <= p.time < x.until)
+        # An excuse counts as the leader's sign of life. So does this node's own, because the heartbeats may still wait in its sockets.
+        self.sign <= (row(f) for x in self.excused for f in self.following(ballot=self.promised.ballot) if x.member in (f.leader, self.me)
+                      and f.leader not in ("", self.me) and f.heard > -inf and not (self.heard or self.gone))
+
+    @rule
+    def resigning_at_will(self) -> None:
+        self.deposed <= (row(b) for r in self.resign for b in self.ballot)
+        self.farewell <~ (row(n, b, leader=self.me) for r in self.resign for b in self.ballot for n in self.audience)
+        self.gone <= (m.leader for m in self.farewell(ballot=self.following.ballot))
+
+    @rule
+    def canvassing(self) -> None:
+        # A member begins a pre-vote when `Election.canvassing` does, which explains these four statements.
+        self.missed <= (self.now for f in self.following if f.leader in self.gone)
+        self.missed <= (p.time for p in self.pulse if not self.following.heard <= p.time < self.following.until)
+        self.lonely <= (((self.promised.ballot[0] + 1, self.me), self.candidacy.tries + 1) for m in self.missed
+                        if self.me in (*self.config.members, *self.config.coming) and not (self.leads or self.sign
+                        or self.candidacy.since <= m.time < self.candidacy.until))
+        self.candidacy <+- (row(x, since=self.now, until=self.now + self.election_s * (1 + self.rand) * 2 ** min(x.tries - 1, DOUBLINGS))
+                            for x in self.lonely)
+        # During a deploy, only one member may be fit to lead, and it may have asked before the others missed the leader. So it asks again
+        # at each pulse, and when the pre-vote of an unfit member shows that this member is ready now.
+        running = (row(x) for x in self.candidacy if x.ballot > self.promised.ballot)
+        self.courting <= self.lonely
+        self.courting <= (row(x) for p in self.pulse for x in running if not (self.lonely or self.sign))
+        self.courting <= (row(x) for u in self.unfit for x in running if not (self.lonely or self.sign or self.about.would_switch))
+        self.canvass <~ (row(x, member=n.node, candidate=self.me, applied=self.applied.slot,
+                             group=(*self.group(self.founded.time), a.signature if a.would_switch else 0, self.now, x.tries))
+                         for x in self.courting for a in self.about for n in self.audience)
+        self.mandate <+- ((x.ballot if self.about.would_switch else LOWEST,) for x in self.lonely)
+
+    @rule
+    def favouring(self) -> None:
+        self.suitor <= (row(m, needs=m.group[2], time=m.group[3], tries=m.group[4]) for m in self.canvass
+                        if self.is_own(m.group, self.founded.time))
+        # A candidate that would switch the tables needs a majority that can hold the new ones.
+        self.unfit <= (s.candidate for s in self.suitor if s.needs not in (0, self.about.signature))
+        # A candidate that lags would have to catch up first. But if it has the group's tables and this node has not, no other may be left.
+        self.unfit <= (s.candidate for s in self.suitor for a in self.about if (s.needs or not a.would_switch)
+                       and self.applied.slot > s.applied + (self.window if a.has_snapshots else 0) and s.candidate != self.me)
+        # Support a higher ballot only if the leader has hung up or is silent, or if this node has known no leader since its start.
+        self.favour <~ (row(s, member=self.me) for s in self.suitor for f in self.following if s.ballot > self.promised.ballot
+                        and not self.sign and s.candidate not in self.unfit
+                        and (abs(s.time - self.now) <= CLOCKS_APART_S or s.tries >= LAST_RESORT_TRIES)
+                        and (f.leader in self.gone or not f.leader or not f.heard <= self.now < f.heard + self.election_s))
+        # If the candidate's ballot is too low, tell it the promised ballot, so that its next pre-vote uses a higher ballot.
+        self.nack <~ (row(s, leader=s.candidate, acceptor=self.me, promised=p.ballot)
+                      for s in self.suitor for p in self.promised if s.ballot <= p.ballot)
+        # A new leader can run no tick before it has all decided entries, so it fetches them without waiting for a pulse.
+        self.ahead <= ((m.acceptor, m.applied) for m in self.p1b(ballot=self.ballot.ballot))
+
+    @rule
+    def stepping_down(self) -> None:
+        # `Election.stepping_down` explains these statements. Here, the leader also stays while it or a follower is excused.
+        self.answer <= (row(m, ack=agg.max((m.no, m.applied, m.sent))) for m in self.alive(ballot=self.leads.ballot))
+        self.peer <+- ((x.node, no, applied, sent, self.now) for x in self.answer for no, applied, sent in [x.ack])
+        self.peer <+- ((self.me, self.step, self.applied.slot, self.now, self.now) for p in self.pulse if self.leads)
+        self.ballot <+- (row(b, since=self.now) for b in self.ballot if any(m.ballot == b.ballot for m in self.p1b)
+                         and not (self.leads or self.begins or self.deposed))
+        self.peers <= (agg.collect((x.node, x.heard)) for p in self.pulse for x in self.peer if x.heard <= p.time)
+        self.deposed <= (row(b) for p in self.pulse for b in self.ballot for c in self.config for t in [p.time - 2 * self.limit.silence_s]
+                         if not t <= b.since <= p.time and both_reached(self.peers.times, c.members, c.coming) < t and not self.excused)
 
     @rule
     def taking(self) -> None:
-        # This replaces the rule of `SnapshotTransfer`, because the user's state is not in this program, and comes one tick later.
+        # The user's state is not in this program, so it comes a tick later than in `SnapshotTransfer.taking`.
         self.outdated <= (m.asker for m in self.fetch if m.first <= self.truncated.slot)
-        self.wanted <= (self.step for x in self.outdated if self.applied and not (self.kept or self.snapshot))
+        self.wish <= ("snapshot" for x in self.outdated if self.applied and not (self.kept or self.snapshot))
         self.kept <+ (row(a, stamp=self.now + self.rand, config=(c.members, c.coming, c.since, self.founded.time), since=self.now,
                           state=s.state) for s in self.snapshot for a in self.applied(slot=s.slot) for c in self.config if not self.kept)
         # A backup needs a snapshot that has at least the slot in `argument`.
@@ -146,39 +218,39 @@ class Sequencer(MultiPaxos):
     def installing(self) -> None:
         # The log moves to the snapshot's slot in this tick, so the snapshot must reach the disk in the same transaction.
         self.received <+- ((no, r.table, data) for r in self.restored for no, data in r.rows)
-        self.received <- self.received
+        self.received <- (r for x in self.restoring for r in self.received)
+        self.received <- (r for s in self.stored if s.slot >= self.truncated.slot for r in self.received)
+        self.wish <= ("checkpoint" for p in self.pulse if self.stored.slot < self.truncated.slot)
 
     @rule
-    def comparing(self) -> None:
-        self.latest <+- (row(c, member=self.me) for c in self.checksum)
-        self.latest <+- (row(m) for m in self.compare if m.slot > self.latest[m.member].slot
-                         and not any(other.slot > m.slot for other in self.compare(member=m.member)))
-        self.compare <~ (row(c, node=n.node, member=self.me) for c in self.checksum for n in self.audience if n.node != self.me)
-        self.compare <~ (row(x, n) for p in self.pulse if p.no % CHECKSUM_PULSES == 0 for x in self.latest(self.me)
-                         for n in self.audience if n.node != self.me)
-        self.differing <= (x for own in self.latest(self.me) for x in self.latest(slot=own.slot) for c in self.config
-                           if x.tables != own.tables and x.member in c.coming)
-        self.outvoted <= (d for d in self.differing for c in self.config if 2 * len(self.differing) >= len(c.coming))
-
-    @rule
-    def refusing(self) -> None:
-        # A node that waits to be added holds no pre-votes, so it believes the first such heartbeat.
-        self.stranger <= ((h.leader, h.group[2]) for h in self.heartbeat if len(h.group) > 2 and h.group[2] != self.version
-                          and (not self.config or self.candidacy.tries >= STRANGER_TRIES and h.leader in self.config.coming))
+    def truncation(self) -> None:
+        # As in `Truncation.truncation`, but the log drops no entry that the checkpoint lacks.
+        self.wish <= ("checkpoint" for s in self.surplus if s.slot > self.stored.slot)
+        self.cut <= (agg.max(max(min(s.slot, self.stored.slot), self.truncated.slot)) for s in self.surplus if not self.restoring)
+        self.cut <= self.restoring
+        self.truncated <+- self.cut
+        self.decided <- (d for x in self.cut for d in self.decided if d.slot <= x.slot)
+        self.vote <- (v for x in self.cut for v in self.vote if v.slot <= x.slot)
 
     @rule
     def obeying(self) -> None:
         # The operator repeats an order until the status shows its effect. The empty session tells the replicas to skip the entry.
         self.reconfigure <= (("", o.number, (o.operation, o.argument), None) for o in self.order
                              if o.operation in ("add", "remove") and type(o.argument) is str)
+        self.wish <= ("seal" for o in self.order(operation="seal") if self.leads)
         # The answer to "read" waits until this node has applied everything that was decided before.
         self.read <= (((o.client, o.number),) for o in self.order(operation="read"))
         self.answering <= ((client, number) for r in self.readable for client, number in [r.id])
         self.answering <= (row(o) for o in self.order if o.operation != "read")
         self.inquiry <= (a.number for a in self.answering)
         self.status <~ (row(a, member=self.me, role=c.role, leader=c.leader, applied=c.applied, members=self.config.members,
-                            coming=self.config.coming, sealed=bool(self.sealed), version=self.version)
+                            coming=self.config.coming, sealed=bool(self.sealed), details=self.about.details)
                         for a in self.answering for c in self.condition)
+
+    @rule
+    def watching_the_clock(self) -> None:
+        # A clock can jump at any time, and the leader must then set its timers anew.
+        self.wish <= ("clock" for p in self.pulse if p.no % SELDOM == 0)
 
 
 class ReplicaLog(Bloom):
@@ -188,7 +260,6 @@ class ReplicaLog(Bloom):
     """
 
     members: tuple[str, ...] = param(())
-    version: tuple[int, ...] = param(())
     pulse_s = param(0.125)
     election_s = param(0.4)
     keep = param(1_000)
@@ -196,6 +267,6 @@ class ReplicaLog(Bloom):
     keep_s = param(120.0)
     piece_bytes = param(500_000)
 
-    # The log.
-    replica_log = module(Sequencer, members=members, version=version, pulse_s=pulse_s, election_s=election_s, keep=keep,
-                         keep_bytes=keep_bytes, keep_s=keep_s, piece_bytes=piece_bytes)
+    # The log. A slot is no larger than a piece of an entry.
+    replica_log = module(Sequencer, members=members, pulse_s=pulse_s, election_s=election_s, keep=keep, keep_bytes=keep_bytes,
+                         keep_s=keep_s, piece_bytes=piece_bytes, batch_bytes=piece_bytes)

@@ -81,9 +81,9 @@ def test_a_replica_explains_its_rows_after_a_restart_and_a_snapshot(tmp_path):
             order(buyer, group, number, f"missed{number}")
         # A timer truncates the logs. Until then, c would catch up from their entries, and not from a snapshot.
         wait_for(lambda: all(len(node.program.stock) == 19 for node in others))
-        replicas = [node._group_start._replica for node in others]
-        applied = min(member._applied_slot() for member in replicas)
-        wait_for(lambda: all(any(slot >= applied - 2 for (slot,) in list(member._read("truncated").values())) for member in replicas))
+        replicas = [node._group_start.replica for node in others]
+        applied = min(member.port.applied_slot for member in replicas)
+        wait_for(lambda: all(any(slot >= applied - 2 for (slot,) in list(member.port.read("truncated").values())) for member in replicas))
         with replica("c") as lagging:
             wait_for(lambda: len(lagging.program.stock) == 19)
             order(buyer, group, 20, "early")  # A replay begins after this tick.

@@ -17,6 +17,9 @@ from random import Random
 from unittest.mock import patch
 
 import pytest
+from bloompy_paxos.replication.entries import InputQueue
+from bloompy_paxos.replication.state_machine import StateMachine
+from bloompy_paxos.replication.table_changes import TableChanges
 
 from bloompy.engine.machine import staged_rows
 from bloompy.engine.tick_types import Expiry, TickBatch
@@ -26,9 +29,6 @@ from bloompy.program import machine_of
 from bloompy.sim import Faults, Simulation
 from bloompy.sim.evaluator_pool import EvaluatorPool
 from bloompy_paxos import replicated
-from bloompy_paxos.replication.entries import InputQueue
-from bloompy_paxos.replication.state_machine import StateMachine
-from bloompy_paxos.replication.table_changes import TableChanges
 from tests.groups.keyed_programs import Generator
 from tests.groups.replicated_programs import user_machine
 from tests.random.campaign import case

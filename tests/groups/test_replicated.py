@@ -20,7 +20,7 @@ from bloompy.interfaces import StoreFull
 from bloompy.sim import Faults
 from bloompy.sim.disk import DiskStore
 from bloompy_paxos import replicated
-from bloompy_paxos.replication import state_machine
+from bloompy_paxos.replication.leading import ticks
 from bloompy_paxos.replication.errors import ReplicaDiverged
 from bloompy_paxos.replication.replica import LogReplica
 from tests.groups.replicated_programs import Asker, Tallies, Tally, at_each, entries, followers, started, user_machine
@@ -435,7 +435,7 @@ def test_transient_rows_that_cannot_be_stored_do_not_stand_in_the_way_of_a_snaps
 
 
 def test_a_program_that_never_lets_go_of_such_rows_stops_with_the_reason(monkeypatch):
-    monkeypatch.setattr(state_machine, "MAX_UNSTORABLE_TICKS", 10)
+    monkeypatch.setattr(ticks, "MAX_UNSTORABLE_TICKS", 10)
     sim, group = started(replicated(Painter), trace=False)
     group.paint.insert((Colour.RED, -1))
     with pytest.raises(WireError, match="Colour cannot be sent or stored"):

@@ -69,12 +69,13 @@ class TickAgenda:
         """Schedule the update with this number to run."""
         self.woken[number] = 1
 
-    def run(self, from_scratch: Collection[int] = (), end: int | None = None) -> None:
+    def run(self, from_scratch: Collection[int] = (), end: int | None = None, skipped: Collection[int] = ()) -> None:
         """Run the woken updates in order.
 
         Args:
             from_scratch: the numbers of updates that must run in any case, and compute everything as in the first tick.
             end: the number of the first update that must not run; None for no limit.
+            skipped: the numbers of updates that must not run, although they are woken.
         """
         updates = self.updates
         woken = self.woken
@@ -83,7 +84,8 @@ class TickAgenda:
             woken[number] = 1
         number = -1
         while (number := woken.index(1, number + 1)) < stop:
-            updates[number](number in from_scratch)
+            if number not in skipped:
+                updates[number](number in from_scratch)
             # Clear the flag after the update, not before. The update's own changes may wake it again, but it does not need to rerun for
             # them.
             woken[number] = 0

@@ -290,7 +290,7 @@ class VirtualCluster:
         if not self.groups:
             return False
         hosts = [host for host in self.hosts.values() if host.up]
-        is_routing = any(router.is_waiting for host in hosts for router in host.front.outbox.routers.values())
+        is_routing = any(host.front.outbox.is_routing for host in hosts)
         return is_routing or any(host.shown_as is not None and host.shown_as.is_busy for host in hosts)
 
     # -- coroutines
@@ -349,6 +349,11 @@ class VirtualCluster:
             if node is not None:
                 error.add_note(f"at {node.address}, {time_text(self.now)}")
             self._failure = error
+
+    @property
+    def is_failing(self) -> bool:
+        """Whether the run will fail after the current event."""
+        return self._failure is not None
 
     def passed(self) -> None:
         """Finish the vacuity audit, which warns if the test checked too little.

@@ -61,8 +61,7 @@ def add_group(
     group = partitions[0] if len(partitions) == 1 else SimPartitions(sim, address, partitions)
     sim.groups[address] = group
     sim.audit.addresses |= dict.fromkeys([address, *lanes])
-    if len(partitions) > 1:
-        SpanningWatchdog.watch(partitions)
+    SpanningWatchdog.watch(partitions)
     if setup is not None:
         _set_up(group, partitions, setup)
     return group

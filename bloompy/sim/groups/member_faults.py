@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from typing import Any
 
-from bloompy.errors import NodeStopped, UsageError
+from bloompy.errors import GroupMismatch, NodeStopped, UsageError
+from bloompy.groups.shape import shape_of
+from bloompy.sim.groups.member_hosts import ReplicaHost
 from bloompy.sim.node import SimNode
 from bloompy.sim.node_host import Make
+from bloompy.sim.tasks import Answer
 
 
 class MemberFaults(SimNode):
@@ -21,7 +25,7 @@ class MemberFaults(SimNode):
 
     def __getattribute__(self, name: str) -> Any:
         """Let a collection or param of the program win over the attributes that only a group has, as on a single node."""
-        if name in ("members", "leader", "partitions", "owner") and name in vars(self.program):
+        if name in ("members", "leader", "partitions", "owner", "deploy") and name in vars(self.program):
             return self.__getattr__(name)
         return super().__getattribute__(name)
 
@@ -40,16 +44,62 @@ class MemberFaults(SimNode):
             member.crash(power_loss=power_loss, down_s=down_s)
 
     def restart(self, program: Make | None = None) -> None:
-        """Crash all running members, and start all members again."""
+        """Crash all running members, and start all members again. `program` is another version, as for `SimNode.restart`."""
         if program is not None:
-            raise UsageError(
-                f"a simulation cannot give the group {self.address} another class", hint="test the new version on a single node"
-            )
+            self._check_version(program)
         for member in self._members():
             if member.up:
                 member.crash()
         for member in self._members():
-            member.restart()
+            member.restart(program)
+
+    def deploy(self, program: Make, *, every_s: float = 1.0) -> Answer:
+        """Restart the members with another version, one after the other and leaders last, while the simulation and its faults go on.
+
+        ```
+        done = office.deploy(replicated(BetterOffice))
+        sim.run_until(done.done)
+        ```
+
+        A member that is down when its turn comes gets the new version with its next start.
+
+        Args:
+            program: the new class, from `replicated` or `partitioned`, or a function that creates its instances.
+            every_s: the time between two restarts.
+
+        Returns:
+            an answer that is done when all members have had their turn.
+
+        Raises:
+            UsageError: `program` is the class for a single node, or `every_s` is not a number of seconds.
+        """
+        self._check_version(program)
+        if isinstance(every_s, bool) or not isinstance(every_s, int | float) or not 0 <= every_s < math.inf:
+            raise UsageError(f"every_s={every_s!r:.80}", hint="give the seconds between two restarts")
+        agenda = self._host.sim.agenda
+        waiting = list(self._members())
+        done = Answer()
+
+        def restart_next() -> None:
+            if not waiting:
+                done.set_result(None)
+                return
+            member = min(waiting, key=lambda member: isinstance(member._host, ReplicaHost) and member.up and member._host.replica.leads)
+            waiting.remove(member)
+            agenda.at(agenda.now + every_s, restart_next)
+            # A replica of the old version stops when the group goes on to tables that it cannot hold.
+            if member.up or isinstance(member._host.ended_by, GroupMismatch):
+                member.restart(program)
+            else:
+                member._host.version = (program,)
+
+        agenda.at(agenda.now, restart_next)
+        return done
+
+    def _check_version(self, program: object) -> None:
+        if not callable(program) or (isinstance(program, type) and shape_of(program) is None):
+            hint = "make the new class with replicated(…) or partitioned(…), as you have made the old one"
+            raise UsageError(f"the group {self.address} cannot run {getattr(program, '__name__', program)!s:.80}", hint=hint)
 
     def wipe(self) -> None:
         """Raise UsageError: a group cannot start again without any disk. Wipe single members instead."""

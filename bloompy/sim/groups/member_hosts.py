@@ -2,25 +2,54 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from functools import cache
-from typing import Any, Protocol, cast
+from typing import Any, NamedTuple, Protocol, cast
 
 from bloompy.base.limits import Limits
+from bloompy.engine.incremental_evaluator import Codegen
 from bloompy.engine.machine import Machine
 from bloompy.engine.tick_types import PlainRow, Tick, TickBatch
-from bloompy.errors import StoreError
+from bloompy.errors import GroupMismatch, StoreError, UsageError
 from bloompy.groups.addresses import Layout
 from bloompy.groups.membership import Membership
+from bloompy.groups.shape import shape_of
 from bloompy.interfaces import Codec, Store, Transport
 from bloompy.ir.nodes import Program
 from bloompy.program import Bloom, machine_of
+from bloompy.runtime.batch_option import limits_for_batching
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.replica_protocol import Replica
-from bloompy.schema import Schema
+from bloompy.schema import Key, Schema
 from bloompy.sim.disk import DiskStore
-from bloompy.sim.node_host import ReplicaSetView, SimDriver, SimHost
+from bloompy.sim.groups.spanning_invariants import SpanningWatchdog
+from bloompy.sim.node_host import Make, ReplicaSetView, SimDriver, SimHost
 from bloompy.stores.durable_table_schemas import tables_of
+
+
+class Deploy(NamedTuple):
+    """Another version takes over. `version` is as in `SimHost`, and the other fields have the rows with which its first tick begins."""
+
+    version: tuple[Make, ...]
+    tables: dict[str, list[PlainRow]]
+    carried: Mapping[str, list[PlainRow]]
+
+
+class LeaderTick(NamedTuple):
+    """A tick that the replica `member` has run.
+
+    Attributes:
+        is_takeover: whether it is the first tick of a term. That tick need not send the standing rows that one node would.
+        deploy: says which version runs from this tick on, if that is another one.
+        staged_views: the views into which callers have inserted rows so far, even in a tick that has failed.
+    """
+
+    batch: TickBatch
+    tick: Tick
+    member: str
+    is_takeover: bool
+    deploy: Deploy | None
+    staged_views: frozenset[str]
 
 
 class ReplicaSet(ReplicaSetView, Protocol):
@@ -30,6 +59,8 @@ class ReplicaSet(ReplicaSetView, Protocol):
     layout: Layout
     machine: Machine
     members: list[ReplicaHost]
+    proposed: dict[Hashable, list[LeaderTick]]
+    versions: list[tuple[Make, ...]]
 
     def member_started(self) -> None:
         """Take note that a replica has started."""
@@ -37,8 +68,11 @@ class ReplicaSet(ReplicaSetView, Protocol):
     def member_ended(self, member: ReplicaHost) -> None:
         """Take note that a replica has gone down."""
 
-    def follow(self, member: ReplicaHost, ticks: Sequence[tuple[TickBatch, Tick]]) -> None:
-        """Take the ticks that a replica has released."""
+    def take_ticks(self, ticks: Sequence[LeaderTick]) -> None:
+        """Take the next ticks of the partition."""
+
+    def follow(self, member: ReplicaHost) -> None:
+        """Repeat the ticks that have been taken."""
 
 
 class PartitionHost(SimHost):
@@ -56,11 +90,18 @@ class PartitionHost(SimHost):
         self.layout = layout
 
     def _take_program(self, program: Bloom) -> None:
+        if (shape := shape_of(program)) is None or shape.create_replica is not None:
+            raise UsageError(
+                f"{type(program).__name__} cannot run at the partition {self.address}", hint="make it with partitioned(…) alone"
+            )
+        has_other_class = self.incarnation > 1 and type(program) is not type(self.program)
         self.membership = membership = Membership(program, self.layout, self.address)
         # All partitions have these rows, so the cluster invariants take them from the first one only.
         collections = program.program_ir.by_name
         self.hidden = frozenset(filter(membership.owners.is_copied, collections)) if membership.partition else frozenset()
         super()._take_program(program)
+        if has_other_class:
+            SpanningWatchdog.watch([self.sim.nodes[address] for (address,) in self.layout])
 
     def _create_drivers(self, codec: Codec, transport: Transport, store: Store | None, limits: Limits, counters: Counters) -> None:
         arguments = (self.machine, codec, self.own_clock, transport, store, limits, counters, self._on_error, None, self.membership)
@@ -71,6 +112,8 @@ class PartitionHost(SimHost):
 
 class ReplicaHost(SimHost):
     """Runs one replica. Its `program`, `machine` and `driver` are those of the log, because the log's ticks use the disk and can crash.
+
+    It is the `ReplicaObserver` of its replica.
 
     Args:
         arguments: those of `SimHost`.
@@ -87,34 +130,49 @@ class ReplicaHost(SimHost):
         self.replica_set = replica_set
         self.is_checked = False
         self.shown_as = replica_set
-        self._served_ticks: list[tuple[TickBatch, Tick]] = []  # the ticks of the user's program whose results may not leave yet
+        self._unproposed: list[LeaderTick] = []  # the ticks of the entry that the replica is making
+        self._takes_over = False
+        self._deploy: Deploy | None = None
         replica_set.members.append(self)
 
     def _take_program(self, program: Bloom) -> None:
+        if (shape := shape_of(program)) is None or shape.create_replica is None:
+            raise UsageError(f"{type(program).__name__} cannot run at the replica {self.address}", hint="make the class with replicated(…)")
         if self.incarnation > 1 and program is not self.served:
             self._mark_stale(machine_of(self.served))
         self.served: Bloom = program
         self.membership = Membership(program, self.replica_set.layout, self.address)
-        assert self.membership.shape.create_replica is not None
-        self.replica: Replica = self.membership.shape.create_replica(self.membership)
-        self._served_ticks = []
+        self.replica: Replica = shape.create_replica(self.membership, limits_for_batching(self.sim.limits, self.batch))
+        self.replica.observer = self
+        self._running_version = self.version
+        self._unproposed = []
         machine = machine_of(program)
         if self.sim.pool is not None:
             self.sim.pool.serve(machine)
         machine.evaluator.on_violation = self._on_violation
-        machine.on_tick = lambda batch, tick: self._served_ticks.append((batch, tick))
         machine.share_listeners(self.replica_set.machine)
         super()._take_program(self.replica.log)
 
     def _durable_tables(self) -> dict[str, Schema]:
-        return tables_of(type(self.served)).extended(self.replica.tables)
+        return tables_of(type(self.served)).replaced_by(self.replica.tables)
 
     def _new_store(self, on_sync_point: Any) -> DiskStore:
         assert self.disk is not None
         return DiskStore(self.disk, type(self.served), on_sync_point)
 
     def _restore(self, rows: Mapping[str, list[PlainRow]]) -> None:
-        self.replica.restore(rows)
+        try:
+            self.replica.restore(rows)
+        except GroupMismatch as error:
+            self.ended_by = error
+            self.stop_failed()
+            if not self._is_outdated:
+                raise
+
+    @property
+    def _is_outdated(self) -> bool:
+        """Whether the replica runs a version that has led before, and that another one has replaced."""
+        return self._running_version != self.replica_set.versions[-1] and self._running_version in self.replica_set.versions
 
     def _channels(self) -> tuple[type[Bloom], Program]:
         return type(self.served), self.replica.channels
@@ -123,22 +181,58 @@ class ReplicaHost(SimHost):
         replica = self.replica
         clock = self.own_clock
         machine = machine_of(self.served)
-        self.driver = SimDriver(self, self.machine, codec, clock, transport, store, replica.log_limits(limits), counters, self._on_error)
+        log_codec = replica.log_codec(codec)
+        self.driver = SimDriver(self, self.machine, log_codec, clock, transport, store, replica.log_limits, counters, self._on_error)
         arguments = (machine, codec, clock, transport, None, limits, Counters(clock=clock.now), self._on_error, None, self.membership)
         self.front = _simulated(cast(Any, replica.driver_class))(self, *arguments)
         replica.connect(self.front, self.driver)
         machine.on_stage = self.front.wake
         self.replica_set.member_started()
 
+    def taking_over(self, pending: Mapping[str, Mapping[Key, PlainRow | None]], carried: Mapping[str, list[PlainRow]]) -> None:
+        """If another version has led so far, copy the rows with which this one begins."""
+        self._takes_over = True
+        self._deploy = None
+        if self._running_version != self.replica_set.versions[-1]:
+            machine = machine_of(self.served)
+            moved = {name: {**machine.read(name), **pending.get(name, {})} for name in tables_of(type(self.served))}
+            tables = {name: [row for row in rows.values() if row is not None] for name, rows in moved.items()}
+            self._deploy = Deploy(self._running_version, tables, carried)
+
+    def leader_ticked(self, batch: TickBatch, tick: Tick) -> None:
+        """Keep a tick until its entry has a name."""
+        staged_views = cast(Codegen, machine_of(self.served).evaluator).staged_views
+        self._unproposed.append(LeaderTick(batch, tick, self.address, self._takes_over, self._deploy, staged_views))
+        self._takes_over = False
+        self._deploy = None
+
+    def proposed(self, entry: Hashable) -> None:
+        """Leave the ticks of an entry where any replica finds them that learns of its commit."""
+        ticks, self._unproposed = self._unproposed, []
+        if self.sim.is_failing:  # A tick has violated an invariant. The run ends before the commit, and its report needs that tick.
+            self.replica_set.take_ticks(ticks)
+            self.replica_set.follow(self)
+        elif ticks:
+            self.replica_set.proposed[entry] = ticks
+
+    def committed(self, entry: Hashable) -> None:
+        """Pass on the ticks of an entry, unless another replica has applied it before."""
+        self.replica_set.take_ticks(self.replica_set.proposed.pop(entry, ()))
+
     def tell_ticks(self) -> None:
-        """Report the ticks of the log, and then those of the user's program that followed from them."""
+        """Report the ticks of the log, and then those of the user's program that it has committed."""
         super().tell_ticks()
-        ticks, self._served_ticks = self._served_ticks, []
-        self.replica_set.follow(self, ticks)
+        self.replica_set.follow(self)
 
     def _on_error(self, error: BaseException) -> None:
         """Report the ticks before the error, since they explain it. After an error of the store, they may not be durable."""
+        if isinstance(error, GroupMismatch) and self._is_outdated:
+            self.ended_by = error  # That is part of a deploy, and no failure.
+            return
         if isinstance(error, Exception) and not isinstance(error, StoreError):
+            # The group goes on with the old version after a deploy that fails at once.
+            if not any(tick.deploy for tick in self._unproposed):
+                self.replica_set.take_ticks(self._unproposed)
             self.tell_ticks()
         super()._on_error(error)
 

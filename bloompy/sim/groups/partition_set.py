@@ -9,7 +9,8 @@ from bloompy.construction.instance_setup import instance_attributes
 from bloompy.engine.machine import Machine, check_stageable, staged_rows
 from bloompy.errors import NodeStopped, UsageError
 from bloompy.groups.membership import RowOwners
-from bloompy.program import machine_of
+from bloompy.ir.nodes import Program
+from bloompy.program import Bloom, machine_of
 from bloompy.schema import Key, PlainRow
 from bloompy.sim.core.cluster_state import VirtualCluster
 from bloompy.sim.groups.member_faults import MemberFaults
@@ -26,9 +27,16 @@ class _PartitionedRows:
 
     def __init__(self, partitions: Sequence[SimNode]) -> None:
         self._partitions = partitions
-        self._program = partitions[0].program.program_ir
-        self.owners = RowOwners(type(partitions[0].program), len(partitions))
         self.only: int | None = None
+
+    @property
+    def _program(self) -> Program:
+        return self._partitions[0].program.program_ir
+
+    @property
+    def owners(self) -> RowOwners:
+        """Says which partition owns a row, in the version that the first partition runs."""
+        return RowOwners(type(self._partitions[0].program), len(self._partitions))
 
     def _machine(self, index: int) -> Machine:
         partition = self._partitions[index]
@@ -107,15 +115,19 @@ class SimPartitions(MemberFaults):
         self._partitions = self.partitions = partitions
         self.members = [sim.members[member] for members in sim.layouts[address] for member in members]
         self._rows = _PartitionedRows(partitions)
-        program = partitions[0].program
-        self._attributes = instance_attributes(type(program), self._rows, machine_of(program).environment.parameters)
+        self._attributes: tuple[Bloom | None, dict[str, Any]] = None, {}  # an instance, and the group's collections and params for it
 
     def __repr__(self) -> str:
         running = sum(partition.up for partition in self._partitions)
         return f"<SimPartitions {type(self.program).__name__} {self.address}, {running} of {len(self._partitions)} up>"
 
     def __getattr__(self, name: str) -> Any:
-        attributes = self.__dict__.get("_attributes", {})
+        if "_attributes" not in self.__dict__:
+            return super().__getattr__(name)
+        host = self._host
+        if self._attributes[0] is not host.program:  # A restart may have brought another version.
+            self._attributes = host.program, instance_attributes(type(host.program), self._rows, host.machine.environment.parameters)
+        _, attributes = self._attributes
         return attributes[name] if name in attributes else super().__getattr__(name)
 
     @property
@@ -141,6 +153,18 @@ class SimPartitions(MemberFaults):
             message = f"a call with {request} has no single partition of {self.address} at which to wait for the reply"
             raise UsageError(message, hint="call from a node of its own, or insert the row and use on_insert")
         return self.owner(request, row).call(request, row, reply=reply, timeout_s=timeout_s)
+
+    def _ask(self, view: str, columns: Mapping[str, Any]) -> Answer:
+        """Ask the partition that owns the answer. Raise UsageError if the question does not say which one that is."""
+        question = self._host.machine.question(view, columns) if view in self.program.program_ir.by_name else None
+        owners = self._rows.owners
+        if question is None or (key := owners.keys.get(view)) is None:
+            return self._partitions[0]._ask(view, columns)
+        if key.column not in question.columns:
+            message = f"without {owners.key_text(view)}, a question to {view} has no single partition of {self.address}"
+            raise UsageError(message, hint="give that column too, or ask each of its `partitions`")
+        row = tuple(map(columns.get, self.program.program_ir.schemas[view].names))
+        return self._partitions[key.owner(row, len(self._partitions))]._ask(view, columns)
 
     def _set_up_again(self, index: int, setup: Callable[[SimNode], object]) -> None:
         """Call the test's `setup` for a partition that has restarted. Its rows and callbacks reach only that partition."""

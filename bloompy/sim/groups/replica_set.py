@@ -1,7 +1,8 @@
 """The replicas of one partition as tests and traces see them: as one node that never crashes.
 
-That node has its own instance of the program. It repeats each tick as soon as the first replica has released that tick.
+That node has its own instance of the program. It repeats each tick as soon as the first replica knows that it is committed.
 So its rows never go back when a leader dies, and the trace has each of the user's ticks once. Pictures, `why` and the page need no more.
+When another version takes over, the node restarts with that version.
 
 A replica runs several ticks in one event, where a single node would take an event for each. So `run_until` would miss a row that exists
 for one tick. The node therefore asks the condition between two ticks. If it is true, the remaining ticks wait for the next event.
@@ -10,11 +11,13 @@ for one tick. The node therefore asks the condition between two ticks. If it is 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from typing import Any
 
+from attrs import evolve
+
 from bloompy.engine.machine import StagedRow
-from bloompy.engine.tick_types import Tick, TickBatch
+from bloompy.engine.tick_types import PlainRow, Tick, TickBatch
 from bloompy.errors import NodeStopped, NotDeterministic
 from bloompy.groups.addresses import Layout
 from bloompy.groups.membership import Membership
@@ -22,10 +25,12 @@ from bloompy.ir.nodes import Collection
 from bloompy.program import machine_of
 from bloompy.sim.core.cluster_state import VirtualCluster
 from bloompy.sim.groups.member_faults import MemberFaults
-from bloompy.sim.groups.member_hosts import ReplicaHost
+from bloompy.sim.groups.member_hosts import Deploy, LeaderTick, ReplicaHost
+from bloompy.sim.groups.spanning_invariants import SpanningWatchdog
 from bloompy.sim.node import SimNode
 from bloompy.sim.node_host import Make, SimHost
 from bloompy.sim.tasks import Answer
+from bloompy.stores.durable_table_schemas import tables_of
 
 _StagedCall = tuple[Collection, str, Sequence[StagedRow]]
 
@@ -41,6 +46,8 @@ class ReplicaSetHost(SimHost):
 
     Attributes:
         members: the hosts of the replicas.
+        proposed: the ticks of each entry that no replica knows to be committed, by the name of the entry.
+        versions: the `version` of each leader that has replaced another version, oldest first.
         setup_input: while the test's `setup` runs, the rows that it has inserted. Otherwise None.
     """
 
@@ -55,11 +62,21 @@ class ReplicaSetHost(SimHost):
         self.setup_input: list[_StagedCall] | None = None
         self._undecided_setup: list[_StagedCall] = []
         self._setup_member: ReplicaHost | None = None  # the replica that has taken `_undecided_setup`
-        self._unrepeated: deque[tuple[TickBatch, Tick, ReplicaHost]] = deque()  # released ticks, each with the replica that ran it
-        self.incarnation = 1
+        self.proposed: dict[Hashable, list[LeaderTick]] = {}
+        self.versions = [self.version]
+        self._unrepeated: deque[LeaderTick] = deque()  # the committed ticks that this node has not run yet
+        self._traced_step = 0
+        self._is_held = False  # the condition of `run_until` was true between two ticks
+        self._first_member = first_member
         self.up = True
-        self.program = make(me=group, seed=0, clock=lambda: sim.now)
-        self.membership = membership = Membership(self.program, layout, first_member)
+        self._create_program()
+
+    def _create_program(self) -> None:
+        sim = self.sim
+        self.incarnation += 1
+        self.program = self._make(*self.version, me=self.me, seed=0, clock=lambda: sim.now)
+        self.membership = membership = Membership(self.program, self.layout, self._first_member)
+        self._staged_views: frozenset[str] = frozenset()
         collections = self.program.program_ir.by_name
         self.hidden = frozenset(filter(membership.owners.is_copied, collections)) if membership.partition else frozenset()
         self.machine = machine_of(self.program)
@@ -87,7 +104,9 @@ class ReplicaSetHost(SimHost):
 
     def contact(self) -> ReplicaHost:
         """Return the replica that takes the test's input: the leader, or else any that runs. Raise NodeStopped if none runs."""
-        member = self.leader or next((member for member in self.members if member.up), None)
+        running = [member for member in (self.leader, *self.members) if member is not None and member.up]
+        # During a deploy, the test's rows have the columns of the version that this node shows.
+        member = max(running, key=lambda member: member.version == self.version, default=None)
         if member is None:
             raise NodeStopped(f"all replicas of {self.address} are down", hint="restart() them first")
         return member
@@ -95,6 +114,9 @@ class ReplicaSetHost(SimHost):
     def _pass_on(self, collection: Collection, operation: str, rows: Sequence[StagedRow]) -> bool:
         """Give the rows that the test inserts to a replica."""
         member = self.contact()
+        if str(member.served.program_ir.schemas.get(collection.name)) != str(collection.schema):
+            message = f"{self.address} is changing its version, and {member.address} has other columns for {collection.name}"
+            raise NodeStopped(message, hint="insert the rows at one of its members, or wait until the deploy is done")
         intercept = machine_of(member.served).intercept
         assert intercept is not None
         intercept(collection, operation, rows)
@@ -126,44 +148,91 @@ class ReplicaSetHost(SimHost):
 
     # -- ticks
 
-    def follow(self, member: ReplicaHost, ticks: Sequence[tuple[TickBatch, Tick]]) -> None:
-        """Repeat and report those ticks of a replica that no other replica has released before."""
+    def take_ticks(self, ticks: Sequence[LeaderTick]) -> None:
+        """Queue the next ticks of the partition."""
+        for led in ticks:
+            if led.batch.step == self.machine.step + len(self._unrepeated) + 1:
+                self._unrepeated.append(led)
+                if led.deploy is not None:
+                    self.versions.append(led.deploy.version)
+
+    def follow(self, member: ReplicaHost) -> None:
+        """Repeat and report the queued ticks, because a replica is about to send."""
         if member is self._setup_member and not member.replica.is_busy:
             self._undecided_setup = []
-        was_waiting = bool(self._unrepeated)
-        for batch, released in ticks:
-            if batch.step == self.machine.step + len(self._unrepeated) + 1:
-                self._unrepeated.append((batch, released, member))
-        self._repeat_ticks(may_wait=was_waiting)
+        self._repeat_ticks(may_wait=self._is_held)
 
     def _repeat_ticks(self, may_wait: bool) -> None:
-        """Run the released ticks on this node's own instance, until the condition of `run_until` is true.
+        """Run the queued ticks on this node's own instance, until the condition of `run_until` is true.
 
         `may_wait` says whether to ask the condition before the first of these ticks, too.
         """
         sim = self.sim
+        self._is_held = False
         while self._unrepeated:
-            if may_wait and sim.ends_wait is not None and sim.ends_wait():
+            if may_wait and sim.ends_wait is not None and sim.ends_wait() and not any(led.deploy for led in self._unrepeated):
                 # The messages of these ticks leave now, so the trace cannot wait for them.
-                for batch, released, _ in self._unrepeated:
-                    self._trace_tick(batch, released)
+                for led in self._unrepeated:
+                    self._trace_tick(led.batch, led.tick)
+                self._is_held = True
                 sim.agenda.at(sim.now, lambda: self._repeat_ticks(may_wait=False))
                 return
             may_wait = True
-            batch, released, member = self._unrepeated.popleft()
-            tick = self.machine.run(batch)
-            if {name: set(rows) for name, rows in tick.sent.items()} != {name: set(rows) for name, rows in released.sent.items()}:
-                message = f"{member.address} sent other rows in tick {batch.step} than another replica does with the same input"
-                sim.fail(NotDeterministic(message, hint="look for a function of the rules that is not deterministic"), member)
-            self._trace_tick(batch, tick)
-            sim.check_tick(self, batch, tick)
+            self._repeat(self._unrepeated.popleft())
+
+    def _repeat(self, led: LeaderTick) -> None:
+        batch = led.batch
+        if led.deploy is not None:
+            self._restart_with(led.deploy)
+            batch = evolve(batch, events={**batch.events, **{name: tuple(rows) for name, rows in led.deploy.carried.items()}})
+        if led.staged_views != self._staged_views:
+            self._staged_views = led.staged_views
+            batch = evolve(batch, events={**dict.fromkeys(sorted(led.staged_views), ()), **batch.events})
+        tick = self.machine.run(batch)
+        if not led.is_takeover:
+            tables = tables_of(type(self.program))
+            own_rows, leaders_rows = (result.changes_of(tables)[0] for result in (tick, led.tick))
+            if names := [*_differing(tick.sent, led.tick.sent), *(name for name in _differing(own_rows, leaders_rows) if name in tables)]:
+                message = f"{led.member} had other rows of {', '.join(names)} in tick {batch.step} than a second run of that tick has"
+                hint = "look for a function of the rules that is not deterministic"
+                self.sim.fail(NotDeterministic(message, hint=hint), self.sim.hosts[led.member])
+        self._trace_tick(batch, tick)
+        self.sim.check_tick(self, batch, tick)
+
+    def _restart_with(self, deploy: Deploy) -> None:
+        """Go on with another version, as a single node does after a restart."""
+        sim = self.sim
+        old = self.machine
+        self.lives.setdefault(self.incarnation, (self.program, {}))
+        for watchdog in self.watchdogs:
+            watchdog.restored(self.address, {})
+        sim.notes.node("stop", self, "another version takes over")
+        self.let_go("has another version")
+        self._mark_stale(old)
+        self.version = deploy.version
+        self._create_program()
+        self.lives[self.incarnation] = self.program, deploy.tables
+        self.machine.share_listeners(old)
+        self.machine.restore(deploy.tables)
+        self.machine.step = old.step
+        self.safe_step = self.stored_step = 0
+        sim.started(self)
+        SpanningWatchdog.watch([sim.nodes[address] for address in sim.traced_addresses(self.me)])
+        sim.restored(self, deploy.tables)
 
     def _trace_tick(self, batch: TickBatch, tick: Tick) -> None:
-        """Add a tick to the trace, unless it is there already."""
-        if batch.step > self.safe_step:
+        """Add a tick to the trace, unless it is there already. The trace counts the ticks of each version from 1."""
+        if batch.step > self._traced_step:
+            self._traced_step = batch.step
             self.tick_count += 1
-            self.safe_step = self.stored_step = batch.step
+            self.safe_step = self.stored_step = self.safe_step + 1
             self.sim.notes.node("tick", self, batch=batch, tick=tick)
+
+
+def _differing(first: Mapping[str, list[PlainRow]], second: Mapping[str, list[PlainRow]]) -> list[str]:
+    """Return the collections whose rows differ. A row with NaN does not equal its own copy, so we also compare their texts."""
+    rows = {name: (set(first.get(name, ())), set(second.get(name, ()))) for name in {**first, **second}}
+    return [name for name, (left, right) in rows.items() if set(map(repr, left - right)) != set(map(repr, right - left))]
 
 
 class SimReplica(SimNode):
@@ -228,3 +297,6 @@ class SimReplicas(MemberFaults):
     def call(self, request: str, row: Any, *, reply: str, timeout_s: float = 10.0) -> Answer:
         """Do `SimNode.call` at the leader, or at any replica while there is no leader."""
         return self._host.sim.members[self._host.contact().address].call(request, row, reply=reply, timeout_s=timeout_s)
+
+    def _ask(self, view: str, columns: Mapping[str, Any]) -> Answer:
+        return self._host.sim.members[self._host.contact().address]._ask(view, columns)

@@ -15,13 +15,22 @@ class SpanningWatchdog(Watchdog):
 
     @classmethod
     def watch(cls, partitions: Sequence[SimNode]) -> None:
-        """Make the hosts of these partitions report to a new watchdog, if their class has such invariants."""
-        program = partitions[0].program
-        if (invariants := spanning_invariants(type(program))) is not None:
-            watchdog = cls(program, None, invariants)
-            for partition in partitions:
-                watchdog.add_node(partition.address, partition._host.me, partition._host.hidden)
-                partition._host.watchdogs.append(watchdog)
+        """Make the hosts of these partitions report to a new watchdog, if their class has such invariants.
+
+        Call this again when a partition has got another class. Nothing is checked while the classes differ.
+        """
+        hosts = [partition._host for partition in partitions]
+        for host in hosts:
+            host.watchdogs = [watchdog for watchdog in host.watchdogs if not isinstance(watchdog, cls)]
+        classes = {type(host.program) for host in hosts}
+        running = [host for host in hosts if host.up]
+        if len(hosts) > 1 and len(classes) == 1 and running and (invariants := spanning_invariants(*classes)) is not None:
+            watchdog = cls(running[0].program, None, invariants)
+            for host in hosts:
+                watchdog.add_node(host.address, host.me, host.hidden)
+                rows = {name: list(host.machine.read(name).values()) for name in watchdog._watched} if host.up else host.on_disk()
+                watchdog.restored(host.address, rows or {})
+                host.watchdogs.append(watchdog)
 
     def _placed(self, address: str, row: PlainRow) -> PlainRow:
         return row

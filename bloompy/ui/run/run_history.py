@@ -112,7 +112,7 @@ def of_program(program: Bloom) -> RunHistory:
     machine = machine_of(program)
     with machine.lock:
         if not isinstance(machine.evaluator, BatchRecorder):
-            held = {table.name: [*machine.evaluator.read(table.name).values()] for table in of_interest(machine.program)}
+            held = {table.name: [*machine.read(table.name).values()] for table in of_interest(machine.program)}
             tick = Tick(machine.step, machine.now, {}, lambda: (held, {}))
             if not machine.step:
                 return RunHistory([], _programs_by_node(program), None)

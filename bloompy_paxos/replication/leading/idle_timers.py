@@ -39,5 +39,5 @@ class IdleTimers:
         totals = machine.tally().totals
         try:
             return cast(TallyEvaluator, machine.evaluator).rehearse(batch, frozenset()) != totals
-        except Exception:  # The real tick will fail in the same way, at every replica.
+        except Exception:  # The real tick will fail in the same way.
             return True

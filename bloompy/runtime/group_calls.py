@@ -1,0 +1,316 @@
+"""The client's side of a call to a replicated group: it repeats the request until the call ends, and the request takes effect once.
+
+Each call in flight has a *caller*, which is a random number, and a number of its own. A `Ticket` carries both, in the frame of the request.
+The group keeps the last number of each caller with its reply, so it answers a repeated request without running it.
+A later call uses a free caller again. So the group needs only as many records as a client has calls at once, like the slots of NFS 4.1.
+
+A reply comes with a `Receipt`. The client drops a reply that it has had before, since the next call may wait for an equal key.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from itertools import count
+from random import Random
+from typing import Protocol
+from weakref import WeakKeyDictionary
+
+import msgspec
+from attrs import define
+
+from bloompy.base.human_readable_text import printable
+from bloompy.channel_column_matching import marked_names
+from bloompy.errors import GroupSealed, RequestFailed
+from bloompy.groups.routing_channels import ANSWERED, RECEIPT, SEALED, TICKET, UNFIT, CallForm, Receipt, Route, Ticket
+from bloompy.interfaces import Clock, Timer, Unsendable
+from bloompy.runtime.group_routing import GroupRouter, RowsByAddress
+from bloompy.runtime.reply_matching import PendingCall
+from bloompy.schema import PlainRow, Schema
+
+REPEAT_S = 0.2
+"""A client repeats a request after this long. Later pauses are half as long as the call has taken, up to `LONGEST_REPEAT_S`."""
+LONGEST_REPEAT_S = 2.0
+FRESH_S = 5.0
+"""If a client has heard nothing from a partition for this long, it asks for the route before it sends a new call. See `Ticket.since`."""
+MAX_ABANDONED = 10_000
+"""The client's program still gets the late replies to this many calls that have ended without one."""
+
+_encode_ticket = msgspec.msgpack.Encoder().encode
+_decode_receipt = msgspec.msgpack.Decoder(Receipt).decode
+
+
+class Sender(Protocol):
+    """What the calls need from their `Outbox`."""
+
+    unsendable: Unsendable
+
+    def route_and_transmit(self, rows_by_address: RowsByAddress) -> None:
+        """Send rows to nodes and groups at once."""
+
+    def transmit_together(self, address: str, rows_by_channel: dict[str, list[PlainRow]]) -> Exception | None:
+        """Send rows to a node in a single frame, or return why that is impossible."""
+
+
+@define(eq=False)
+class _Partition:
+    """What a client has last heard from one partition.
+
+    Attributes:
+        step: its last committed tick, or None if it takes no tickets.
+        heard_at: when the client heard that.
+        has_leader: whether the member that said it knew a leader.
+    """
+
+    index: int
+    step: int | None = None
+    heard_at: float = -math.inf
+    has_leader: bool = False
+
+
+@define(eq=False)
+class _Call:
+    """One call in flight. It is the `CallCarrier` of `pending`.
+
+    Attributes:
+        partitions: those of the call's group.
+        partition, member: where the request has last gone. They are None and "" before it is first sent.
+        since: as in `Ticket`.
+        repeat_at: when to send the request again.
+        goes_alone: whether the request needs a frame of its own.
+    """
+
+    calls: GroupCalls
+    pending: PendingCall
+    router: GroupRouter
+    partitions: list[_Partition]
+    caller: int
+    number: int
+    began_at: float
+    partition: _Partition | None = None
+    member: str = ""
+    since: int = 0
+    repeat_at: float = 0.0
+    goes_alone: bool = False
+
+    def owner(self) -> _Partition:
+        """Return the partition that owns the request, as far as the router knows."""
+        return self.partitions[self.router.partition_of(self.pending.request, self.pending.row)]
+
+    def lack_of_majority(self) -> str:
+        """Return why the group seems to have no majority, or "" if nothing points to that."""
+        partition = self.owner()
+        now = self.calls.clock.now()
+        named = f"partition {partition.index + 1}" if len(self.partitions) > 1 else "the group"
+        if partition.heard_at > max(self.began_at, now - FRESH_S):
+            return "" if partition.has_leader else f"{named} has no leader, which needs a majority of its members"
+        return f"no member of {named} answers, so it has no majority that can be reached" if now - self.began_at > REPEAT_S else ""
+
+    def end(self) -> None:
+        """Stop repeating the request."""
+        self.calls.abandon(self)
+
+
+class GroupCalls:
+    """All calls of one node or client to replicated groups.
+
+    Args:
+        outbox: sends the rows.
+        me: the address at which members can answer.
+        schemas: the client's collections.
+        clock: runs the timer.
+        seed: decides the numbers of callers and calls. With None, nobody can guess them.
+    """
+
+    def __init__(self, outbox: Sender, me: str, schemas: Mapping[str, Schema], clock: Clock, seed: str | None) -> None:
+        self.clock = clock
+        self._outbox = outbox
+        self._me = me
+        self._schemas = schemas
+        random = Random(seed)
+        self._new_callers = count(random.getrandbits(61))
+        self._free_callers: list[int] = []
+        # An earlier process at this address may still get receipts, so the numbers do not begin at 1.
+        self._numbers = count(random.getrandbits(31))
+        self._open: dict[int, _Call] = {}  # by number
+        self._unsent: dict[int, _Call] = {}  # the open calls that the next flush must send
+        self._abandoned: dict[int, None] = {}  # the numbers of calls that have ended without a receipt, as an ordered set
+        self._partitions: WeakKeyDictionary[GroupRouter, list[_Partition]] = WeakKeyDictionary()
+        self._forms: dict[tuple[str, str], CallForm] = {}
+        self._timer: Timer | None = None
+
+    @property
+    def is_waiting(self) -> bool:
+        """Whether a call has heard nothing yet from its partition."""
+        return any(call.owner().heard_at <= call.began_at for call in self._open.values())
+
+    def add(self, pending: PendingCall, router: GroupRouter) -> None:
+        """Take a new call. The next `flush` sends it."""
+        caller = self._free_callers.pop() if self._free_callers else next(self._new_callers)
+        number = next(self._numbers)
+        call = _Call(self, pending, router, self._partitions_of(router), caller, number, self.clock.now())
+        pending.carrier = self._open[number] = self._unsent[number] = call
+
+    def _partitions_of(self, router: GroupRouter) -> list[_Partition]:
+        partitions = self._partitions.get(router)
+        if partitions is None:
+            partitions = self._partitions[router] = [_Partition(index) for index in range(router.partitions)]
+        return partitions
+
+    def abandon(self, call: _Call) -> None:
+        """End a call, unless a receipt has ended it already."""
+        if call.number in self._open:
+            self._close(call)
+            self._abandoned[call.number] = None
+            if len(self._abandoned) > MAX_ABANDONED:
+                del self._abandoned[next(iter(self._abandoned))]
+
+    def _close(self, call: _Call) -> None:
+        del self._open[call.number]
+        self._unsent.pop(call.number, None)
+        self._free_callers.append(call.caller)
+        call.pending.carrier = None
+
+    def stop(self) -> None:
+        """Send nothing more."""
+        self._unsent = {}
+        if self._timer is not None:
+            self._timer.cancel()
+
+    # -- sending
+
+    def flush(self) -> None:
+        """Send the calls that are new or due. A call to a partition that we know nothing of waits for the route."""
+        if not self._unsent:
+            return
+        now = self.clock.now()
+        calls, self._unsent = self._unsent, {}
+        frames: dict[tuple[object, ...], list[_Call]] = {}  # by what the calls of one ticket share
+        plain_rows: RowsByAddress = {}
+        for call in calls.values():
+            pending = call.pending
+            partition = call.owner()
+            if partition is not call.partition:
+                if not 0 <= now - partition.heard_at < FRESH_S:
+                    self._unsent[call.number] = call
+                    call.router.watch(partition.index, needs_route=True)
+                    continue
+                if partition.step is None:
+                    # These members would run each copy of the request. So it leaves as any other row does.
+                    self._close(call)
+                    address = pending.row[self._schemas[pending.request].address or 0]
+                    plain_rows.setdefault(address, {}).setdefault(pending.request, []).append(pending.row)
+                    continue
+                call.partition = partition
+                call.since = partition.step
+            shared = (partition, pending.request, pending.columns[0], call.since, call.member, call.goes_alone and call.number)
+            frames.setdefault(shared, []).append(call)
+        if self._timer is None:
+            self._timer = self.clock.call_at(now + REPEAT_S, self._repeat)
+        if plain_rows:
+            self._outbox.route_and_transmit(plain_rows)
+        for frame in frames.values():
+            self._send(frame, now)
+
+    def _send(self, calls: list[_Call], now: float) -> None:
+        """Send requests with their ticket. A request must never arrive without it, so we split them until both fit into one frame."""
+        first = calls[0]
+        assert first.partition is not None
+        first.router.watch(first.partition.index, needs_route=False)
+        member = first.router.chosen_in(first.partition.index)
+        form = self._form_of(first.pending)
+        ticket = Ticket(form, first.since, bool(first.member), [call.caller for call in calls], [call.number for call in calls])
+        frame = {form.request: [call.pending.row for call in calls], TICKET: [(member, self._me, _encode_ticket(ticket))]}
+        error = self._outbox.transmit_together(member, frame)
+        if error is None:
+            repeat_at = now + min(max((now - first.began_at) / 2, REPEAT_S), LONGEST_REPEAT_S)
+            for call in calls:
+                call.member = member
+                call.repeat_at = repeat_at
+        elif len(calls) > 1:
+            self._send(calls[: len(calls) // 2], now)
+            self._send(calls[len(calls) // 2 :], now)
+        else:
+            self.abandon(first)
+            self._outbox.unsendable(form.request, first.pending.row, error)
+
+    def _form_of(self, call: PendingCall) -> CallForm:
+        reply, reply_positions = call.columns
+        if (call.request, reply) not in self._forms:
+            matched = tuple(zip(call.positions, reply_positions, strict=True))
+            form = CallForm(call.request, marked_names(self._schemas[call.request]), reply, marked_names(self._schemas[reply]), matched)
+            self._forms[call.request, reply] = form
+        return self._forms[call.request, reply]
+
+    def _repeat(self) -> None:
+        now = self.clock.now()
+        self._timer = self.clock.call_at(now + REPEAT_S / 2, self._repeat) if self._open else None
+        # A time that is too far ahead means that the clock was set back.
+        self._unsent |= {number: call for number, call in self._open.items() if not 0 < call.repeat_at - now <= LONGEST_REPEAT_S}
+        self.flush()
+
+    def follow_routers(self) -> None:
+        """Send each call again whose router has chosen another member."""
+        for number, call in self._open.items():
+            if call.partition is not None and call.member != call.router.chosen_in(call.partition.index):
+                self._unsent[number] = call
+        self.flush()
+
+    # -- receiving
+
+    def learn(self, router: GroupRouter, route: Route) -> None:
+        """Take a member's answer, which the router has seen already, and send the calls that have waited for it."""
+        partitions = self._partitions_of(router)
+        # If our address of the group is out of date, members must pass our rows on. They do that only for rows without a ticket.
+        is_current = route.partitions == len(partitions) and 0 <= route.partition < route.partitions
+        for partition in [partitions[route.partition]] if is_current else partitions:
+            partition.step = route.step if is_current else None
+            partition.heard_at = self.clock.now()
+            partition.has_leader = bool(route.leader)
+        self.follow_routers()
+
+    def take_receipts(self, rows_by_channel: dict[str, list[PlainRow]]) -> None:
+        """End the calls that the receipts of a frame name. Remove the receipts from the frame, and the replies that have come before."""
+        for _, data in rows_by_channel.pop(RECEIPT):
+            try:
+                receipt = _decode_receipt(data)
+            except (msgspec.MsgspecError, UnicodeDecodeError):
+                continue  # Any peer can send anything. The calls go on as if the receipt were lost.
+            if (call := next(filter(None, map(self._open.get, receipt.numbers)), None)) is not None and call.partition is not None:
+                call.partition.step = receipt.step
+                call.partition.heard_at = self.clock.now()
+                call.partition.has_leader = True
+            if receipt.outcome != ANSWERED:
+                for call in filter(None, map(self._open.get, receipt.numbers)):
+                    self._refuse(call, receipt)
+                self.flush()
+            elif len(rows := rows_by_channel.get(receipt.detail, [])) >= len(receipt.numbers):
+                rows_by_channel[receipt.detail] = self._new_replies(receipt.numbers, rows) + rows[len(receipt.numbers) :]
+
+    def _new_replies(self, numbers: list[int], rows: list[PlainRow]) -> list[PlainRow]:
+        """End the calls with these numbers. Return those of their replies that come for the first time."""
+        replies = []
+        for number, row in zip(numbers, rows, strict=False):
+            if (call := self._open.get(number)) is not None:
+                self._close(call)
+                replies.append(row)
+            elif number in self._abandoned:
+                del self._abandoned[number]
+                replies.append(row)
+        return replies
+
+    def _refuse(self, call: _Call, receipt: Receipt) -> None:
+        """Give a caller the reason why no reply will come."""
+        if receipt.outcome == UNFIT and len(receipt.numbers) > 1:
+            call.goes_alone = True
+            self._unsent[call.number] = call
+            return
+        self._close(call)
+        message = f"this call of {call.pending.request!r} gets no reply: {printable(receipt.detail)}"
+        error: Exception
+        if receipt.outcome == SEALED:
+            error = GroupSealed(message, hint="restart one of its members to open the group again")
+        else:
+            error = RequestFailed(message, hint="the group's table dead_letter and the logs of its members say more")
+        if not call.pending.answer.done():
+            call.pending.answer.set_exception(error)

@@ -1,0 +1,240 @@
+"""The input of one member on its way to the leader: inserted rows, messages, calls and questions.
+
+A member has one `Input` under way at a time. It numbers that input, and offers it to each new leader until an entry names the number.
+So each input takes effect once, and in order.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+import msgspec
+from attrs import Factory, define
+
+from bloompy.engine.machine import StagedRow
+from bloompy.errors import TransportError, WireError
+from bloompy.groups.routing_channels import Ticket
+from bloompy.schema import PlainRow
+from bloompy_paxos.replication.state.entries import Session, encode
+from bloompy_paxos.replication.state.row_codecs import RowCodecs, Rows
+
+MESSAGE = "message"
+"""The operation of a part with rows that came from another node."""
+QUESTION = "question"
+"""The operation of a part with questions to an on-demand view."""
+DELETE_KEY = "delete key"
+"""The operation of a part with keys to delete. The other operations are those of `Machine.stage`."""
+
+INPUT_BYTES = 1_000_000
+"""A member puts its waiting rows into one input up to this size."""
+MAX_PART_BYTES = 8_000_000
+"""The limit for one message, and for the rows of one insert. An input must fit into a frame."""
+MAX_QUEUED_BYTES = 64_000_000
+"""While this much input waits, a member drops further messages, and an insert raises an error."""
+_ITEM_BYTES = 100
+"""Each item counts this much more, so that the limit also bounds the memory for many small ones."""
+
+
+class Part(NamedTuple):
+    """Some encoded rows, and what to do with them. If they are the requests of calls, `client` has sent them with `ticket`."""
+
+    operation: str
+    rows: Rows
+    client: str = ""
+    ticket: Ticket | None = None
+
+
+class Arrival(NamedTuple):
+    """A part with messages that nobody has encoded yet. Most messages arrive at the leader, which never needs to."""
+
+    channel: str
+    rows: list[PlainRow]
+    client: str = ""
+    ticket: Ticket | None = None
+
+    def only(self, positions: Sequence[int]) -> Arrival:
+        """Return the messages at these positions."""
+        ticket = self.ticket
+        if ticket is not None:
+            callers = [ticket.callers[position] for position in positions]
+            ticket = msgspec.structs.replace(ticket, callers=callers, numbers=[ticket.numbers[position] for position in positions])
+        return Arrival(self.channel, [self.rows[position] for position in positions], self.client, ticket)
+
+    def encoded(self, codecs: RowCodecs) -> Part:
+        """Encode the messages. Raise WireError if that is impossible."""
+        return Part(MESSAGE, codecs.encode(self.channel, self.rows), self.client, self.ticket)
+
+
+@define
+class Input:
+    """What one member gives the leader at once.
+
+    Attributes:
+        opens: if the member has started while the group was sealed, how often it had been sealed. Otherwise 0.
+        was_tried: whether the member has run this input as the leader, and was deposed before the commit.
+    """
+
+    member: str
+    session: Session
+    parts: Sequence[Part | Arrival]
+    opens: int = 0
+    was_tried: bool = False
+
+    @property
+    def is_repeated(self) -> bool:
+        """Whether an earlier leader may have run some of this input in vain."""
+        return self.was_tried or any(part.ticket is not None and part.ticket.is_repeated for part in self.parts)
+
+    def encoded(self, codecs: RowCodecs) -> bytes:
+        """Return the bytes that `input_from` reads."""
+        parts = [part.encoded(codecs) if isinstance(part, Arrival) else part for part in self.parts]
+        return encode((self.member, self.session, parts, self.opens, self.was_tried))
+
+
+_decode_input = msgspec.msgpack.Decoder(tuple[str, Session, list[Part], int, bool]).decode
+
+
+def input_from(data: bytes) -> Input:
+    """Decode the input of another member."""
+    return Input(*_decode_input(data))
+
+
+@define
+class Item:
+    """Some parts that stay together, because they are one transaction.
+
+    Attributes:
+        inserted_rows: how many rows a caller has inserted or deleted here, and takes for done.
+        on_taken: functions to call when the group has committed these parts, before any of their results.
+    """
+
+    parts: list[Part | Arrival] = Factory(list)
+    size_bytes: int = 0
+    inserted_rows: int = 0
+    on_taken: list[Callable[[], None]] = Factory(list)
+
+
+class InputQueue:
+    """The input that has reached one member, and has no number yet.
+
+    Args:
+        codecs: encodes rows.
+        frame_bytes: the size limit of a frame between the members.
+
+    Attributes:
+        size_bytes: the size of all waiting items.
+        latest: the item that was added last.
+    """
+
+    def __init__(self, codecs: RowCodecs, frame_bytes: int) -> None:
+        self.size_bytes = 0
+        self.latest = Item()
+        self._codecs = codecs
+        self._input_bytes = min(INPUT_BYTES, frame_bytes // 4)
+        self._max_part_bytes = min(MAX_PART_BYTES, frame_bytes * 9 // 10)
+        self._items: deque[Item] = deque()
+        self._parked: list[Item] = []
+        self._repeats: set[tuple[int, int]] = set()  # (caller, number) for each repeated call that has come since the last `take`
+
+    def __bool__(self) -> bool:
+        return bool(self._items)
+
+    @property
+    def inserted_rows(self) -> int:
+        """How many inserted and deleted rows wait."""
+        return sum(item.inserted_rows for item in (*self._items, *self._parked))
+
+    def _check_room(self) -> None:
+        """Raise TransportError if the queue is full."""
+        if self.size_bytes > MAX_QUEUED_BYTES:
+            hint = "check with `bloompy group status` that a majority is running; if so, wait for a `call` or `ask` before you insert more"
+            raise TransportError(f"more than {MAX_QUEUED_BYTES:,} bytes of input wait for the group at this replica", hint=hint)
+
+    def add_staged(self, collection: str, operation: str, staged: Sequence[StagedRow], must_park: bool = False) -> None:
+        """Add the rows of one insert, upsert, delete or question. With `must_park`, they wait aside until `unpark`.
+
+        Raises:
+            WireError: the rows cannot be sent, or are too large.
+            TransportError: the queue is full.
+        """
+        self._check_room()
+        parts = []
+        if rows := [row for _, row in staged if row is not None]:
+            parts.append(Part(operation, self._codecs.encode(collection, rows)))
+        if keys := [key for key, row in staged if row is None]:
+            parts.append(Part(DELETE_KEY, self._codecs.encode_keys(collection, keys)))
+        if (size_bytes := sum(len(part.rows.data) for part in parts)) > self._max_part_bytes:
+            raise self._too_large(f"these rows of {collection} take", size_bytes, "insert them in several calls")
+        self._add(Item([*parts], size_bytes, 0 if operation == QUESTION else len(staged)), must_park)
+
+    def add_barrier(self, on_taken: Callable[[], None]) -> None:
+        """Call a function when this replica has everything that the group has acknowledged by now, and all its own earlier input."""
+        self._check_room()
+        self._add(Item(on_taken=[on_taken]))
+
+    def add_messages(self, arrival: Arrival, size_bytes: int | None) -> Iterable[tuple[Arrival, WireError]]:
+        """Add rows that have come in a frame of this size, or without one. Return each row that is too large, or cannot be encoded.
+
+        Raises:
+            TransportError: the queue is full.
+        """
+        self._check_room()
+        if arrival.ticket is not None and arrival.ticket.is_repeated:
+            arrival = self._without_waiting_copies(arrival, arrival.ticket)
+        if not arrival.rows:
+            return ()
+        if size_bytes is None or size_bytes > self._input_bytes:
+            return list(self._add_encoded(arrival))
+        self._add(Item([arrival], size_bytes))
+        return ()
+
+    def _add_encoded(self, arrival: Arrival) -> Iterator[tuple[Arrival, WireError]]:
+        count = len(arrival.rows)
+        try:
+            part = arrival.encoded(self._codecs)
+            if (size_bytes := len(part.rows.data)) > (self._input_bytes if count > 1 else self._max_part_bytes):
+                raise self._too_large(f"a row of {arrival.channel} takes", size_bytes, "send it in parts")
+        except WireError as error:
+            if count == 1:
+                yield arrival, error
+                return
+            for half in (range(count // 2), range(count // 2, count)):
+                yield from self._add_encoded(arrival.only(half))
+        else:
+            self._add(Item([part], size_bytes))
+
+    def _without_waiting_copies(self, arrival: Arrival, ticket: Ticket) -> Arrival:
+        """Return those repeated calls that do not wait here already. Otherwise their copies would fill the queue during an outage."""
+        calls = list(zip(ticket.callers, ticket.numbers, strict=True))
+        new = arrival.only([position for position, call in enumerate(calls) if call not in self._repeats])
+        self._repeats.update(calls)
+        return new
+
+    def _too_large(self, subject: str, size_bytes: int, hint: str) -> WireError:
+        return WireError(f"{subject} {size_bytes:,} bytes, but a replica takes at most {self._max_part_bytes:,} at once", hint=hint)
+
+    def _add(self, item: Item, must_park: bool = False) -> None:
+        item.size_bytes += _ITEM_BYTES
+        self.size_bytes += item.size_bytes
+        self.latest = item
+        (self._parked if must_park else self._items).append(item)
+
+    def unpark(self) -> None:
+        """Let the parked items join the queue."""
+        self._items += self._parked
+        self._parked = []
+
+    def take(self) -> Item:
+        """Remove the oldest items, as many as fit into one input, and return them as one."""
+        taken = Item()
+        while self._items and (not taken.parts or taken.size_bytes + self._items[0].size_bytes <= self._input_bytes):
+            item = self._items.popleft()
+            taken.parts += item.parts
+            taken.size_bytes += item.size_bytes
+            taken.inserted_rows += item.inserted_rows
+            taken.on_taken += item.on_taken
+        self.size_bytes -= taken.size_bytes
+        self._repeats.clear()
+        return taken

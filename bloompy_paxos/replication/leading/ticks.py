@@ -1,0 +1,233 @@
+"""Runs the ticks for the input of a replicated program, as `Driver` does on a single node. One input gets these ticks:
+
+1. One for the timers and expiries that are due. On a single node, they would have had a tick before the input arrived.
+2. One for the input's rows.
+3. Further ticks while there are pending changes or messages to the program itself, but at most `MAX_FOLLOW_UPS`.
+   If the program is still not done, it goes on in the next entry. So other input gets its turn.
+
+The reader of input logs uses this code, too, and must get the ticks that earlier releases have run. So do not change their order.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Mapping, Sequence
+from typing import TypeVar
+
+from bloompy.analysis.transient_collections import reads
+from bloompy.engine.machine import DEAD_LETTER_LIMIT, Machine
+from bloompy.engine.rows.staged_changes import StagedChanges
+from bloompy.engine.tick_types import Expiry, PlainRow, Tick, TickBatch
+from bloompy.errors import WireError
+from bloompy.groups.membership import Membership
+from bloompy.program import machine_of
+from bloompy.runtime.batch_bisection import DEAD_LETTER_TABLE, BatchPart, InputUnit, batch_of, split_into_units
+from bloompy.runtime.mailbox import Mailbox
+from bloompy.schema import Key
+from bloompy.stores.canonical_key_bytes import row_bytes
+from bloompy.transports.row_codec import UNSENDABLE
+from bloompy.transports.value_codec import encoded
+from bloompy_paxos.replication.state.row_codecs import RowCodecs
+from bloompy_paxos.replication.state.tables import rand_of
+
+T = TypeVar("T")
+
+MAX_FOLLOW_UPS = 100
+"""The most ticks that one input gets for pending changes and messages to the program itself."""
+MAX_UNSTORABLE_TICKS = 10_000
+"""The most ticks that one entry adds because it could not hold the transient rows."""
+
+
+class InputTicks(ABC):
+    """Runs the ticks of one member's program. A subclass says what becomes of them.
+
+    For each input, call `_fire_timers`, then `_stage`, `_stage_deletions` and `mailbox.put` for its rows, and then `_run_input`.
+
+    Attributes:
+        now, seed: the time of the next ticks, and the seed for their `self.rand`.
+        tick_rows: the maximum number of messages in one tick.
+        mailbox: the messages that no tick has read yet.
+    """
+
+    def __init__(self, membership: Membership, codecs: RowCodecs, tick_rows: int) -> None:
+        self.machine: Machine = machine_of(membership.program)
+        self.now = 0.0
+        self.seed = 0.0
+        self.tick_rows = tick_rows
+        self.mailbox = Mailbox()
+        self._membership = membership
+        self._codecs = codecs
+        self._draws = reads(self.machine.program, "rand")
+        self._staged: dict[str, StagedChanges] = {}
+        self._events: dict[str, list[PlainRow]] = {}
+
+    @abstractmethod
+    def _run_tick(self, batch: TickBatch) -> Tick:
+        """Run a tick on the machine. It must fail if it puts a value into a table that cannot be stored."""
+
+    @abstractmethod
+    def _ticked(self, batch: TickBatch, tick: Tick, outgoing: Mapping[str, list[PlainRow]]) -> None:
+        """Take a finished tick, and those of its messages that go to other nodes or to the terminal."""
+
+    @abstractmethod
+    def _set_aside(self, collection: str, row: PlainRow, error: Exception) -> None:
+        """Take note of a row that becomes a dead letter."""
+
+    @property
+    def is_unfinished(self) -> bool:
+        """Whether the program needs further ticks although it has no input."""
+        return bool(self.mailbox.size) or self.machine.pending()
+
+    # -- input
+
+    def _fire_timers(self) -> None:
+        if (due := self.machine.next_timer()) is not None and due <= self.now:
+            timed = self.machine.with_timers(self.now, {}, {})
+            if not timed.empty:
+                self._run(timed)
+                # On a single node, the consequences of a timer are complete before the next message arrives.
+                self._follow_up()
+
+    def _stage(self, collection: str, operation: str, rows: list[PlainRow]) -> None:
+        declared = self.machine.program.by_name[collection]
+        if declared.kind != "table":
+            self._events.setdefault(collection, []).extend(rows)
+            return
+        changes = self._staged.setdefault(collection, StagedChanges())
+        for row in rows:
+            changes.stage(declared.schema.key_of(row), operation, row)
+
+    def _stage_deletions(self, table: str, keys: list[Key]) -> None:
+        for key in keys:
+            self._staged.setdefault(table, StagedChanges()).stage(key, "delete", None)
+
+    def _run_input(self) -> None:
+        staged, self._staged = self._staged, {}
+        events, self._events = self._events, {}
+        message_ticks = -(-self.mailbox.size // self.tick_rows)
+        if staged or events:
+            self._run(self.machine.batch(self._with_messages(events), self.now, staged))
+        self._follow_up(message_ticks)
+
+    def _with_messages(self, events: dict[str, list[PlainRow]]) -> dict[str, list[PlainRow]]:
+        for channel, rows in self.mailbox.take(self.tick_rows).items():
+            events.setdefault(channel, []).extend(rows)
+        return events
+
+    # -- ticks
+
+    def _follow_up(self, message_ticks: int = 0) -> None:
+        """Run ticks until the program has no messages and no pending changes, or until the limit. `message_ticks` do not count."""
+        for _ in range(message_ticks + MAX_FOLLOW_UPS):
+            if not self.is_unfinished:
+                return
+            self._run_next()
+
+    def _run_next(self) -> None:
+        self._run(self.machine.batch(self._with_messages({}), self.now))
+
+    def _outlast(self, encode_transient_rows: Callable[[], T]) -> T:
+        """Return the result of a function, after as many ticks as it takes until the function raises no WireError.
+
+        A loopback or a scratch may have a value that cannot be stored, such as an enum in a column without a type. It rarely lasts long.
+        """
+        for _ in range(MAX_UNSTORABLE_TICKS):
+            try:
+                return encode_transient_rows()
+            except WireError:
+                self._run_next()
+        return encode_transient_rows()
+
+    def _run(self, batch: TickBatch) -> None:
+        """Run a tick. If it fails, find the rows that are at fault, and make them dead letters. Raise if it fails without any input."""
+        if (error := self._attempt(batch)) is None:
+            return
+        # The order of expiries can depend on when a replica last restarted. The halves must not.
+        units = sorted(split_into_units(batch), key=lambda unit: (unit.collection, _sort_key(unit.row)))
+        if not units:
+            raise error
+        if len(units) > 1:
+            self._run(self._batch_of(units[: len(units) // 2]))
+            self._run(self._batch_of(units[len(units) // 2 :]))
+            return
+        # If a tick without the suspect fails too, the suspect is not at fault.
+        self._run(self._batch_of([]))
+        if (error := self._attempt(self._batch_of(units))) is not None:
+            [culprit] = units
+            if isinstance(culprit.change, Expiry):
+                self.machine.keep(culprit.collection, culprit.key, batch.now)
+            self._set_aside(culprit.collection, culprit.row, error)
+            self._add_dead_letter(culprit.collection, culprit.row, error)
+
+    def _batch_of(self, units: Sequence[InputUnit]) -> TickBatch:
+        return batch_of(self.machine, BatchPart(units, {}, self.now))
+
+    def _attempt(self, batch: TickBatch) -> Exception | None:
+        """Run a tick, and pass on its results. If the tick fails, it has changed nothing, and this returns the error."""
+        batch.rand = self._rand(batch.step)
+        try:
+            tick = self._run_tick(batch)
+        except Exception as error:  # The user's rules may raise anything, even MemoryError.
+            if self.machine.step == batch.step:
+                raise  # The tick is done, and something else has failed. The input must not run again.
+            return error
+        self._ticked(batch, tick, self._deliver_own(tick.sent) if tick.sent else tick.sent)
+        return None
+
+    def _rand(self, step: int) -> float:
+        return rand_of(self.seed, step) if self._draws else 0.0
+
+    def _add_dead_letter(self, collection: str, row: PlainRow, error: Exception) -> None:
+        """Run a tick that adds a row to the table `dead_letter`."""
+        try:
+            encoded(row)
+        except (WireError, *UNSENDABLE):
+            row = tuple(map(repr, row))
+        number = max(self.machine.evaluator.read(DEAD_LETTER_TABLE), default=0) + 1
+        letters = StagedChanges()
+        letters.stage(number, "upsert", (number, collection, row, f"{type(error).__name__}: {text_of(error)}", self.now))
+        letters.stage(number - DEAD_LETTER_LIMIT, "delete", None)
+        self._run(self.machine.batch({}, self.now, {DEAD_LETTER_TABLE: letters}))
+
+    # -- messages
+
+    def _deliver_own(self, sent: Mapping[str, list[PlainRow]]) -> dict[str, list[PlainRow]]:
+        """Put the messages to this partition into the mailbox, and return the others."""
+        outgoing = self._outgoing(sent)
+        for channel in sorted(sent):
+            if len(sent[channel]) != len(outgoing.get(channel, ())):
+                # The order of a tick's messages can depend on when a replica last restarted.
+                own_rows = [row for row in sent[channel] if self._is_own(channel, row)]
+                self.mailbox.put(channel, sorted(own_rows, key=_sort_key) if len(own_rows) > 1 else own_rows)
+        return outgoing
+
+    def _outgoing(self, messages: Mapping[str, list[PlainRow]]) -> dict[str, list[PlainRow]]:
+        """Return those of some messages that do not go to this partition itself."""
+        me = self.machine.me
+        outgoing = {}
+        for channel, rows in messages.items():
+            address = self.machine.program.by_name[channel].schema.address
+            # The first test only saves time.
+            if foreign := [row for row in rows if (address is not None and row[address] != me) or not self._is_own(channel, row)]:
+                outgoing[channel] = foreign
+        return outgoing
+
+    def _is_own(self, channel: str, row: PlainRow) -> bool:
+        declared = self.machine.program.by_name[channel]
+        address = declared.schema.address
+        if address is None:
+            return declared.kind == "loopback"
+        return row[address] == self.machine.me and self._membership.is_own(channel, row)
+
+
+def text_of(error: Exception) -> str:
+    """Return the text of an error, without characters that cannot be encoded."""
+    return str(error).encode(errors="replace").decode()
+
+
+def _sort_key(row: PlainRow) -> bytes:
+    """Return a key that orders rows of any types in the same way at all replicas."""
+    try:
+        return row_bytes(row)
+    except (WireError, *UNSENDABLE):
+        return repr(row).encode(errors="replace")

@@ -1,0 +1,184 @@
+"""`CommittedState`: everything that a partition has committed, as one replica has it. It applies entries, and needs no rule for that."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from bloompy.errors import StoreError, WireError
+from bloompy.schema import Key, PlainRow
+from bloompy.stores.schema_migration import MIGRATION_HINT
+from bloompy_paxos.replication.state.catalog import Catalog, DeclaredTables
+from bloompy_paxos.replication.state.checkpoints import (
+    CHECKPOINT,
+    ROWS,
+    CheckpointWriter,
+    Progress,
+    progress_from,
+    store_key,
+    stored_tables,
+)
+from bloompy_paxos.replication.state.entries import Begin, Change, Effects, Piece, Taken
+from bloompy_paxos.replication.state.table_codecs import ForeignTable, Moves, OwnTable, TableCodec, change_of_stored
+from bloompy_paxos.replication.state.tables import PlainTables
+
+
+class CommittedState:
+    """The state of a partition after some slot. Each method that takes rows raises GroupMismatch if this version cannot hold them.
+
+    Args:
+        declared: the tables of this replica's version.
+        tables: gets the rows, in the columns of that version.
+
+    Attributes:
+        progress: the state beside the rows.
+        codecs: the codec of each table in the catalog, by number.
+        checkpoints: knows what the store lacks.
+    """
+
+    def __init__(self, declared: DeclaredTables, tables: PlainTables) -> None:
+        self.declared = declared
+        self.tables = tables
+        self.progress = Progress()
+        self.codecs: dict[int, TableCodec] = {}
+        self.checkpoints = CheckpointWriter()
+
+    @property
+    def would_switch(self) -> bool:
+        """Whether the group has other tables or migrations than this version."""
+        return self.progress.catalog.signature not in (0, self.declared.signature)
+
+    def lacks(self, table: str) -> bool:
+        """Return whether the group does not have a table of this version yet, with this name and these columns."""
+        if not self.would_switch:
+            return False
+        listed = self.progress.catalog.tables.get(table)
+        return listed is None or not isinstance(codec := self.codecs[listed.number], OwnTable) or codec.name != table
+
+    # -- whole states
+
+    def load(self, rows: Mapping[str, list[PlainRow]]) -> None:
+        """Begin with the checkpoint among the rows of this replica's store."""
+        progress = progress_from(rows[CHECKPOINT][0][0])
+        stored = stored_tables(rows.get(ROWS, ()))
+        numbers = {table.number for table in progress.catalog.tables.values()}
+        self.replace(progress, [change_of_stored(number, table) for number, table in stored.items() if number in numbers])
+        self.checkpoints = CheckpointWriter()
+        self.checkpoints.note_stray(store_key(number, key) for number, table in stored.items() if number not in numbers for key in table)
+
+    def replace(self, progress: Progress, changes: Iterable[Change]) -> None:
+        """Replace the whole state. `changes` write all rows of the new one."""
+        codecs = self.codecs_for(progress.catalog)
+        for table in self.codecs.values():
+            self._drop_from_store(table)
+        self.codecs = codecs
+        self.progress = progress
+        self.tables.clear()
+        self.tables.move(self._take(changes, {}), progress)
+
+    def all_rows(self) -> list[Change]:
+        """Return the changes that write all rows, in the layouts of the catalog."""
+        return [self._rows_of(table) for table in self.codecs.values()]
+
+    def _rows_of(self, table: TableCodec) -> Change:
+        if isinstance(table, ForeignTable):
+            return change_of_stored(table.number, table.rows)
+        return table.encode((), list(self.tables.read(table.name).values()))
+
+    def _drop_from_store(self, table: TableCodec) -> None:
+        self.checkpoints.note(table, dict.fromkeys(table.rows if isinstance(table, ForeignTable) else self.tables.read(table.name)))
+
+    def codecs_for(self, catalog: Catalog) -> dict[int, TableCodec]:
+        """Return a new codec for each table of a catalog."""
+        codecs: dict[int, TableCodec] = {table.number: ForeignTable(table, None) for table in catalog.tables.values()}
+        for name, (table, conversion) in self.declared.sources_in(catalog).items():
+            is_own = conversion is None
+            codecs[table.number] = OwnTable(table, name, self.declared.schemas[name]) if is_own else ForeignTable(table, conversion)
+        return codecs
+
+    # -- entries
+
+    def take_command(self, command: Begin | Piece) -> bytes | None:
+        """Take a decided command. If it completes the next entry, return that entry, which the caller must then `apply`."""
+        progress = self.progress
+        if isinstance(command, Begin):
+            if command.term > progress.term:
+                progress.term = command.term
+                progress.pieces = []
+        # Anything else comes from a leader that has been replaced, or follows a piece that was lost when that happened.
+        elif (command.term, command.number, command.place) == (progress.term, progress.number + 1, len(progress.pieces)):
+            progress.pieces.append(command.data)
+            if len(progress.pieces) == command.count:
+                pieces, progress.pieces = progress.pieces, []
+                return b"".join(pieces)
+        return None
+
+    def apply(self, effects: Effects, decoded: Mapping[int, dict[Key, PlainRow | None]] | None = None) -> None:
+        """Apply the next entry. Its leader may give the changes as `decoded`, by the number of the table, unless it switches."""
+        progress = self.progress
+        moves: Moves = {}
+        if (start := effects.start) is not None:
+            if start.catalog is not None:
+                moves = self._switch(start.catalog)
+            progress.version = start.version
+            progress.seed = start.seed
+        if decoded is None:
+            self._take(effects.changes, moves)
+        else:
+            for number, moved in decoded.items():
+                self.checkpoints.note(self.codecs[number], moved)
+                moves[self.codecs[number].name] = moved
+        progress.number += 1
+        progress.last_term = progress.term
+        progress.ticks = effects.ticks
+        progress.forgetting = effects.forgetting or progress.forgetting
+        for notice in effects.notices:
+            if isinstance(notice, Taken):
+                progress.sessions[notice.member] = notice.session
+        if effects.seals:
+            progress.version = ()
+            progress.seals += 1
+        self.tables.move(moves, progress)
+
+    def _take(self, changes: Iterable[Change], moves: Moves) -> Moves:
+        """Note changes for the next checkpoint, and add to `moves` what they mean for this version's tables."""
+        for change in changes:
+            table = self.codecs[change.table]
+            moved = self._decode(change)
+            self.checkpoints.note(table, table.keep(change) if isinstance(table, ForeignTable) else moved)
+            if table.name in moves:
+                moves[table.name].update(moved)
+            elif table.name:
+                moves[table.name] = moved
+        return moves
+
+    def _decode(self, change: Change) -> dict[Key, PlainRow | None]:
+        table = self.codecs[change.table]
+        try:
+            return table.decode(change)
+        except (WireError, StoreError) as error:
+            message = f"{self.declared.place} has a row of {table.name!r} that does not fit this program: {error.message}"
+            raise self.declared.mismatch(StoreError(message, hint=MIGRATION_HINT)) from None
+
+    def pending_moves(self) -> Moves:
+        """Return what the next tick will change in this version's tables."""
+        return {name: self._decode(change) for change in self.progress.ticks.pending if (name := self.codecs[change.table].name)}
+
+    def _switch(self, catalog: Catalog) -> Moves:
+        """Go to another catalog, and return what that means for this version's tables. A table that stays as it is costs nothing."""
+        codecs = self.codecs_for(catalog)
+        moves: Moves = {}
+        staying: list[Change] = []  # the rows of the tables that this version must now hold in another way
+        for number, old in self.codecs.items():
+            new = codecs.get(number)
+            if new is None:
+                self._drop_from_store(old)
+            elif (type(new), new.name) == (type(old), old.name):
+                codecs[number] = old
+                continue
+            else:
+                staying.append(self._rows_of(old))
+            if old.name:
+                moves[old.name] = dict.fromkeys(self.tables.read(old.name))
+        self.codecs = codecs
+        self.progress.catalog = catalog
+        return self._take(staying, moves)

@@ -1,0 +1,146 @@
+"""Converts the changes of one table between three forms: a `Change` in the log, rows in memory, and bytes in the store.
+
+A table whose layout this replica declares is an `OwnTable`. Any other is a `ForeignTable`, which keeps the rows as the leader has encoded
+them. So a replica stores and passes on the group's rows unchanged, whatever its own version makes of them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from struct import Struct
+from typing import Any, TypeAlias
+
+import msgspec
+
+from bloompy.schema import Key, PlainRow, Schema
+from bloompy.stores.canonical_key_bytes import key_bytes, row_bytes
+from bloompy.stores.schema_migration import SchemaMigration
+from bloompy.transports.row_codec import is_closed
+from bloompy.transports.value_codec import unpack
+from bloompy_paxos.replication.state.catalog import Catalog, CatalogTable, DeclaredTables
+from bloompy_paxos.replication.state.entries import Change
+from bloompy_paxos.replication.state.row_codecs import KeyCodec, StrictCodec, plain_rows, split_values
+
+Moves: TypeAlias = dict[str, dict[Key, PlainRow | None]]
+"""The new row of each changed key, or None for a deletion, by the name under which this replica declares the table."""
+
+_split_rows = msgspec.msgpack.Decoder(list[msgspec.Raw]).decode
+_ARRAY = Struct(">BI")
+"""The header of a MessagePack array: the byte 0xDD, and the length."""
+
+
+def change_of_stored(table: int, rows: Mapping[bytes, bytes]) -> Change:
+    """Return the change that writes these encoded rows, which are given by their canonical keys."""
+    return Change(table, b"", b"".join([_ARRAY.pack(0xDD, len(rows)), *rows.values()]), tuple(rows))
+
+
+class OwnTable:
+    """A table of the catalog that this replica declares with the same layout, under this name and schema."""
+
+    def __init__(self, table: CatalogTable, name: str, schema: Schema) -> None:
+        self.number = table.number
+        self.name = name
+        self.key_of = schema.key_of
+        self._schema = schema
+        self._rows = StrictCodec(name, schema)
+        self._keys = KeyCodec(name, schema)
+        self._needs_store_keys = table.layout.key is None
+        self._has_classes = bool(table.layout.classes) or not all(is_closed(column.type) for column in schema.columns)
+
+    def encode(self, deleted: Sequence[Key], rows: Sequence[PlainRow]) -> Change:
+        """Encode changes. Raise WireError if a value cannot be stored."""
+        data = self._rows.typed.encode(rows) if rows else b""
+        if data and (self._has_classes or self._schema.lattices):
+            # Nothing checks the fields of an object. If a row that nobody can decode were committed, it would stop every replica.
+            self._rows.decode_typed(data)
+        store_keys = tuple(self._store_keys([*deleted, *map(self.key_of, rows)])) if self._needs_store_keys else ()
+        return Change(self.number, self._keys.encode_keys(deleted) if deleted else b"", data, store_keys)
+
+    def encode_moved(self, moved: Mapping[Key, PlainRow | None]) -> Change:
+        """Encode changes that are given by key."""
+        return self.encode([key for key, row in moved.items() if row is None], [row for row in moved.values() if row is not None])
+
+    def decode(self, change: Change) -> dict[Key, PlainRow | None]:
+        """Return the new row of each key of a change. Raise WireError if a row does not fit."""
+        moved: dict[Key, PlainRow | None] = dict.fromkeys(self._keys.decode_keys(change.deleted)) if change.deleted else {}
+        if change.rows:
+            rows = self._rows.decode_typed(change.rows)
+            moved.update(zip(map(self.key_of, rows), rows, strict=True))
+        return moved
+
+    def stored_form(self, moved: Sequence[tuple[Key, Any]]) -> Iterable[tuple[bytes, bytes | None]]:
+        """Encode pairs of a key and its row or None for the store."""
+        encoded = map(bytes, _split_rows(self._rows.typed.encode([row for _, row in moved if row is not None])))
+        return zip(self._store_keys([key for key, _ in moved]), [None if row is None else next(encoded) for _, row in moved], strict=True)
+
+    def _store_keys(self, keys: Iterable[Key]) -> list[bytes]:
+        return [key_bytes(self.name, self._schema, key) for key in keys]
+
+
+class ForeignTable:
+    """A table of the catalog that this replica does not declare, or declares with other columns.
+
+    Args:
+        table: the table of the catalog.
+        conversion: converts its rows to those of a declared table, or is None.
+
+    Attributes:
+        name: the name of that declared table, or "".
+        rows: the encoded rows, by their canonical keys.
+    """
+
+    def __init__(self, table: CatalogTable, conversion: SchemaMigration | None) -> None:
+        self.number = table.number
+        self.name = "" if conversion is None else conversion.name
+        self.rows: dict[bytes, bytes] = {}
+        self._key = table.layout.key
+        self._conversion = conversion
+        self._old = None if conversion is None else OwnTable(table, conversion.name, conversion.old)
+
+    def keep(self, change: Change) -> dict[bytes, bytes | None]:
+        """Apply a change to `rows`, and return the new row of each of its keys."""
+        rows = list(map(bytes, _split_rows(change.rows))) if change.rows else []
+        keys = change.store_keys or self._plain_keys(change)
+        moved = dict(zip(keys, [*[None] * (len(keys) - len(rows)), *rows], strict=True))
+        move_rows(self.rows, moved)
+        return moved
+
+    def _plain_keys(self, change: Change) -> list[bytes]:
+        keys = plain_rows(change.deleted) if change.deleted else []
+        for values in split_values(change.rows) if change.rows else ():
+            keys.append(tuple([unpack(msgspec.msgpack.decode(values[index])) for index in self._key or ()]))
+        return list(map(row_bytes, keys))
+
+    def decode(self, change: Change) -> dict[Key, PlainRow | None]:
+        """Return a change as one of the declared table. Raise WireError or StoreError if a row does not fit."""
+        conversion = self._conversion
+        if conversion is None or self._old is None:
+            return {}
+        moved: dict[Key, PlainRow | None] = {}
+        for old_key, old_row in self._old.decode(change).items():
+            if old_row is None:
+                moved[conversion.key(old_key)] = None
+            else:
+                row = conversion.row(old_row)
+                moved[conversion.new.key_of(row)] = row
+        return moved
+
+    def stored_form(self, moved: Sequence[tuple[Key, Any]]) -> Iterable[tuple[bytes, bytes | None]]:
+        """Return pairs of a key and its row or None for the store. They are encoded already."""
+        return moved
+
+
+TableCodec: TypeAlias = OwnTable | ForeignTable
+
+
+def first_tables(declared: DeclaredTables) -> tuple[Catalog, dict[str, OwnTable]]:
+    """Return the catalog of a group that begins with this version, and the codec of each table."""
+    catalog = declared.catalog_after(Catalog(), set())
+    return catalog, {name: OwnTable(table, name, declared.schemas[name]) for name, table in catalog.tables.items()}
+
+
+def move_rows(rows: dict[Any, Any], moved: Mapping[Any, Any]) -> None:
+    """Give each key of `moved` its new row, or delete its row if that is None."""
+    rows.update(moved)
+    for key in [key for key, row in moved.items() if row is None]:
+        del rows[key]
