@@ -16,6 +16,7 @@ Where to begin:
 - `recovery.py` replays the log after a crash.
 - `secure_erase.py` removes the bytes of deleted rows from all three files.
 - `table_renames.py` matches the stored tables with the tables of a program that has changed. Every kind of store uses it.
+  `rehearsal.py` tries the first ticks of such a program before the store is changed.
 
 This package must not know about nodes, network connections or the event loop.
 """

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 
 from bloompy.base.version import version
 from bloompy.errors import StoreError
-from bloompy.schema import Schema
+from bloompy.schema import PlainRow, Schema
 from bloompy.stores.canonical_key_bytes import key_bytes
 from bloompy.stores.change_codec import Encoded
 from bloompy.stores.key_format_upgrade import rekeyed
@@ -19,7 +19,7 @@ from bloompy.stores.main_file import FORMAT, RESTORE_HINT, MainFile
 from bloompy.stores.schema_migration import SchemaMigration
 from bloompy.stores.stored_row_decoding import checked_rows
 from bloompy.stores.table_renames import Notes, StoredTable, TableOrigin, TableRenamePlan, plan
-from bloompy.transports.row_codec import RowCodec
+from bloompy.transports.row_codec import RowCodec, is_closed
 
 _TEMPORARY_PREFIX = "\0"
 """The prefix of a table's temporary name while tables are being renamed."""
@@ -66,11 +66,12 @@ class StoreCatalog:
         """Return the number of each table, without writing anything. Return None if the file must change before the program can use it.
 
         The notes record which version of bloompy last opened the file. If only that version differs, the file counts as unchanged.
+        It also does if it only lacks the note "order".
         """
         if self._main.format != FORMAT or self._main.seal.former:
             return None
         rename_plan, numbers, notes = self._plan_changes(tables, adopt)
-        if rename_plan.changed or rename_plan.moved or {**notes, **rename_plan.notes} != notes:
+        if rename_plan.changed or rename_plan.moved or {**notes, **rename_plan.notes, "order": {}} != {**notes, "order": {}}:
             return None
         return {name: numbers[name] for name in tables}
 
@@ -126,11 +127,22 @@ class StoreCatalog:
         schema = migration.new
         new_codec = RowCodec(name, schema)
         stored = self._main.rows(number)
-        rows = map(migration.row, checked_rows(self._path, RowCodec(name, migration.old), stored))
+        old_rows = checked_rows(self._path, RowCodec(name, migration.old), stored)
+        self._check_key_positions(migration, [key for key, _, _ in stored], old_rows)
+        rows = map(migration.row, old_rows)
         # The encoding of a key may change, so delete every old key. A new row with the same key replaces that deletion.
         deletions: Encoded = {(number, key): None for key, _, _ in stored}
         new_rows: Encoded = {(number, key_bytes(name, schema, schema.key_of(row))): new_codec.encode((row,)) for row in rows}
         self._main.place(deletions | new_rows)
+
+    def _check_key_positions(self, migration: SchemaMigration, keys: list[bytes], rows: list[PlainRow]) -> None:
+        """Raise StoreError if the rows have their key elsewhere than we think. Earlier releases did not note the order of the columns."""
+        old = migration.old
+        if not all(is_closed(column.type) for column in old.columns if column.key):
+            return  # The class of a key may have changed, and with it the bytes.
+        if any(key != key_bytes(migration.name, old, old.key_of(row)) for key, row in zip(keys, rows, strict=True)):
+            message = f"{self._path} does not know the order of the columns of {migration.name!r}, so it cannot convert them"
+            raise StoreError(message, hint="start the previous version of your program once with this version of bloompy")
 
     def _rekey(self, number: int, table: TableOrigin, recovered: Encoded) -> None:
         """Re-encode the keys of a table that was written in format 4 or earlier."""

@@ -6,14 +6,14 @@ For any other change the store is rejected, and the error says what to do.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from attrs import frozen
 
 from bloompy.engine.tick_types import PlainRow
 from bloompy.errors import RowError, SchemaError, StoreError
-from bloompy.schema import Key, Schema
+from bloompy.schema import Key, Schema, schema_of
 from bloompy.stores.column_type_parser import stored_schema
 from bloompy.stores.type_widening import can_hold
 
@@ -69,7 +69,9 @@ class SchemaMigration:
         raise StoreError(message, hint=MIGRATION_HINT)
 
 
-def plan_migration(place: str, name: str, stored: str, declared: Schema, added: Mapping[str, Any], plain: str = "") -> SchemaMigration:
+def plan_migration(
+    place: str, name: str, stored: str, declared: Schema, added: Mapping[str, Any], plain: str = "", order: Sequence[str] = ()
+) -> SchemaMigration:
     """Return the conversion for a table whose stored schema differs from its declared schema.
 
     Args:
@@ -79,6 +81,7 @@ def plan_migration(place: str, name: str, stored: str, declared: Schema, added: 
         declared: the schema that the program declares.
         added: the value for old rows in each new column, from `table(…, added=…)`.
         plain: the stored schema with its type aliases resolved, or "" if the store has not recorded that.
+        order: the names of the stored columns in the order of a row, or () if the store has not recorded them.
 
     Raises:
         StoreError: if the rows cannot be converted without a `@migration` or further `added=` values.
@@ -89,6 +92,8 @@ def plan_migration(place: str, name: str, stored: str, declared: Schema, added: 
     except SchemaError:
         raise StoreError(message, hint=MIGRATION_HINT) from None
     old_columns = {column.name: column for column in old.columns}
+    if order:
+        old = schema_of([old_columns[column] for column in order])
     missing = [column.name for column in declared.columns if column.name not in old_columns and column.name not in added]
     # If the program has only added columns, the simplest remedy is to give their values.
     if missing and old_columns.keys() <= declared.index.keys():

@@ -34,6 +34,8 @@ Notes: TypeAlias = dict[str, Any]
 - "program": the class that opened the store last, followed by its base classes.
 - "sought": for each table, the former names under which the store has already looked for it.
 - "types": for each table, its schema as the program wrote it, and the same schema with type aliases resolved.
+- "order": for each table, its schema, and the names of its columns in the order of a row. The text of a schema has the key first, but a
+  `Row` class may have it anywhere.
 """
 
 
@@ -139,18 +141,24 @@ def plan(place: str, tables: Mapping[str, Schema], stored: Mapping[str, StoredTa
     warn_of_orphans(place, tables, filled, sources)
     origins = []
     for name, source in sources.items():
-        schema_changed = source and stored[source].schema != str(tables[name])
+        order = _noted(notes, "order", source, stored) or ()
+        schema_changed = source and (stored[source].schema != str(tables[name]) or (order and order != list(tables[name].names)))
         added = dict(pasts[name].added) if name in pasts else {}
-        # The note with resolved type aliases is valid only if it was made for the schema that is stored now.
-        noted_schema, resolved_schema = notes.get("types", {}).get(source, ("", ""))
-        plain = resolved_schema if source and noted_schema == stored[source].schema else ""
-        migration = plan_migration(place, name, stored[source].schema, tables[name], added, plain) if schema_changed else None
+        plain = _noted(notes, "types", source, stored) or ""
+        migration = plan_migration(place, name, stored[source].schema, tables[name], added, plain, order) if schema_changed else None
         origins.append(TableOrigin(name, tables[name], source, migration))
     # A program without durable tables does not become the owner of the store.
     new_notes: Notes = {**notes, "program": list(program)} if tables and program else dict(notes)
     new_notes["sought"] = {**sought, **{name: list(past.names) for name, past in pasts.items() if past.names}}
     new_notes["types"] = {**notes.get("types", {}), **(tables.plain if isinstance(tables, ProgramTables) else {})}
+    new_notes["order"] = {**notes.get("order", {}), **{name: [str(schema), list(schema.names)] for name, schema in tables.items()}}
     return TableRenamePlan(tuple(origins), new_notes)
+
+
+def _noted(notes: Notes, kind: str, table: str, stored: Mapping[str, StoredTable]) -> Any:
+    """Return a note about a stored table, or None. A note is valid only if it was made for the schema that is stored now."""
+    schema, note = notes.get(kind, {}).get(table, ("", None))
+    return note if table and schema == stored[table].schema else None
 
 
 def _find_sources(

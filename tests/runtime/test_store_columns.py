@@ -16,7 +16,7 @@ import pytest
 from hypothesis import HealthCheck, assume, given, settings
 from hypothesis import strategies as st
 
-from bloompy import Bloom, Row, interface, key, rule, table
+from bloompy import Bloom, Node, Row, interface, key, rule, table
 from bloompy.errors import StoreError, UsageError, WireError
 from bloompy.schema import Schema, parse_schema
 from bloompy.stores.column_type_parser import plain_text, stored_schema
@@ -272,3 +272,30 @@ def test_a_type_is_read_from_its_text_as_python_reads_it(typed: Typed) -> None:
 
 
 _ = (Literal, Tuple, Union, Name)  # noqa: UP006  # named in the texts above
+
+
+def with_columns(names: str) -> type[Bloom]:
+    """Return a program whose table has one column for each letter. The column k is the key, and n is new."""
+    row_class = type(Row)("Letters", (Row,), {"__annotations__": dict.fromkeys(names, str), "k": key(), "__module__": __name__})
+
+    class Lettered(Bloom):
+        letters = table(row_class, durable=True, added={"n": "n"} if "n" in names else {})
+
+    return Lettered
+
+
+@pytest.mark.parametrize("before", ["kab", "akb", "abk"])
+@pytest.mark.parametrize("after", ["kab", "akb", "bak", "kabn", "nakb"])
+def test_values_stay_in_their_columns_wherever_the_key_is(tmp_path: Path, before: str, after: str) -> None:
+    with Node(with_columns(before)(), store=tmp_path / "s.db") as node:
+        node.program.letters.insert(tuple(before))
+    with Node(with_columns(after)(), store=tmp_path / "s.db") as node:
+        assert list(node.program.letters) == [tuple(after)]
+
+
+def test_a_store_that_has_not_noted_where_the_key_is_refuses_to_guess(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with Node(with_columns("akb")(), store=tmp_path / "s.db") as node:
+        node.program.letters.insert(tuple("akb"))
+    monkeypatch.setattr("bloompy.stores.table_renames._noted", lambda *arguments: None)
+    with pytest.raises(StoreError, match="does not know the order"), Node(with_columns("akbn")(), store=tmp_path / "s.db"):
+        pass

@@ -18,7 +18,6 @@ from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
 import msgspec
-from attrs import evolve
 
 from bloompy.errors import GroupMismatch, StoreError
 from bloompy.groups.membership import RowOwners
@@ -160,10 +159,8 @@ class DeclaredTables:
         if table.layout == self.layouts[name]:
             return Source(table, None)
         added = dict(self._stored.pasts[name.removesuffix(lifetimes_of(""))].added)
-        conversion = plan_migration(self.place, name, table.written, self.schemas[name], added, table.layout.schema)
-        # The text of a schema has the key first, but a `Row` class may have it anywhere.
-        old = schema_of([conversion.old.columns[conversion.old.index[column]] for column in table.layout.columns])
-        return Source(table, evolve(conversion, old=old))
+        layout = table.layout
+        return Source(table, plan_migration(self.place, name, table.written, self.schemas[name], added, layout.schema, layout.columns))
 
     def _partitioned_by(self, name: str) -> str:
         owners = self._owners
