@@ -1,7 +1,9 @@
-"""Rejects a program whose rules read the clock, files or random numbers through Python. Its replicas would compute different rows.
+"""Rejects a program whose rules read the clock, files or random numbers through Python.
+
+Only the leader computes tables. But the views of followers, `why` and the simulator run rules again, and would get other rows.
 
 The check follows each name in a rule to its object, and from there into the bytecode of functions outside the standard library.
-It cannot see a call through a variable or a param, or a function that keeps state. The replicas' checksums catch those while they run.
+It cannot see a call through a variable or a param, or a function that keeps state. A simulation reports those.
 """
 
 from __future__ import annotations

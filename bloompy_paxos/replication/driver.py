@@ -132,7 +132,7 @@ class ReplicaDriver(Driver):
             # It may still fetch the log, where it finds its former store, and stops.
             self.counters.refuse(peer, "incompatible", StoreError(f"{member} has lost its store, so its votes do not count"))
             self._give_to_log(letters, HARMLESS, peer, frame)
-        else:
+        elif not self._replica.port.has_only_late_votes(letters):
             self._give_to_log(letters, self._log_channels, peer, frame)
 
     def _refuse_history(self, member: str, stamp: Stamp, letters: Letters) -> None:

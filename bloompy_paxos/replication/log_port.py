@@ -15,6 +15,9 @@ from bloompy_paxos.replication.state.entries import SESSION, Begin, Piece, encod
 from bloompy_paxos.rules.sequencer import LOG
 
 _STORED = f"{LOG}.stored"
+_VOTES = f"{LOG}.p2b"
+_BURST_DECREES = 16
+"""A follower lets at most this many decrees wait."""
 
 
 class Elected(NamedTuple):
@@ -45,6 +48,7 @@ class LogPort:
         self._machine = machine
         self._names = {name.removeprefix(f"{LOG}."): name for name in machine.program.by_name}
         self._ballot: tuple[int, str] | None = None
+        self._chosen: list[PlainRow] = []  # (ballot, slot) for the proposals of this leader that have last reached a majority
         self._numbers = count(1)
         self._slice: DurableChanges | None = None  # the slice of a checkpoint that waits for the log's next write
         self._checkpoint_slot = 0
@@ -79,12 +83,25 @@ class LogPort:
             self.news.append(Restored([(number, name, data) for name, rows in read("restored").values() for number, data in rows]))
         if decrees := read("decree"):
             self.news += [Decree._make(decree[1:]) for decree in sorted(decrees.values())]
+            if self._ballot is not None:
+                self._chosen = [(self._ballot, slot) for slot, *_ in read("chosen").values()]
         if (ballot := self.value("leading", None)) != self._ballot:
             self._ballot = ballot
             self.news.append(Elected(ballot))
         if relayed := read("relay"):
             self.relayed += [data for _, data in relayed.values()]
         self.wishes.update(read("wish"))
+
+    @property
+    def is_in_burst(self) -> bool:
+        """Whether the log has brought only a few decrees, the last one in its last tick. Another tick then follows soon."""
+        if self.relayed or self.wishes or len(self.news) >= _BURST_DECREES or not self.read("decree"):
+            return False
+        return set(map(type, self.news)) == {Decree}
+
+    def has_only_late_votes(self, letters: list[tuple[str, list[PlainRow]]]) -> bool:
+        """Return whether a frame has only votes for proposals that have their majority. The log would spend a tick to ignore them."""
+        return len(letters) == 1 and letters[0][0] == _VOTES and all(vote[2:] in self._chosen for vote in letters[0][1])
 
     # -- checkpoints
 

@@ -48,7 +48,12 @@ from bloompy_paxos.rules.sequencer import ReplicaLog, ReplicaStatus
 from bloompy_paxos.timeouts_and_size_limits import IDLE_LINGER_S, LINGER_S
 
 PIECE_BYTES = 500_000
-"""The default size of the pieces of an entry or a snapshot."""
+"""The default size of the pieces of a snapshot."""
+SLOT_BYTES = 64_000
+"""The most bytes in a piece of an entry, and so in a slot of the log.
+
+To compare a key, SQLite reads its whole row. Beside slots of 500 kB, each row of a checkpoint would take more than ten times as long.
+"""
 
 _LOG = logging.getLogger("bloompy.node")
 
@@ -89,8 +94,9 @@ class LogReplica:
         machine = self._machine = machine_of(membership.program)
         # The log may put two chunks of a snapshot into one frame.
         self._piece_bytes = max(min(int(options.log_parameters.get("piece_bytes", PIECE_BYTES)), limits.frame_bytes // 4), 1)
+        self._slot_bytes = min(self._piece_bytes, SLOT_BYTES)
         members = membership.layout[membership.partition] if membership.is_founder else ()
-        parameters = {**options.log_parameters, "members": members, "piece_bytes": self._piece_bytes}
+        parameters = {**options.log_parameters, "members": members, "piece_bytes": self._piece_bytes, "slot_bytes": self._slot_bytes}
         self.log: Bloom = ReplicaLog(membership.member, seed=int(machine.batch({}, 0.0).rand * 2**32), clock=machine.clock, **parameters)
         self.log_machine = machine_of(self.log)
         # The log always takes all waiting messages, and saves ticks as a Paxos server does.
@@ -289,7 +295,7 @@ class LogReplica:
         proposal.effects.checksums = self.reader.checksums
         if self.observer is not None:
             self.observer.proposed((progress.term, progress.number + 1))
-        for piece in pieces_of(proposal.effects, progress.term, progress.number + 1, self._piece_bytes):
+        for piece in pieces_of(proposal.effects, progress.term, progress.number + 1, self._slot_bytes):
             self.port.propose(piece)
 
     def _elected(self, ballot: tuple[int, str] | None) -> None:
@@ -338,6 +344,9 @@ class LogReplica:
         port = self.port
         driver = self._driver
         if driver.stopped:
+            return
+        # Several entries in a row cost much less than each one alone. So a follower lets them gather if nobody waits for them.
+        if not self.leads and port.is_in_burst and self.stamping.stamp.founded and not (self.is_busy or driver.wants_rows):
             return
         has_news = bool(port.news or port.relayed or port.wishes)
         if port.news:

@@ -266,7 +266,8 @@ class ReplicaLog(Bloom):
     keep_bytes = param(16_000_000)
     keep_s = param(120.0)
     piece_bytes = param(500_000)
+    slot_bytes = param(64_000)
 
     # The log. A slot is no larger than a piece of an entry.
     replica_log = module(Sequencer, members=members, pulse_s=pulse_s, election_s=election_s, keep=keep, keep_bytes=keep_bytes,
-                         keep_s=keep_s, piece_bytes=piece_bytes, batch_bytes=piece_bytes)
+                         keep_s=keep_s, piece_bytes=piece_bytes, batch_bytes=slot_bytes)
