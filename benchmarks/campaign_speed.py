@@ -43,17 +43,17 @@ class Measurement(NamedTuple):
     cpu_s: float
 
 
-def has_earlier_commit() -> bool:
+def has_earlier_commit(commit: str = EARLIER_COMMIT) -> bool:
     """Return whether git is installed, and has the earlier commit. A shallow clone or a source package does not have it."""
     if shutil.which("git") is None:
         return False
-    return subprocess.run(["git", "cat-file", "-e", EARLIER_COMMIT], cwd=ROOT, capture_output=True, check=False).returncode == 0
+    return subprocess.run(["git", "cat-file", "-e", commit], cwd=ROOT, capture_output=True, check=False).returncode == 0
 
 
-def extract_earlier_sources(directory: Path) -> None:
+def extract_earlier_sources(directory: Path, commit: str = EARLIER_COMMIT) -> None:
     """Put the earlier commit's packages, benchmarks and tests into a directory."""
     folders = ["bloompy", "bloompy_paxos", "bloompy_fs", "bloompy_mr", "benchmarks", "tests"]
-    archive = subprocess.run(["git", "archive", EARLIER_COMMIT, *folders], cwd=ROOT, capture_output=True, check=True)
+    archive = subprocess.run(["git", "archive", commit, *folders], cwd=ROOT, capture_output=True, check=True)
     with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
         files.extractall(directory, filter="data")
 

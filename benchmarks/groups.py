@@ -25,7 +25,6 @@ from bloompy.runtime.peer import ProtocolPeer
 from bloompy.sim import Simulation
 from bloompy.stages import partitioned
 from bloompy.tools.local_group import LocalGroup
-from bloompy.tools.route_query import route_query
 from bloompy.tools.server_launchers import ProcessServer, free_addresses
 from bloompy.transports.tcp import TcpTransport
 
@@ -132,36 +131,6 @@ def replica_rates(rounds: int, seconds: float) -> list[Figure]:
     return figures
 
 
-async def _failover_s(group: LocalGroup) -> float:
-    """Kill the leader, and return the seconds until a put that begins after the kill has its answer."""
-    address = group.group.address
-    async with client_of([address]) as request:
-        for key in KEYS[:20]:
-            await request("put", key, VALUE)
-        async with route_query(address, _SECRET) as query:
-            routes = await query.routes(group.servers, _ANSWER_S)
-        [leader] = [member for member, route in routes.items() if route.leader == member]
-        began = time.perf_counter()
-        group.servers[leader].kill()
-        await request("put", KEYS[20], VALUE)
-        took_s = time.perf_counter() - began
-        if [await request("get", key) for key in KEYS[:21]] != [VALUE] * 21:
-            raise WrongResult("the new leader does not have all acknowledged values")
-    return took_s
-
-
-def failovers(kills: int) -> list[Figure]:
-    """Measure the pause that a client sees, each time in a new group."""
-    times_s = []
-    for _ in range(kills):
-        with running_group("Replicated") as group:
-            times_s.append(asyncio.run(_failover_s(group)))
-    return [
-        Figure("leader of a replicated program killed to the next answer, median", statistics.median(times_s), "s", 0.2),
-        Figure("leader of a replicated program killed to the next answer, worst", max(times_s), "s"),
-    ]
-
-
 # --- partitions -------------------------------------------------------------------------------------------------
 
 
@@ -221,7 +190,6 @@ def figures(small: bool = False) -> list[Figure]:
     seconds = 0.3 if small else 1.5
     parts: dict[str, Callable[[], list[Figure]]] = {
         "rates": lambda: replica_rates(1 if small else 5, seconds),
-        "failovers": lambda: failovers(1 if small else 7),
         "CPU": lambda: partition_cpu(1 if small else 5, seconds / 2),
         "messages": lambda: partition_messages(100 if small else 2_000),
     }

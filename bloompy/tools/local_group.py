@@ -28,6 +28,7 @@ class LocalGroup(LocalServers):
         options: further options of `bloompy run` for each member.
 
     Attributes:
+        target: the class that `launch` starts.
         group: the group's directory, with its address.
         servers: the process of each member, by the member's address.
 
@@ -43,7 +44,7 @@ class LocalGroup(LocalServers):
     ) -> None:
         self.servers: dict[str, ProcessServer] = {}
         super().__init__(self.servers, directory=directory, processes=True)  # type: ignore[arg-type]  # no member is a thread
-        self._target = target
+        self.target = target
         self._program = load_class(target)
         self._credentials = secret
         self._options = options
@@ -78,7 +79,7 @@ class LocalGroup(LocalServers):
         self._check_running()
         group = self.group
         name = group.names()[member]
-        arguments = ["run", self._target, "--group", group.address, "--listen", member, *self._options]
+        arguments = ["run", self.target, "--group", group.address, "--listen", member, *self._options]
         arguments += ["--store", str(group.store_of(member))] if tables_of(self._program) else []
         arguments += ["--name", f"{self.prefix}-{name}" if self.prefix else name]
         self.servers[member] = ProcessServer(self.MODULE, arguments, self._credentials, name, self.directory)

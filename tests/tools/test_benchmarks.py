@@ -48,6 +48,7 @@ DEAR = [
     "formats",
     "replicated_log",
     "groups",
+    "deploys",
     "tls",
     "explaining",
     "replicated_namenode",
@@ -75,7 +76,7 @@ def skip_if_something_is_missing(name: str) -> None:
     """Skip the test if this machine lacks what a benchmark needs."""
     for package in PEERS.get(name, []):
         pytest.importorskip(package)
-    if name == "campaign_speed" and not has_earlier_commit():
+    if name in ("campaign_speed", "deploys") and not has_earlier_commit():
         pytest.skip("it takes the history of the project")
     if name == "playground" and not has_node():
         pytest.skip("it takes Node.js")
