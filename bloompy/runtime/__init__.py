@@ -8,7 +8,7 @@ Where to begin:
 - `peer.py` and `client_session.py`: clients, which exchange messages with nodes but run no rules.
 - `not_running.py`: what callers get from a node, client or cluster that has not started, or has ended.
 - `group_routing.py`, `member_gate.py` and `member_start.py`: how rows reach a group, and what its members do differently.
-  `route_query.py` asks the members what they know.
+  `route_query.py` asks the members what they know. `group_calls.py` lets a call to replicas take effect once.
 - `introspection.py`: how a node answers observers, such as `bloompy ui`.
 - `self_monitor.py`: how a node collects its own statistics and events.
 

@@ -81,7 +81,7 @@ class MemberGate:
         for _, sender, asked in questions:
             # A param may be a secret, so a user does not get the checksum of the params. Only a user's address has a name before "@".
             version = () if sender.rpartition("@")[0] else membership.version.summary
-            self._outbox.add(ROUTE, [(sender, asked, *place, *known, version)])
+            self._outbox.forward(sender, ROUTE, [(sender, asked, *place, *known, version)])
 
     def check_peers(self, call_later: Callable[[float, Callable[[], None]], object]) -> None:
         """Ask another partition for its keys, again and again until `verify` gets the answer.

@@ -132,7 +132,7 @@ class SimHost:
         hidden: the collections that cluster invariants do not take from this node.
         shown_as: for a replica, the host that stands for all replicas in the trace. Otherwise None.
         version: empty, or a tuple with the class or function that replaces the original program after `SimNode.restart`.
-        lives: the instance and the first rows of each incarnation of a node that stands for replicas, once it has changed its version.
+        lives: once the node has changed its version, the instance of each incarnation, and its first rows if they were noted.
         incarnation: how often the node has started.
         up: whether the node is running.
         batch: the batching mode, which says how many of the waiting messages a tick takes.
@@ -163,7 +163,7 @@ class SimHost:
         self.hidden: frozenset[str] = frozenset()
         self.shown_as: ReplicaSetView | None = None
         self.version: tuple[Make, ...] = ()
-        self.lives: dict[int, tuple[Bloom, Mapping[str, list[PlainRow]]]] = {}
+        self.lives: dict[int, tuple[Bloom, Mapping[str, list[PlainRow]] | None]] = {}
         self._undo_start: Callable[[], None] | None = None  # takes the disk back to before another version opened it
         self.batch: Batching = "all"
         self.start: IncidentNodeStart | None = None
@@ -197,6 +197,8 @@ class SimHost:
         """
         if self.up:
             raise UsageError(f"{self.address} is up", hint="crash it first")
+        if self.version and self.shown_as is None:
+            self._keep_earlier_lives()
         self.incarnation += 1
         self.ended_by = None
         self._crash = None
@@ -230,6 +232,11 @@ class SimHost:
             self.driver.resume_after_tick(start.mailbox)
         self.driver.wake()
         self.on_start()
+
+    def _keep_earlier_lives(self) -> None:
+        """Remember which version the incarnations so far have run, since `why` runs their ticks again."""
+        for incarnation in range(1, self.incarnation + 1) if self.sim.notes.is_on else ():
+            self.lives.setdefault(incarnation, (self.program, None))
 
     def _take_program(self, program: Bloom) -> None:
         """Make a new instance the node's program, and let its machine report to this host."""
@@ -421,6 +428,8 @@ class SimHost:
             self._on_error(error)
             self.end("stop", f"{type(error).__name__}: {error.message}")
             return None
+        if self.lives:
+            self.lives[self.incarnation] = self.program, rows
         self.sim.restored(self, rows)
         return store
 

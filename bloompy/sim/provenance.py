@@ -144,7 +144,9 @@ class SimulationProvenance(CrossNodeProvenance):
 
     def _replay(self, run: TracedIncarnation) -> Replay:
         host = self._sim_nodes[run.node]._host
-        program, rows = host.lives.get(run.incarnation) or (host.program, self._restored_rows(run))
+        program, rows = host.lives.get(run.incarnation) or (host.program, None)
+        if rows is None:
+            rows = self._restored_rows(run)
         machine = machine_of(program)
         return Replay(machine.program, machine.environment, rows, run.batches, resumed=run.before > 0)
 

@@ -203,7 +203,7 @@ class ReplicaSetHost(SimHost):
         """Go on with another version, as a single node does after a restart."""
         sim = self.sim
         old = self.machine
-        self.lives.setdefault(self.incarnation, (self.program, {}))
+        self._keep_earlier_lives()
         for watchdog in self.watchdogs:
             watchdog.restored(self.address, {})
         sim.notes.node("stop", self, "another version takes over")
