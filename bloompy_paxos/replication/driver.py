@@ -247,7 +247,8 @@ class ReplicaDriver(Driver):
             if reply not in replica.awaited:
                 replica.awaited += (reply,)
             is_sent = self.machine.program.by_name[call.request].kind == "channel"
-            if is_sent and replica.own_session is not None and reply in replica.own_session.awaited:
+            session = replica.own_session
+            if is_sent and replica.leader is not None and session is not None and reply in session.awaited:
                 super().begin_call(call)
                 return
             # This replica may lag, and must not take an earlier row for the reply. And the leader must know what we wait for in time.
