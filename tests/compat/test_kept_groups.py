@@ -9,6 +9,7 @@ import asyncio
 import sys
 import tarfile
 import tempfile
+import time
 from contextlib import AsyncExitStack, suppress
 from pathlib import Path
 from typing import Any
@@ -22,6 +23,7 @@ from bloompy.std import LeaseServer
 from bloompy.stores.backup import check
 from bloompy.tools.group_directory import GroupDirectory
 from bloompy.transports.memory import MemoryNetwork
+from bloompy_paxos import replicated
 from tests.compat.kept_group_programs import Forms, Partitions, Replicas, Shelf
 from tests.compat.kept_places import STORES, unpacked
 from tests.groups.served_groups import UNRECORDED, Group
@@ -74,10 +76,11 @@ def test_there_are_some() -> None:
 
 def test_replicas_with_a_checkpoint_and_later_entries(kept: Path) -> None:
     stored = check(kept / "open" / "partition1-replica1.db").rows
-    assert stored["item"]
+    assert stored.get("item") or stored["bloompy.rows"]
     assert stored["replica_log.decided"]
-    with pytest.raises(GroupMismatch, match="another value of label"):
-        served(Replicas, kept / "open", label="other")
+    if "item" in stored:  # This log has input, which needs the params that it was written with.
+        with pytest.raises(GroupMismatch, match="another value of label"):
+            served(Replicas, kept / "open", label="other")
     assert served(Replicas, kept / "open") == (ITEMS, set(ITEMS))
 
 
@@ -89,9 +92,9 @@ def test_partitions_have_their_rows_where_today_s_hash_looks_for_them(kept: Path
     assert served(Partitions, kept / "partitions", PUT)[0] == PUT
 
 
-@pytest.mark.parametrize("source", ["backup", "sealed"])
-def test_a_new_group_from_a_backup_or_from_sealed_replicas(kept: Path, source: str) -> None:
-    done("group", "restore", f"{PROGRAMS}:Replicas", kept / source, "--into", kept / "new")
+@pytest.mark.parametrize("source", ["backup", "sealed", "open"])
+def test_a_new_group_from_a_backup_or_from_replicas(kept: Path, source: str) -> None:
+    done("group", "restore", f"{PROGRAMS}:Replicas", kept / source, "--into", kept / "new", *["--unsealed"] * (source == "open"))
     assert served(Replicas, kept / "new") == (ITEMS, set(ITEMS))
 
 
@@ -112,10 +115,11 @@ def make(target: Path) -> None:
         path = Path(temporary)
         for name, program, shape in (("open", Replicas, (1, 3)), ("sealed", Replicas, (1, 3)), ("partitions", Partitions, (2, 1))):
             with Group.new(path / name, *shape) as group:
-                group.start(program)
+                group.start(program if name == "partitions" else replicated(Shelf, keep=2))
                 group.fill(dict.fromkeys(PUT, 0))
+                time.sleep(1)  # A timer cuts the log, and a replica then writes a checkpoint.
                 group.stop()
-                group.start(program)  # A replica writes a checkpoint when it starts.
+                group.start(program)
                 group.fill(PUT if name == "partitions" else ITEMS)
                 if name == "open":
                     done("group", "backup", f"{PROGRAMS}:Replicas", path / "backup", "--group", group.address)

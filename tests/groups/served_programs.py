@@ -1,5 +1,7 @@
 """A key-value store in several versions, which the tests run as real servers."""
 
+import ctypes
+
 from bloompy import Bloom, agg, channel, migration, param, rule, table
 from bloompy.stages import partitioned
 from bloompy_paxos import replicated
@@ -62,6 +64,42 @@ class Migrating(Messages):
         self.answer <~ ((g.client, g.no, self.item[g.key].value) for g in self.get)
 
 
+class Dividing(Migrating):
+    """Its migration fails for the value 0."""
+
+    @migration
+    def in_cents(self):
+        self.item <= ((o.key, 100 // o.value, "cents") for o in self.old_item)
+
+
+class Auditing(Store):
+    """Has one more table, which a migration fills. Its clients see no difference."""
+
+    audit = table("key", durable=True)
+
+    @migration
+    def audit_all(self):
+        self.audit <= (i.key for i in self.item)
+
+
+def napping(key, seconds):
+    """Take so many seconds for the key "sleep". For the key "block", also let no other thread run meanwhile."""
+    if key in ("sleep", "block"):
+        (ctypes.PyDLL if key == "block" else ctypes.CDLL)(None).sleep(seconds)
+    return True
+
+
+class Slow(Messages):
+    """Answers a put with the number of puts so far."""
+
+    puts = table("-> count", default=0)
+
+    @rule
+    def counting(self):
+        self.puts <+- (self.puts.count + 1 for p in self.put if napping(p.key, p.value))
+        self.answer <~ ((p.client, p.no, self.puts.count + 1) for p in self.put)
+
+
 class Unrelated(Messages):
     visitor = table("client", durable=True)
 
@@ -85,5 +123,11 @@ ReplicatedDoubling = replicated(Doubling, **LOG)
 SplitDoubling = partitioned(Doubling, by="put.key")
 ReplicatedMigrating = replicated(Migrating, **LOG)
 SplitMigrating = partitioned(Migrating, by="put.key")
+ReplicatedDividing = replicated(Dividing, **LOG)
+SplitDividing = partitioned(Dividing, by="put.key")
+ReplicatedAuditing = replicated(Auditing, **LOG)
+SplitAuditing = partitioned(Auditing, by="put.key")
+BothAuditing = partitioned(ReplicatedAuditing, by="put.key")
+ReplicatedSlow = replicated(Slow, allow="napping")
 ReplicatedUnrelated = replicated(Unrelated, **LOG)
 SplitForgetful = partitioned(Forgetful, by="get.key")

@@ -129,6 +129,7 @@ def test_a_group_of_one_grows_and_warns_when_its_address_is_stale(tmp_path: Path
 def test_a_sealed_group_goes_on_with_other_params_and_then_with_a_migration(replicas: Group) -> None:
     done("group", "seal", "--group", replicas.address)
     assert all("sealed" in member["role"] for member in status_of(replicas.address).values())
+    assert "partition 1 is sealed" in refused("group", "status", "--group", replicas.address)
     replicas.stop()
     replicas.start(programs.Replicated, params={"offset": 1000})
     replicas.fill({"key0": 0})
@@ -158,16 +159,15 @@ def test_seal_names_a_member_that_is_down(replicas: Group) -> None:
 
 
 @pytest.mark.slow
-def test_adopt_continues_a_log_with_other_rules(replicas: Group) -> None:
-    doubled = {key: 2 * value for key, value in ITEMS.items()}
+def test_other_rules_and_params_need_no_seal_and_change_no_row(replicas: Group) -> None:
+    for done_count, member in enumerate(replicas.members, 1):
+        replicas.stop(member)
+        replicas.start(programs.ReplicatedDoubling, member, params={"offset": 1000})
+        assert len({status["version"] for status in status_of(replicas.address).values()}) == 1 + (done_count < 3)
+    assert replicas.items() == {key: 2 * value for key, value in ITEMS.items()}
     replicas.stop()
-    replicas.start(programs.ReplicatedDoubling, adopt=True)
-    assert replicas.items() == doubled
-    replicas.stop()
-    with pytest.raises(GroupMismatch, match="other rules"):
-        replicas.start(programs.Replicated)
-    replicas.start(programs.ReplicatedDoubling)
-    assert replicas.items() == doubled
+    replicas.start(programs.Replicated)
+    assert replicas.items() == ITEMS
 
 
 # --- backups and other numbers of partitions --------------------------------------------------------------------
@@ -176,7 +176,7 @@ def test_adopt_continues_a_log_with_other_rules(replicas: Group) -> None:
 @pytest.mark.slow
 def test_a_backup_becomes_a_group_with_other_partitions(replicas: Group, tmp_path: Path) -> None:
     at = ("--group", replicas.address)
-    assert "other rules" in refused("group", "backup", f"{PROGRAMS}:ReplicatedDoubling", tmp_path / "monday", *at)
+    assert "declares visitor" in refused("group", "backup", f"{PROGRAMS}:ReplicatedUnrelated", tmp_path / "monday", *at)
     done("group", "backup", f"{PROGRAMS}:Replicated", tmp_path / "monday", *at)
     assert "not empty" in refused("group", "backup", f"{PROGRAMS}:Replicated", tmp_path / "monday", *at)
     replicas.fill({"key0": 100})

@@ -9,7 +9,7 @@ from textwrap import dedent, indent
 import pytest
 from click.testing import CliRunner
 
-from bloompy import exec_source
+from bloompy import Bloom, exec_source, module
 from bloompy.analysis.partitioning.choices import MAX_CHOICES, choices_text, partition_choices
 from bloompy.analysis.partitioning.solver import LocalityConstraint
 from bloompy.errors import NotPartitionable, UsageError
@@ -264,6 +264,11 @@ def test_an_invariant_never_stands_in_the_way(statement, declaration, spans):
     assert (spanning_invariants(split) is not None) == spans
     assert any(rule.kind == "invariant" for rule in split.program_ir.rules) != spans
     assert difference(program, split, orders(1, 2, 1, 3)) == ("", 4)
+
+    class Outer(Bloom):
+        inner = module(split)
+
+    assert sum(rule.kind == "invariant" for rule in Outer.program_ir.rules) == 1  # As a module, it has all its rows at one node.
 
 
 def test_a_subclass_is_analysed_again():

@@ -28,6 +28,7 @@ from bloompy.ui import save
 from bloompy.ui.cluster.site import cluster_site
 from bloompy.ui.incident.view import IncidentPresenter
 from bloompy_paxos import replicated
+from tests.groups.served_groups import refused
 from tests.groups.shop import Buyer, Shop, Shops, key_of_partition
 
 SECOND = key_of_partition(1)
@@ -64,7 +65,7 @@ def collections_behind(provers, node, collection, row):
     return {premise.collection for premise in graph(provers.prover(node, fact.incarnation), fact).facts}
 
 
-def test_a_replica_explains_its_rows_after_a_restart_and_a_snapshot(tmp_path):
+def test_the_leader_explains_a_row_and_a_follower_names_the_leader(tmp_path):
     group = "a:1,b:1,c:1"
     network = MemoryNetwork()
 
@@ -91,19 +92,21 @@ def test_a_replica_explains_its_rows_after_a_restart_and_a_snapshot(tmp_path):
             wait_for(lambda: all("early" in node.program.stock for node in (*others, lagging)))
             order(buyer, group, 21, "last")
             wait_for(lambda: all("last" in node.program.stock for node in (*others, lagging)))
+            [leader] = [node.address for node in (*others, lagging) if node._group_start.replica.leads]
+        follower = "a:1" if leader == "c:1" else "c:1"
 
-    explain = ("explain", tmp_path / "c.db", "--program", "tests.groups.test_recorded_members:ForgetfulShop", "--why", "stock")
-    assert "of c:1\n  by Shop.serving" in command(*explain, "last")
-    assert "Shop.serving" not in command(*explain, "missed10")  # It came with the snapshot, so no tick of c explains it.
+    question = ("--program", "tests.groups.test_recorded_members:ForgetfulShop", "--why", "stock", "last")
+    assert f"of {leader}\n  by Shop.serving" in command("explain", tmp_path / f"{leader[0]}.db", *question)
+    assert f"follows the leader {leader}" in refused("explain", tmp_path / f"{follower[0]}.db", *question)
 
     command("incident", "save", *(tmp_path / name for name in ("a.db", "b.db", "c.db", "buyer.recording")), tmp_path / "shop.run")
     incident = Incident.read(tmp_path / "shop.run", [ForgetfulShop])
-    assert replayed(incident)
+    with pytest.warns(UserWarning, match="follows the leader"):
+        assert replayed(incident)
     provers = IncidentProvers(merge_windows(incident))
     provers.read()
     assert collections_behind(provers, "buyer", "confirmed", 21) == {"confirmed", "answer", "put", "order"}
-    for member in group.split(","):
-        assert collections_behind(provers, member, "stock", "last") == {"stock", "put", "order"}
+    assert collections_behind(provers, leader, "stock", "last") == {"stock", "put", "order"}
     assert {channel for event in provers.joined.events for channel in event.rows} == {"put", "answer"}
     assert "replica_log" not in save(incident, tmp_path / "shop.html").read_text(encoding="utf-8")
     with pytest.raises(UsageError, match="because it is the member of a group"):

@@ -4,27 +4,23 @@ from __future__ import annotations
 
 import enum
 import itertools
-import os
-import subprocess
-import sys
-from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 
-from bloompy import Bloom, agg, bootstrap, channel, expired, interface, loopback, param, periodic, rule, scratch, table
+from bloompy import Bloom, agg, bootstrap, channel, expired, interface, loopback, periodic, rule, scratch, table
 from bloompy.base.limits import Limits
 from bloompy.engine.machine import PeriodicTimer
-from bloompy.engine.tick_types import DurableChanges
-from bloompy.errors import GroupMismatch, NodeStopped, StoreError, WireError
+from bloompy.errors import NodeStopped, NotDeterministic, StoreError, WireError
 from bloompy.interfaces import StoreFull
 from bloompy.sim import Faults
 from bloompy.sim.disk import DiskStore
 from bloompy_paxos import replicated
+from bloompy_paxos.replication import replica as replica_module
 from bloompy_paxos.replication.leading import ticks
-from bloompy_paxos.replication.errors import ReplicaDiverged
+from bloompy_paxos.replication.leading.inputs import Arrival, input_from
 from bloompy_paxos.replication.replica import LogReplica
 from tests.groups.replicated_programs import Asker, Tallies, Tally, at_each, entries, followers, started, user_machine
-from tests.pooled_simulations import simulation
 
 
 @pytest.fixture
@@ -158,23 +154,24 @@ def test_a_replica_that_cannot_fsync_does_not_pile_up_the_entries_of_the_others(
     assert 0 < waiting[15] == waiting[-1]
 
 
-def test_a_follower_repeats_a_large_entry_seldom():
+def test_a_follower_repeats_a_large_input_seldom(monkeypatch):
     sim, group = started(Tallies, trace=False)
     follower = followers(group)[0]
     sim.link(group.leader.address, follower.address).latency_s = 0.3  # The follower learns late that its entry is decided.
     sim.run(for_s=1)
-    before = entries(group.leader)
+    relays = []
+    monkeypatch.setattr(replica_module, "input_from", lambda data: relays.append(data) or input_from(data))
     follower.add.insert((bytes(400_000),))
     sim.run(for_s=0.9)
-    assert entries(group.leader) == before + 1
+    assert len(relays) == 1
 
 
 def test_a_message_from_the_same_process_that_cannot_be_encoded_is_rejected_alone():
     _, group = started(Tallies)
     queue = group.leader._host.replica.queue
-    errors = list(queue.add_messages("request", [("g", "c", 1), ("g", "c", object()), ("g", "c", 2)]))
-    assert [type(error) for error in errors] == [WireError]
-    assert [row[2] for part in queue.take() for row in queue._codecs.decode("request", part.data)] == [1, 2]
+    rejected = queue.add_messages(Arrival("request", [("g", "c", 1), ("g", "c", object()), ("g", "c", 2)]), None)
+    assert [type(error) for _, error in rejected] == [WireError]
+    assert [row[2] for part in queue.take().parts for row in queue._codecs.decode(part.rows)] == [1, 2]
 
 
 # --- time
@@ -208,6 +205,32 @@ def test_time_is_the_leaders_and_never_goes_back():
     assert group.stamped[1].time <= group.stamped[2].time < group.stamped[1].time + 1 < group.stamped[3].time
     assert len({stamp.draw for stamp in group.stamped}) == 3
     assert at_each(group, "stamped") == [set(group.stamped)] * 2
+
+
+def test_time_goes_on_after_the_clocks_were_a_year_ahead(caplog):
+    sim, group = started(replicated(Everything), trace=False)
+    for seconds in (365 * 86_400, -365 * 86_400):
+        for member in group.members:
+            member.skew(seconds)
+        sim.run(for_s=3)
+    group.leader.crash()
+    sim.run(for_s=2)
+    group.soft.insert(("k",))
+    sim.run(for_s=3.8)
+    assert len(group.soft) == 1
+    sim.run(for_s=0.4)
+    assert len(group.soft) == 0
+    assert "ahead of the clock of its leader" in caplog.text
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_a_member_whose_clock_is_far_off_is_not_elected(seed):
+    sim, group = started(replicated(Stamps, replicas=5), seed, trace=False)
+    wrong = followers(group)[seed]
+    wrong.skew(86_400)
+    group.leader.crash()
+    sim.run(for_s=3)
+    assert group.leader is not wrong
 
 
 def test_a_late_timer_is_never_due_again_at_once():
@@ -321,8 +344,8 @@ class Everything(Bloom):
 
 def whole_state(member):
     machine = user_machine(member)
-    rows = {name: set(machine.evaluator.read(name).values()) for name in machine.program.by_name}
-    return machine.step, machine.now, machine.firings, machine.evaluator.waiting(), list(member._host.replica.state._mailbox), rows
+    rows = {name: set(machine.rows(name)) for name in ("running", "plain", "lasting", "soft", "history", "laps", "total")}
+    return member._host.replica.state.progress.ticks, machine.dues(), rows
 
 
 def fill(group):
@@ -359,7 +382,8 @@ def test_a_snapshot_holds_pending_changes_and_messages_to_the_program_itself(sna
     sim.run(for_s=0.5)
     member.restart()
     sim.run_until(lambda: snapshots)
-    assert user_machine(member).pending()
+    unfinished = member._host.replica.state.progress.ticks
+    assert all([unfinished.pending, unfinished.carried, unfinished.mailbox])
     group.running.delete((True,))
     sim.run(for_s=3)
     sim.run_until(lambda: entries(member) == entries(group.leader))
@@ -367,22 +391,47 @@ def test_a_snapshot_holds_pending_changes_and_messages_to_the_program_itself(sna
     assert member.laps.count > 300
 
 
-@pytest.mark.slow
-def test_a_state_from_a_process_with_another_hash_seed_is_the_same():
-    script = """if True:
-        from tests.groups.test_replicated import Everything, fill, replicated, started
-        sim, group = started(replicated(Everything))
-        fill(group)
-        sim.run(for_s=5)
-        state = group.leader._host.replica.state
-        print(state.changes.checksums(), state.save().encoded().hex())
-    """
-    root = Path(__file__).parents[2]
-    outputs = [
-        subprocess.run([sys.executable, "-c", script], env=os.environ | {"PYTHONHASHSEED": seed}, cwd=root, capture_output=True, check=True)
-        for seed in "12"
-    ]
-    assert outputs[0].stdout == outputs[1].stdout != b""
+def test_a_checkpoint_writes_only_the_soft_rows_that_were_renewed(monkeypatch):
+    class Logins(Bloom):
+        login = table("no: int", ttl_s=3_600)
+
+    sim, group = started(replicated(Logins, replicas=1, keep=0), trace=False)
+    group.login.insert(*[(number,) for number in range(5_000)])
+    sim.run(for_s=1)
+    written = []
+    write = DiskStore.write
+    monkeypatch.setattr(DiskStore, "write", lambda store, change: (written.append(change.upserted), write(store, change)))
+    group.login.insert((7,))
+    sim.run(for_s=1)
+    assert any("bloompy.replica" in tables for tables in written)
+    assert len(repr(written)) < 10_000
+
+
+class Point(NamedTuple):
+    x: int
+    y: int
+
+
+class Plotter(Bloom):
+    plot = interface.input("x, y")
+    plotted = table("point, request")
+    height = scratch("of_point, of_request")
+
+    @rule
+    def plotting(self):
+        self.plotted <+ ((Point(p.x, p.y), p) for p in self.plot)
+        self.height <= ((p.point.y, p.request.y) for p in self.plotted)
+
+
+@pytest.mark.parametrize("keep", [0, 1_000])
+def test_named_tuples_and_rows_keep_their_fields_as_values(keep):
+    sim, group = started(replicated(Plotter, keep=keep))
+    group.plot.insert((1, 2))
+    sim.run(for_s=1)
+    group.restart()
+    sim.run(for_s=2)
+    assert at_each(group, "height") == [{(2, 2)}] * 3
+    assert {type(row.point) for member in group.members for row in member.plotted} == {Point}
 
 
 def test_a_lifetime_is_renewed_only_by_an_entry():
@@ -473,7 +522,7 @@ def test_a_replica_that_has_lost_its_disk_stops():
     assert "forgotten its votes" in str(member.ended_by)
 
 
-# --- programs that fail, never rest, or differ
+# --- programs that fail, or never rest
 
 
 class Divider(Bloom):
@@ -504,15 +553,15 @@ def test_a_message_that_fails_is_a_dead_letter_at_every_replica():
 
 def test_an_error_after_the_commit_of_a_tick_stops_the_replica_and_repeats_no_input():
     sim, group = started(Tallies)
-    driver = group.leader._host.front
-    run_tick = driver.run_tick
+    leader = group.leader._host.replica.leader
+    run_tick = leader._run_on_machine
 
-    def run_and_fail(batch):
-        driver.run_tick = run_tick
-        run_tick(batch)
+    def run_and_fail(batch, commit):
+        leader._run_on_machine = run_tick
+        run_tick(batch, commit)
         raise OSError("the recorder has failed")
 
-    driver.run_tick = run_and_fail
+    leader._run_on_machine = run_and_fail
     group.add.insert(("k",))
     with pytest.raises(OSError, match="recorder"):
         sim.run(for_s=0.5)
@@ -532,65 +581,57 @@ def test_a_program_that_is_never_done_does_not_block_the_log():
     assert group.laps.count > laps  # It goes on without any input.
 
 
-@pytest.mark.parametrize("role", ["follower", "leader"])
-def test_a_replica_that_differs_stops_and_names_the_table(role):
-    sim, group = started(replicated(Everything))
-    member = group.leader if role == "leader" else followers(group)[0]
-    state = member._host.replica.state
-    decode = state.codecs.decode
-    state.codecs.decode = lambda name, data: [("k", "wrong")] if name == "lasting" else decode(name, data)
-    group.lasting.insert(("k", "right"))
-    with pytest.raises(ReplicaDiverged, match=f"{member.address} has other rows in lasting than"):
-        sim.run(for_s=2)
-    assert [other for other in group.members if other.ended_by] == [member]
+def test_a_simulation_reports_a_function_with_a_memory():
+    numbers = itertools.count()
 
+    def next_number(key):
+        return next(numbers)
 
-def test_a_replica_that_starts_with_other_rows_stops_although_the_group_is_idle():
-    sim, group = started(replicated(Tally, keep=0))
+    class Numbering(Tally):
+        numbered = table("key -> number")
+
+        @rule
+        def numbering(self):
+            self.numbered <+ ((a.key, next_number(a.key)) for a in self.add)
+
+    sim, group = started(replicated(Numbering))
     group.add.insert(("k",))
+    with pytest.raises(NotDeterministic, match="other rows of numbered"):
+        sim.run(for_s=1)
+
+
+# --- what is not committed
+
+
+def test_nobody_sees_a_tick_that_is_never_committed():
+    inserted = []
+    sim, group = started(replicated(Announcer), setup=lambda node: node.news.on_insert(inserted.append))
+    listener = sim.add(Listener, "listener")
+    leader = group.leader
+    for follower in followers(group):
+        sim.link(leader.address, follower.address).drop = 1.0
+    leader.news.insert(("a",))
+    sim.run(for_s=0.1)
+    assert len(user_machine(leader).evaluator.read("news")) == 1
+    assert (list(leader.news), list(leader.news(text="a")), len(leader.news), "a" in leader.news) == ([], [], 0, False)
     sim.run(for_s=3)
-    member = followers(group)[0]
-    member.crash()
-    store = member._host._open_store(lambda point, record: None)
-    store.write(DurableChanges({}, {"count": [("k", 7)]}))
-    store.sync()
-    member.restart()
-    with pytest.raises(ReplicaDiverged, match="other rows in count"):
-        sim.run(for_s=3)
+    assert (at_each(group, "news"), set(group.news), inserted, set(listener.heard)) == ([set()] * 3, set(), [], set())
 
 
-class Limited(Tally):
-    limit = param(1)
+def test_a_change_that_is_larger_than_a_frame_takes_effect_at_once():
+    class Filler(Bloom):
+        fill = interface.input("rows")
+        item = table("no -> data")
 
+        @rule
+        def filling(self):
+            self.item <+ ((no, bytes(1_000)) for f in self.fill for no in range(f.rows))
 
-class Stricter(Limited):
-    @rule
-    def forgetting(self):
-        self.count <- (c for c in self.count if c.times > self.limit)
-
-
-@pytest.mark.parametrize(
-    ("program", "limit", "in_store", "in_heartbeat"),
-    [(Stricter, 1, "other rules", "other rules"), (Limited, 2, "another value of limit", "other params")],
-)
-def test_replicas_with_other_rules_or_params_refuse_each_other(program, limit, in_store, in_heartbeat):
-    def other(**options):
-        return replicated(program)(limit=limit, **options)
-
-    sim, group = started(replicated(Limited, keep=0))
-    sim.run(for_s=0.5)
-    with pytest.raises(GroupMismatch, match=f"log, which was written with {in_store}"):
-        followers(group)[0].restart(other)
-
-    sim = simulation()
-    group = sim.add(replicated(Limited), "g")
-    stranger = group.members[2]
-    stranger.wipe()
-    stranger.restart(other)
-    group.add.insert(("k",))
-    with pytest.raises(GroupMismatch, match=f"g.c cannot follow the leader g.[ab], which has {in_heartbeat}"):
-        sim.run(for_s=10)
-    assert (set(group.count), entries(stranger)) == ({("k", 1)}, 0)
+    sim, group = started(replicated(Filler), trace=False, limits=Limits(frame_bytes=20_000))
+    group.fill.insert((200,))
+    sizes = set()
+    sim.run_until(lambda: sizes.update(map(len, at_each(group, "item"))) or all(at_each(group, "item")))
+    assert sizes == {0, 200}
 
 
 # --- an idle group

@@ -193,14 +193,14 @@ def test_a_local_group_restarts_a_killed_member_and_ends_with_its_command(tmp_pa
 
 @pytest.mark.slow
 @pytest.mark.campaign(size=1)
-def test_histories_are_linearizable_under_kill_9(seeds: Seeds, tmp_path: Path) -> None:
+def test_histories_are_linearizable_under_kill_9_and_a_deploy(seeds: Seeds, tmp_path: Path) -> None:
     for seed in seeds:
         name = ("Replicated", "Split", "Both")[seed % 3]
         check_history_under_kill_9(name, tmp_path / str(seed), seed)
 
 
 def check_history_under_kill_9(name: str, directory: Path, seed: int) -> None:
-    """Kill a leader twice, and then all members, while four clients put and get. Their history must be linearizable."""
+    """Kill a leader twice, deploy other tables, and kill all members, while four clients put and get. Their history must be linearizable."""
     keys = list(ITEMS)[:5]
     recorder = Recorder()
     values = count(1)
@@ -251,6 +251,10 @@ def check_history_under_kill_9(name: str, directory: Path, seed: int) -> None:
             wait_for_answers()
             for round_number in range(2):
                 kill_and_restart([wait_for_leaders()[-round_number]])
+            local.target += "Auditing"
+            for member in sorted(local.servers, key=wait_for_leaders().__contains__):
+                kill_and_restart([member])
+            assert not any(status["would_switch"] for status in status_of(address).values() if status["leads"])
             kill_and_restart(list(local.servers))
         finally:
             has_ended.set()
@@ -260,5 +264,5 @@ def check_history_under_kill_9(name: str, directory: Path, seed: int) -> None:
             for key in keys:
                 with recorder.operation("afterwards", "get", key) as operation:
                     operation.ok(reader.get(key))
-    assert len(answers) >= 400
+    assert len(answers) >= 600
     linearizable(recorder.history(), models.key_value()).require()

@@ -16,10 +16,9 @@ from bloompy.groups.addresses import group_address
 from bloompy.stages import partitioned
 from bloompy.stores.backup import check
 from bloompy.tools.group_directory import GROUP_FILE, GroupDirectory
-from bloompy.tools.server_launchers import free_addresses
+from bloompy.tools.server_launchers import free_addresses, wait_for
 from tests.groups import served_programs as programs
 from tests.groups.served_groups import ITEMS, PROGRAMS, UNRECORDED, Group, fingerprint, refused
-from tests.paxos.disasters import done
 
 
 @pytest.fixture(scope="module")
@@ -33,12 +32,12 @@ def stopped(tmp_path_factory: pytest.TempPathFactory) -> Path:
                 group.fill()
             group.wait_until_copied()
             group.stop()
-            if check(group.store_of(group.members[0])).rows["item"]:
+            if check(group.store_of(group.members[0])).rows["bloompy.rows"]:
                 break
-    assert check(group.store_of(group.members[0])).rows["item"]
+    assert check(group.store_of(group.members[0])).rows["bloompy.rows"]
     with Group.new(path / "young") as group:
         group.start(programs.Replicated)
-        group.fill({"key1": 1})
+        group.fill({"key0": 0})
     with Group.new(path / "partitions", partitions=2) as group:
         group.start(programs.Split)
         group.fill()
@@ -60,51 +59,50 @@ def partitions(stopped: Path, tmp_path: Path) -> Iterator[Group]:
 def check_refused(group: Group, program: Any, member: str, message: str, **options: Any) -> None:
     store = options.get("store") or group.store_of(member)
     before = fingerprint(store)
-    with pytest.raises((GroupMismatch, StoreError), match=message):
+    with pytest.raises((GroupMismatch, StoreError, ZeroDivisionError), match=message):
         group.start(program, member, **options)
     assert fingerprint(store) == before
 
 
-@pytest.mark.slow
-def test_a_replica_of_another_version(replicas: Group) -> None:
+def test_a_replica_of_another_program_or_with_a_migration_that_fails(replicas: Group) -> None:
     member = replicas.members[0]
-    check_refused(replicas, programs.ReplicatedDoubling, member, "written with other rules")
-    check_refused(replicas, programs.ReplicatedMigrating, member, "written with other rules")
-    check_refused(replicas, programs.Replicated, member, "another value of offset", params={"offset": 1})
     check_refused(replicas, programs.ReplicatedUnrelated, member, "is the store of .*: it has rows in item, latest, and .* declares visitor")
+    check_refused(replicas, programs.ReplicatedDividing, member, "by zero")
     replicas.start(programs.Replicated)
     assert replicas.items() == ITEMS
 
 
-def test_a_replica_whose_version_is_only_in_its_log(stopped: Path, tmp_path: Path) -> None:
+def test_a_replica_whose_rows_are_only_in_its_log(stopped: Path, tmp_path: Path) -> None:
     with Group(shutil.copytree(stopped / "young", tmp_path / "young")) as group:
-        check_refused(group, programs.ReplicatedMigrating, group.address, "written with other rules")
+        check_refused(group, programs.ReplicatedDividing, group.address, "by zero")
         group.start(programs.Replicated)
-        assert group.items(["key1"]) == {"key1": 1}
+        assert group.items(["key0"]) == {"key0": 0}
 
 
-def test_a_sealed_replica_beside_members_of_another_version(replicas: Group) -> None:
+def test_the_old_version_after_the_group_has_gone_on_to_other_tables(replicas: Group) -> None:
     first, second, third = replicas.members
-    replicas.start(programs.Replicated)
-    done("group", "seal", "--group", replicas.address)
-    replicas.stop(third)
-    check_refused(replicas, programs.ReplicatedMigrating, third, "other rules(.|\n)*stop all members first")
-    replicas.stop()
-    replicas.start(programs.ReplicatedDoubling, first, second)
-    check_refused(replicas, programs.ReplicatedMigrating, third, "other rules")
-    replicas.start(programs.ReplicatedDoubling, third)
-    replicas.wait_until_copied()
+    replicas.start(programs.ReplicatedMigrating, first, second)
+    in_cents = {key: 100 * value for key, value in ITEMS.items()}
+    assert replicas.items() == in_cents
+    replicas.start(programs.Replicated, third)
+    wait_for(lambda: replicas.nodes[third].state != "running", "the old version to stop")
+    with pytest.raises(GroupMismatch, match="start the version that the group runs"):
+        replicas.stop(third)
+    replicas.start(programs.ReplicatedMigrating, third)
+    replicas.stop(first)
+    check_refused(replicas, programs.Replicated, first, "start the version that the group runs")
+    assert replicas.items() == in_cents
 
 
-def test_a_partition_of_another_version(partitions: Group) -> None:
-    first, second = partitions.members
-    partitions.start(programs.Split, first)
-    check_refused(partitions, programs.SplitMigrating, second, f"cannot work with {first}, which has other rules")
-    check_refused(partitions, programs.Split, second, "other params", params={"offset": 1})
+def test_a_partition_of_another_group_or_with_a_migration_that_fails(partitions: Group) -> None:
+    partitions.start(programs.Split)
+    [owner] = [member for member, node in partitions.nodes.items() if "key0" in node.program.item]
+    partitions.stop(owner)
+    check_refused(partitions, programs.SplitDividing, owner, "by zero")
+    partitions.start(programs.Split, owner, params={"offset": 1})
     [third] = free_addresses(1)
     with pytest.raises(GroupMismatch, match="2 partitions, and not of 3"), Node(programs.Split(me=f"{partitions.address}/{third}"), third):
         pass
-    partitions.start(programs.Split, second)
     assert partitions.items() == ITEMS
 
 

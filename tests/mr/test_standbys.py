@@ -297,6 +297,16 @@ def test_a_job_survives_kill_9_of_the_leader(group: Group, tmp_path: Path) -> No
 
 
 @pytest.mark.slow
+def test_a_job_survives_a_rolling_change_of_the_policy(group: Group, tmp_path: Path) -> None:
+    def deploy() -> None:
+        for member in sorted(group.members, key=group.leader().__eq__):
+            group.kill(member)
+            group.start([member], "--policy", "fair")
+
+    run_job_across(deploy, group, tmp_path)
+
+
+@pytest.mark.slow
 def test_a_job_survives_the_replacement_of_a_member_a_new_policy_and_a_second_secret(group: Group, tmp_path: Path) -> None:
     (tmp_path / "secret").touch(0o600)
     (tmp_path / "secret").write_text("the next secret of the tests")

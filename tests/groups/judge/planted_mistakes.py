@@ -1,0 +1,73 @@
+"""Mistakes that a replica could have, as changes of its source. The judge must find each of them."""
+
+from __future__ import annotations
+
+import inspect
+import sys
+import textwrap
+from typing import NamedTuple
+from unittest.mock import patch
+
+from bloompy_paxos.replication.driver import ReplicaDriver
+from bloompy_paxos.replication.leading.call_records import CallRecords
+from bloompy_paxos.replication.leading.group_clock import GroupClock
+from bloompy_paxos.replication.leading.inputs import InputQueue
+from bloompy_paxos.replication.leading.leader import Leader
+from bloompy_paxos.replication.log_port import LogPort
+from bloompy_paxos.replication.replica import LogReplica
+from bloompy_paxos.replication.state.checkpoints import CheckpointWriter
+from bloompy_paxos.replication.state.committed import CommittedState
+from bloompy_paxos.replication.state.entries import Session
+from bloompy_paxos.replication.state.table_codecs import ForeignTable
+from bloompy_paxos.replication.state.tables import MachineTables
+
+
+class Mistake(NamedTuple):
+    """In the source of a method, the text `wrong` replaces the text `right`."""
+
+    method: object
+    right: str
+    wrong: str
+
+    def planted(self):
+        """Return a patch that plants the mistake."""
+        module = sys.modules[self.method.__module__]
+        class_name, name = self.method.__qualname__.split(".")
+        source = textwrap.dedent(inspect.getsource(self.method))
+        if source.count(self.right) != 1:
+            raise LookupError(f"{self.method.__qualname__} has {self.right!r} {source.count(self.right)} times")
+        defined = {}
+        exec(source.replace(self.right, self.wrong).replace("super()", f"super({class_name}, self)"), vars(module), defined)
+        return patch.object(getattr(module, class_name), name, defined[name])
+
+
+MISTAKES = {
+    "a takeover loses pending changes": Mistake(Leader._take_over, "state.pending_moves()", "{}"),
+    "a takeover loses carried rows": Mistake(Leader._take_over, "progress.ticks.carried", "[]"),
+    "a takeover loses messages to itself": Mistake(Leader._take_over, "progress.ticks.mailbox", "[]"),
+    "a takeover restarts the timers": Mistake(Leader._take_over, "progress.ticks.timers", "{}"),
+    "a takeover sends no standing rows": Mistake(Leader._send_standing_rows, "self._outgoing(standing)", "{}"),
+    "a takeover repeats messages to itself": Mistake(Leader._take_over, "to_itself=not is_same_version", "to_itself=True"),
+    "a takeover forgets waiting calls": Mistake(CallRecords.__init__, "kind == _WAITING", "False"),
+    "an entry has no lifetimes": Mistake(MachineTables.renewed_lifetimes, "self._renewed.items()", "()"),
+    "an entry is one tick ahead": Mistake(Leader._finish, "evaluator.read(name).get(key)", "moved[key]"),
+    "an entry lacks the earlier pending changes": Mistake(Leader._begin, "self._state.progress.ticks.pending", "False"),
+    "a deposed leader keeps its rows": Mistake(MachineTables.roll_back, "self._follow(undo)", "self._follow({})"),
+    "a deposed leader keeps its lifetimes": Mistake(MachineTables.roll_back, "_restore_lifetimes(renewed)", "_restore_lifetimes({})"),
+    "a new term keeps the pieces of the old one": Mistake(CommittedState.take_command, "    progress.pieces = []", "    pass"),
+    "readers see uncommitted rows": Mistake(MachineTables.read, "_Overlay(rows, earlier)", "rows"),
+    "messages leave before the commit": Mistake(
+        LogReplica._propose, "proposal.effects.checksums =", "self._driver.publish(proposal.results); proposal.effects.checksums ="
+    ),
+    "a repeated input runs again": Mistake(Session.follows, "self[:3] > last[:3]", "self[:3] >= last[:3]"),
+    "an input loses its earlier parts": Mistake(InputQueue.take, "taken.parts += item.parts", "taken.parts = item.parts"),
+    "input overtakes a due timer": Mistake(Leader.propose, "self._fire_timers()", "inputs or self._fire_timers()"),
+    "time goes back with the clock": Mistake(GroupClock.now, "max(committed, reading + self.offset_s)", "reading + self.offset_s"),
+    "a repeated call runs again": Mistake(CallRecords.unknown_positions, "record[_NUMBER] < number", "record[_NUMBER] <= number"),
+    "ask reads without the leader": Mistake(ReplicaDriver.begin_asking, "queue.add_barrier(on_taken)", "on_taken()"),
+    "a checkpoint deletes no rows": Mistake(CheckpointWriter.next_slice, "if row is None]", "if False]"),
+    "the log is cut before the checkpoint is whole": Mistake(LogPort.continue_checkpoint, "if checkpoints.is_writing else", "if False else"),
+    "a snapshot leaves old rows in the store": Mistake(CommittedState.replace, "self._drop_from_store(table)", "pass"),
+    "a newer follower ignores deletions": Mistake(ForeignTable.decode, "moved[conversion.key(old_key)] = None", "pass"),
+    "a switch does not write converted rows": Mistake(Leader._choose_tables, "table.number not in state.codecs", "False"),
+}

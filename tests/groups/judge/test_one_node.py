@@ -1,0 +1,48 @@
+"""A group does what one node does, on random programs with faults and deploys. `runs.py` lists the checks."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.groups.judge.planted_mistakes import MISTAKES
+from tests.groups.judge.runs import compare
+
+pytestmark = pytest.mark.slow
+
+FIRST_SEEDS = {
+    "a takeover loses pending changes": 12,
+    "a takeover loses carried rows": 10,
+    "a takeover loses messages to itself": 10,
+    "a takeover sends no standing rows": 20,
+    "a takeover forgets waiting calls": 2,
+    "an entry is one tick ahead": 3,
+    "an entry lacks the earlier pending changes": 3,
+    "a deposed leader keeps its rows": 2,
+    "a deposed leader keeps its lifetimes": 12,
+    "a new term keeps the pieces of the old one": 77,
+    "a repeated input runs again": 5,
+    "time goes back with the clock": 12,
+    "a repeated call runs again": 1,
+    "the log is cut before the checkpoint is whole": 22,
+    "a snapshot leaves old rows in the store": 4,
+    "a newer follower ignores deletions": 12,
+    "a switch does not write converted rows": 3,
+}
+"""The first seed that shows each mistake, unless that is 0. This only saves time: if the runs change, the search goes on from there."""
+
+
+@pytest.mark.campaign(size=18)
+def test_random_programs(seeds):
+    counts = compare(seeds)
+    print(dict(counts))
+    if seeds.are_fixed:
+        assert counts["programs"] >= 12
+        assert min(counts["snapshots"], counts["takeovers"], counts["changes of version"], counts["questions"]) >= counts["programs"] / 4
+        assert counts["restless"] <= counts["programs"] / 3
+
+
+@pytest.mark.parametrize("mistake", MISTAKES)
+def test_a_planted_mistake_is_found(mistake):
+    with MISTAKES[mistake].planted(), pytest.raises(AssertionError, match=r"seed \d+: ") as caught:
+        compare(range(FIRST_SEEDS.get(mistake, 0), 400))
+    print(str(caught.value)[:100])
