@@ -37,6 +37,7 @@ class Mistake(NamedTuple):
         if source.count(self.right) != 1:
             raise LookupError(f"{self.method.__qualname__} has {self.right!r} {source.count(self.right)} times")
         defined = {}
+        # The text is our own source. Outside its class, `super` needs arguments.
         exec(source.replace(self.right, self.wrong).replace("super()", f"super({class_name}, self)"), vars(module), defined)
         return patch.object(getattr(module, class_name), name, defined[name])
 

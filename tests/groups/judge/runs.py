@@ -271,7 +271,7 @@ class Run:
     def check_fails_alone(self, error):
         """A tick that fails without any input ends a single node, too. Any other error is ours."""
         [host] = [member._host for member in self.group.members if member.ended_by is error] or [None]
-        assert host is not None and hasattr(error, "batch"), repr(error)  # noqa: PT018
+        assert host is not None and hasattr(error, "batch"), repr(error)  # noqa: PT018 - either way, the error is ours
         self.take_ticks([led for led in host._unproposed if led.batch.step > self.node.machine.step])
         with pytest.raises(Exception) as caught:  # noqa: PT011 - a tick with several errors may raise any one of them
             self.node.run(error.batch, type(host.served))
@@ -298,7 +298,7 @@ def compare(seeds):
                     run.play(steps)
                 except AssertionError:
                     raise
-                except Exception as error:
+                except Exception as error:  # Random rules may raise anything. The single node must then fail, too.
                     run.check_fails_alone(error)
                     counts["fail by themselves"] += 1
                 else:
