@@ -169,7 +169,7 @@ class Recorder:
                 number = self._counting_transport.frame_no
             else:
                 number = ~crc32(frame)
-            if self._writer.left_out:
+            if self._writer.left_out and not self._writer.keeps_received_rows:
                 letters = [(channel, []) for channel, _ in letters]
             self._notes.append((FRAME_RECEIVED, monotonic(), peer, number, letters))
             # The note must be written even if no tick follows.

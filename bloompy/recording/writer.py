@@ -70,7 +70,7 @@ class RecordingWriter:
     Attributes:
         given: the collections that have received rows from outside the rules. The recorder adds to this set.
         leads: whether the node is the leader. The recorder sets this.
-        paused: the reason why no file may have rows, or "". The recorder sets this, and then calls `begin`.
+        paused: the reason why no file may have tables, or "". The recorder sets this, and then calls `begin`.
         left_out: the reason why rows are left out now, or "".
         gaps: the latest periods without rows, as `(since, until, reason)` in times of day. `until` is None while the period lasts.
     """
@@ -108,6 +108,14 @@ class RecordingWriter:
         self._header_bytes = 0
         self._first_note_at: float | None = None  # when the file received its first notes, by the monotonic clock
 
+    @property
+    def keeps_received_rows(self) -> bool:
+        """Whether received frames are recorded with their rows.
+
+        A follower passes such rows on to its leader. Only its own recording can show from whom they have come.
+        """
+        return self.left_out in ("", self.paused)
+
     def begin(self) -> None:
         """Plan the first file, or the first file after `interrupt`. Raise NoRoom if the disk quota is zero."""
         if not self._ring.allowed_bytes:
@@ -138,7 +146,7 @@ class RecordingWriter:
             # A tick's note that has only times contains no private values.
             notes = [self._redactor.note(note) if len(note) > TIMES_ONLY_LENGTH or note[TAG] != TICK else note for note in notes]
         try:
-            if self.left_out:
+            if self.left_out and not self.keeps_received_rows:
                 self._buffer.add([*map(without_rows, notes)], sys.maxsize)
             else:
                 self._buffer.add(notes, self._file_bytes)

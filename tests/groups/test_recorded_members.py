@@ -113,6 +113,27 @@ def test_the_leader_explains_a_row_and_a_follower_names_the_leader(tmp_path):
         Simulation.resume(incident)
 
 
+def test_an_incident_follows_a_message_that_came_before_there_was_a_leader(tmp_path):
+    group = "a:1,b:1/c:1,d:1"
+    network = MemoryNetwork()
+
+    def replica(name):
+        return Node(Shops(group), transport=network.join(f"{name}:1"), store=tmp_path / f"{name}.db", name=name)
+
+    with ExitStack() as stack:
+        buyer = stack.enter_context(Node(Buyer(), transport=network.join("buyer"), recording=tmp_path / "buyer.recording"))
+        _, alone = [stack.enter_context(replica(name)) for name in "ac"]  # Neither partition has a majority.
+        while not alone._group_start.replica.queue:
+            buyer.program.order.insert((group, 1, SECOND, 1))
+            time.sleep(0.2)
+        stack.enter_context(replica("d"))
+        wait_for(lambda: 1 in buyer.program.confirmed)
+    command("incident", "save", *tmp_path.glob("?.db"), tmp_path / "buyer.recording", tmp_path / "shop.run")
+    provers = IncidentProvers(merge_windows(Incident.read(tmp_path / "shop.run", [Shops])))
+    provers.read()
+    assert collections_behind(provers, "buyer", "confirmed", 1) == {"confirmed", "answer", "put", "order"}
+
+
 def test_other_processes_find_the_class_of_a_member():
     assert pickle.loads(pack_program(ProgramRecipe.of(Shops("a:1/b:1")))).cls is Shops
     made_at_run_time = replicated(LeaseServer)
