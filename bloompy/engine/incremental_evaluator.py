@@ -361,6 +361,11 @@ class Codegen:
         return rows
 
     @property
+    def standing_views(self) -> frozenset[str]:
+        """The relations that follow from tables alone. Input for one of them makes the evaluator compile the program anew."""
+        return self._views
+
+    @property
     def staged_views(self) -> frozenset[str]:
         """The views into which a caller has ever inserted rows. That decides which rows count as standing."""
         return self._staged_views

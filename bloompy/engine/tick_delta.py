@@ -86,6 +86,17 @@ def row_changes(
     return inserted, deleted
 
 
+def former_standing_rows(deltas: Sequence[Difference], scratch: str) -> Sequence[PlainRow]:
+    """Return the rows that have stopped standing in a tick, for a scratch with both standing and transient rows.
+
+    If the tick's input derives such a row too, it counts as inserted and not as deleted. So `row_changes` cannot show that it was there.
+    """
+    for relation, new, gone in deltas:
+        if relation.name == f"{scratch}!" and isinstance(gone, list):
+            return _net(new, gone)[1]
+    return ()
+
+
 def _net(inserted: Sequence[PlainRow], deleted: Sequence[PlainRow]) -> tuple[Sequence[PlainRow], Sequence[PlainRow]]:
     """Return the inserted and the deleted rows, without the rows that are in both."""
     in_both = set(inserted).intersection(deleted) if inserted and deleted else ()

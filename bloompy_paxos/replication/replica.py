@@ -396,7 +396,7 @@ class LogReplica:
         effects = decode_effects(entry) if proposal is None else proposal.effects
         switches = effects.start is not None and effects.start.catalog is not None
         self._tell_observer()
-        self.reader.apply(effects, None if proposal is None or switches else proposal.decoded)
+        self.reader.apply(effects, None if proposal is None else proposal.decoded)
         if effects.start is not None:
             self._show_rows()
         if switches and self.state.progress.number > 1:

@@ -357,6 +357,7 @@ class Leader(InputTicks):
     # -- ticks
 
     def _run_tick(self, batch: TickBatch) -> Tick:
+        self._tables.prepare_tick(batch)
         return self._run_on_machine(batch, self._commit)
 
     def _ticked(self, batch: TickBatch, tick: Tick, outgoing: Mapping[str, list[PlainRow]]) -> None:

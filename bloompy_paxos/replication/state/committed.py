@@ -113,20 +113,23 @@ class CommittedState:
         return None
 
     def apply(self, effects: Effects, decoded: Mapping[int, dict[Key, PlainRow | None]] | None = None) -> None:
-        """Apply the next entry. Its leader may give the changes as `decoded`, by the number of the table, unless it switches."""
+        """Apply the next entry. Its leader may give the changes as `decoded`, by the number of the table."""
         progress = self.progress
         moves: Moves = {}
         if (start := effects.start) is not None:
             if start.catalog is not None:
                 moves = self._switch(start.catalog)
+                if decoded is not None:  # It lacks the last changes of the tables that this version no longer declares.
+                    self._take([change for change in effects.changes if change.table not in decoded], moves)
             progress.version = start.version
             progress.seed = start.seed
         if decoded is None:
             self._take(effects.changes, moves)
         else:
             for number, moved in decoded.items():
-                self.checkpoints.note(self.codecs[number], moved)
-                moves[self.codecs[number].name] = moved
+                table = self.codecs[number]
+                self.checkpoints.note(table, moved)
+                moves[table.name] = moves[table.name] | moved if table.name in moves else moved
         progress.number += 1
         progress.last_term = progress.term
         progress.ticks = effects.ticks

@@ -8,6 +8,7 @@ they hide those ticks from readers, and they undo them if the leader is deposed.
 from __future__ import annotations
 
 import logging
+import marshal
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, cast
@@ -16,6 +17,7 @@ from bloompy.base.human_readable_text import printable
 from bloompy.engine.incremental_evaluator import Codegen
 from bloompy.engine.machine import Machine
 from bloompy.engine.soft_row_expiry import SoftRowLifetimes
+from bloompy.engine.tick_delta import former_standing_rows
 from bloompy.engine.tick_types import Tick, TickBatch
 from bloompy.errors import UsageError
 from bloompy.schema import Key, PlainRow
@@ -113,6 +115,7 @@ class MachineTables(PlainTables):
                 inserted, deleted = tick.changes_of((collection,))
                 earlier.update(dict.fromkeys(map(key_of, inserted.get(collection, ()))))
                 earlier.update((key_of(row), row) for row in deleted.get(collection, ()))
+                earlier.update((key_of(row), row) for row in former_standing_rows(tick.relations, collection))
             # A transient row counts as inserted in each tick that has it, even if the tick before had it too.
             earlier.update((key_of(row), row) for row in self._transient_rows.get(collection, ()))
             self._earlier_rows[collection] = earlier
@@ -170,8 +173,9 @@ class MachineTables(PlainTables):
         for name, moved in moves.items():
             held = self.evaluator.read(name).get
             real[name] = changed = {key: row for key, row in moved.items() if held(key) != row}
-            if len(changed) < len(moved):
-                for key in [key for key, row in moved.items() if key not in changed and repr(held(key)) != repr(row)]:
+            equal = [key for key in moved if key not in changed] if len(changed) < len(moved) else ()
+            if equal and not _are_surely_identical([*map(held, equal)], [*map(moved.get, equal)]):
+                for key in [key for key in equal if repr(held(key)) != repr(moved[key])]:
                     replaced.setdefault(name, {})[key] = None
                     changed[key] = moved[key]
         return [replaced, real] if replaced else [real]
@@ -239,6 +243,16 @@ class MachineTables(PlainTables):
         self._forget_ticks()
         self.evaluator.lead(pending, carried)
 
+    def prepare_tick(self, batch: TickBatch) -> None:
+        """Save the committed rows of all views if the next tick compiles the program anew.
+
+        That turns standing rows into transient ones, and no delta says so.
+        """
+        views = self.evaluator.standing_views
+        if not views.isdisjoint(batch.events):
+            scratches = [name for name in self._collections if name in views or f"{name}!" in views]
+            self._transient_rows = {**self._transient_rows, **{name: list(self.read(name).values()) for name in scratches}}
+
     def note_tick(self, tick: Tick) -> None:
         """Hide a tick from readers until the next `move`."""
         self._uncommitted.append(tick)
@@ -272,6 +286,15 @@ class MachineTables(PlainTables):
         self._renewed = {}
         self._earlier_rows = {}
         self._transient_rows = self.evaluator.transient_rows()
+
+
+def _are_surely_identical(rows: list[PlainRow | None], others: list[PlainRow | None]) -> bool:
+    """Return True if two lists have the same plain values with the same types. This is much faster than comparing each `repr`."""
+    try:
+        # Later versions of the format also say which values are one object.
+        return marshal.dumps(rows, 2) == marshal.dumps(others, 2)
+    except ValueError:  # A value is not of a built-in type.
+        return False
 
 
 def lifetime_rows(key_indexes: tuple[int, ...], dues: Mapping[Key, float | None]) -> dict[Key, PlainRow | None]:

@@ -57,6 +57,8 @@ MISTAKES = {
     "a deposed leader keeps its lifetimes": Mistake(MachineTables.roll_back, "_restore_lifetimes(renewed)", "_restore_lifetimes({})"),
     "a new term keeps the pieces of the old one": Mistake(CommittedState.take_command, "    progress.pieces = []", "    pass"),
     "readers see uncommitted rows": Mistake(MachineTables.read, "_Overlay(rows, earlier)", "rows"),
+    "readers miss a row that is no longer standing": Mistake(MachineTables._earlier, "tick.relations", "()"),
+    "readers miss a row of a view that gets input": Mistake(Leader._run_tick, "self._tables.prepare_tick(batch)", "pass"),
     "messages leave before the commit": Mistake(
         LogReplica._propose, "proposal.effects.checksums =", "self._driver.publish(proposal.results); proposal.effects.checksums ="
     ),

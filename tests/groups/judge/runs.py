@@ -72,6 +72,7 @@ class Run:
         self.lost = None  # the member that is gone for good
         self.is_ending = False
         self.deploy = None
+        self.tasks = []  # the callers and the askers, all of which must come to an end
         self.left = set()  # (channel, row) for each message that a replica has sent
         latency_s = 0.02 if self.is_slow else 0.001
         self.sim = Simulation(seed, faults=FAULTS, trace=False, dead_letters="allow", allow="undeliverable", pool=pool, latency_s=latency_s)
@@ -121,7 +122,7 @@ class Run:
             has_led = replica.leader is not None and replica.state.progress.last_term == replica._term
             with suppress(UsageError):  # A view of the clock may fail without the input that the leader's tick had.
                 machine.read("probe.total")
-                names += [name for name in machine.program.by_name if has_led or name in machine.evaluator._views]
+                names += [name for name in machine.program.by_name if has_led or name in machine.evaluator.standing_views]
                 expected |= {name: rows[name] for name in names if name in rows}
         shown = as_sets({name: map(tuple, shown) for name in names if (shown := machine.rows(name))})
         assert shown == expected, f"after tick {step}, {machine.member} shows other rows than one node: {differences(shown, expected)}"
@@ -149,7 +150,7 @@ class Run:
                 self.answered[client.address] += 1
                 assert reply.times == self.answered[client.address], f"call {self.answered[client.address]} of {client.address} got {reply}"
                 self.counts["calls"] += 1
-                self.sim.spawn(self.ask, client.address)
+                self.tasks.append(self.sim.spawn(self.ask, client.address))
             await self.sim.sleep(self.random.choice([0.0, 0.3, 1.0]))
 
     async def ask(self, client):
@@ -217,7 +218,7 @@ class Run:
         random = self.random
         # The second version may be taken back. The third has other tables, so there is no way back from it.
         coming = [self.versions[index] for index in random.choice([(1, 2), (1, 2), (2,), (1, 0, 2), (1,)])]
-        tasks = [self.sim.spawn(self.keep_calling, client) for client in self.clients[:2]]
+        self.tasks += [self.sim.spawn(self.keep_calling, client) for client in self.clients[:2]]
         for number, operations in enumerate(steps):
             member = random.choice(self.members)
             for operation, name, rows in (*operations, ("insert", "probe.kick", ((number,),))):
@@ -234,7 +235,7 @@ class Run:
         self.members = [member for member in self.members if member is not self.lost]
         self.sim.calm(restart=[member.address for member in self.members])
         self.advance(1.5)
-        self.sim.run_until(lambda: self.is_restless or (all(task.done() for task in tasks) and self.is_at_rest()))
+        self.sim.run_until(lambda: self.is_restless or (all(task.done() for task in self.tasks) and self.is_at_rest()))
 
     def is_at_rest(self):
         """Return whether all replicas run, have no input left, and have all ticks."""

@@ -20,6 +20,8 @@ FIRST_SEEDS = {
     "a deposed leader keeps its rows": 2,
     "a deposed leader keeps its lifetimes": 12,
     "a new term keeps the pieces of the old one": 77,
+    "readers miss a row that is no longer standing": 1053,
+    "readers miss a row of a view that gets input": 1297,
     "a repeated input runs again": 5,
     "time goes back with the clock": 12,
     "a repeated call runs again": 1,
@@ -31,7 +33,7 @@ FIRST_SEEDS = {
 """The first seed that shows each mistake, unless that is 0. This only saves time: if the runs change, the search goes on from there."""
 
 
-@pytest.mark.campaign(size=18)
+@pytest.mark.campaign(size=18, regressions=[1053, 1297, 3395])
 def test_random_programs(seeds):
     counts = compare(seeds)
     print(dict(counts))
@@ -43,6 +45,7 @@ def test_random_programs(seeds):
 
 @pytest.mark.parametrize("mistake", MISTAKES)
 def test_a_planted_mistake_is_found(mistake):
+    first = FIRST_SEEDS.get(mistake, 0)
     with MISTAKES[mistake].planted(), pytest.raises(AssertionError, match=r"seed \d+: ") as caught:
-        compare(range(FIRST_SEEDS.get(mistake, 0), 400))
+        compare(range(first, first + 400))
     print(str(caught.value)[:100])
