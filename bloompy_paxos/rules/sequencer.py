@@ -42,7 +42,7 @@ class Sequencer(MultiPaxos):
 
     # When this member's store was created, and how often the member has started.
     life = table("-> created: float, starts: int", durable=True)
-    # The replica's version declares the tables with this `signature`, and `would_switch` if the group has others.
+    # The replica's version declares the tables with this `signature`, and `would_switch` if the group has others or none yet.
     # It cannot send snapshots while it converts a log of input. `details` is a `ReplicaStatus`.
     about = table("-> signature: int, would_switch: bool, has_snapshots: bool, details: tuple", default=(0, False, True, ()))
     # The log asks the replica for a "snapshot", a "checkpoint" or a "seal", or to read its "clock".
@@ -230,7 +230,7 @@ class Sequencer(MultiPaxos):
         self.cut <= self.restoring
         self.truncated <+- self.cut
         self.decided <- (d for x in self.cut for d in self.decided if d.slot <= x.slot)
-        self.vote <- (v for x in self.cut for v in self.vote if v.slot <= x.slot)
+        self.vote <- (v for x in self.cut for v in self.vote if v.slot <= x.slot and v not in self.proposal)
 
     @rule
     def obeying(self) -> None:

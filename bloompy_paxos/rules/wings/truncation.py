@@ -90,7 +90,9 @@ class Truncation(Room):
         self.truncated <+- self.cut
         self.decided <- (d for x in self.cut for d in self.decided if d.slot <= x.slot)
         # The votes in those slots can be deleted, too. A promise reports the last applied slot, and a leader proposes only in later slots.
-        self.vote <- (v for x in self.cut for v in self.vote if v.slot <= x.slot)
+        # But a leader keeps its vote for a proposal that is still open. Without it, that proposal may never get a majority, and would
+        # hold back the leader's `claim` for ever.
+        self.vote <- (v for x in self.cut for v in self.vote if v.slot <= x.slot and v not in self.proposal)
 
     @invariant
     def applied_was_decided(self) -> None:
