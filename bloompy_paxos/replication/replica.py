@@ -319,10 +319,18 @@ class LogReplica:
         self.leader = self._proposal = None
         self._should_seal = False
 
+    @property
+    def _needs_mandate(self) -> bool:
+        """Whether this replica would choose the group's tables if it led. It then needs a majority with the same tables.
+
+        That holds for the first tables too. Otherwise one replica could found the group, and the others would switch it back at once.
+        """
+        return self.state.would_switch or not (self.state.progress.catalog.signature or self.reader.is_converting)
+
     def _begin_leading(self) -> None:
         """Create the `Leader`, now that the state has all entries of earlier terms."""
         assert self._term is not None
-        if self.state.would_switch and self.port.value("mandate", None) != self._term[:2]:
+        if self._needs_mandate and self.port.value("mandate", None) != self._term[:2]:
             # The group had switched before the election, but this replica did not know. A minority must not switch it back.
             self.port.stage("resign", ("it has other tables",))
             return
@@ -471,9 +479,9 @@ class LogReplica:
             self.stamping.stamp = Stamp.of(progress.origin if has_state else None, port.value("founded", 0.0), self._session.created)
         is_sealed = not progress.version and progress.seals > 0
         offset_s = 0.0 if self.leader is None else self.leader.clock.offset_s
-        about = (state.would_switch, self.reader.is_converting, is_sealed, self.stamping.stamp, offset_s)
+        about = (state.would_switch, bool(state.codecs), self.reader.is_converting, is_sealed, self.stamping.stamp, offset_s)
         if about != self._about:
             self._about = about
             status = ReplicaStatus(self.stamping.stamp.history, state.would_switch, offset_s)
-            port.stage("about", (state.declared.signature, state.would_switch, not self.reader.is_converting, tuple(status)), "upsert")
+            port.stage("about", (state.declared.signature, self._needs_mandate, not self.reader.is_converting, tuple(status)), "upsert")
             port.stage("sealed", (progress.slot,) if is_sealed else (), "upsert" if is_sealed else "delete")

@@ -308,5 +308,7 @@ def compare(seeds):
         except (AssertionError, pytest.fail.Exception) as error:
             raise AssertionError(f"seed {seed}: {error}\n{text}") from error
         finally:
+            for task in run.tasks:  # Only a run that has failed or never rests has any left.
+                task.cancel()
             run.sim.close()
     return counts
