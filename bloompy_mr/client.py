@@ -170,7 +170,7 @@ class Client:
     Args:
         jobtracker: the address of the JobTracker, "host:port". With standbys, it is that of their group: "h1:9001,h2:9001,h3:9001".
         secret: the secret of the cluster. The client signs jobs with it. With TLS, you need no secret.
-        listen: the address to receive replies at. The default is a free port that the JobTracker can reach.
+        listen: a port to receive replies at. By default, they come over the client's own connection.
         timeout_s: how long to wait for a reply, including retries.
         fs_secret: the secret of the file systems. The default is the secret of the cluster.
         quiet_s: after this time without an answer, the client logs a warning that names the server.
@@ -199,7 +199,8 @@ class Client:
         self.timeout_s = timeout_s
         self.quiet_s = quiet_s
         self.restart_s = restart_s
-        self.listen = listen or own_address([jobtracker])
+        self._reply_port = listen
+        self.listen = listen or own_address([jobtracker])  # An executor listens on its host.
         # The watchers that `wait` polls for partial results, by job number.
         self._watchers: dict[int, EarlyOutputWatcher] = {}
         # The executors of this client. They cannot continue after the client is closed.
@@ -208,7 +209,7 @@ class Client:
         self._connection: JobTrackerRpc | None = None
 
     def __enter__(self) -> Self:
-        async_rpc = AsyncJobTrackerRpc(self.jobtracker, self.secret, self.listen, self.timeout_s, self.quiet_s)
+        async_rpc = AsyncJobTrackerRpc(self.jobtracker, self.secret, self._reply_port, self.timeout_s, self.quiet_s)
         self._connection = JobTrackerRpc(async_rpc).__enter__()
         return self
 

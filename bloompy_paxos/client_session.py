@@ -13,6 +13,7 @@ from typing import Any, Literal, TypeAlias
 from bloompy.errors import UsageError
 from bloompy.runtime.client_session import ClientRetryPolicy, ClientSession, SessionRequest
 from bloompy.transports.addresses import split_address
+from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
 from bloompy_paxos.client_channel_schemas import MESSAGES
 from bloompy_paxos.entry_sizes import size_of
@@ -33,16 +34,18 @@ class ReplicaSession(ClientSession):
         replicas: addresses of replicas, "host:port". It is enough if one of them answers.
         secret: the secret of the cluster, the client's `Credentials`, or None.
         timeout_s: the time limit for a request, including all retries.
+        is_operator: as for `ClientTransport`.
     """
 
-    def __init__(self, replicas: Sequence[str], secret: Secret, timeout_s: float) -> None:
+    def __init__(self, replicas: Sequence[str], secret: Secret, timeout_s: float, is_operator: bool = False) -> None:
         if isinstance(replicas, str) or not replicas:
             raise UsageError(f"replicas={replicas!r}", hint='give a list of addresses, for example ["127.0.0.1:4001"]')
         for address in replicas:
             split_address(address)
         if not timeout_s > 0:
             raise UsageError(f"timeout_s={timeout_s}", hint="give a number of seconds above 0")
-        super().__init__(MESSAGES, ["reply"], replicas, secret, timeout_s, PATIENCE)
+        transport = ClientTransport(replicas, secret=secret, is_operator=is_operator)
+        super().__init__(MESSAGES, ["reply"], replicas, secret, timeout_s, PATIENCE, transport=transport)
         self.target = random.choice(self.replicas)
 
     async def ask(self, kind: Kind, command: Any) -> Any:

@@ -57,7 +57,7 @@ def _depends_on_tick(rule: Rule) -> bool:
 
 
 def reads(program: Program, value: str) -> bool:
-    """Return whether any rule of the program reads `self.<value>`, where `value` is "now", "step" or "rand"."""
+    """Return whether any rule of the program reads `self.<value>`, where `value` is "me", "now", "step" or "rand"."""
     nodes = (node for rule in program.rules for node in expressions(rule.query))
     return any(isinstance(node, TickValue) and node.name == value for node in nodes)
 

@@ -24,7 +24,7 @@ from bloompy.errors import BloomError, CertificateError, IncompatibleVersion, No
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.not_running import ended_by
 from bloompy.runtime.peer import ProtocolPeer
-from bloompy.transports.addresses import own_address
+from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
 from bloompy.transports.greeting import Greeting
 from bloompy.transports.tcp import TcpTransport
@@ -116,7 +116,8 @@ class ClientSession(ABC):
         secret: the cluster's shared secret, or the client's `Credentials`, or None.
         timeout_s: the time limit for a request, including all its retries.
         patience: when to retry.
-        listen: the client's own address. With None, the client picks one that the replicas can reach.
+        listen: a port to which the replicas send their answers. With None, they answer over the client's own connections.
+        transport: takes the place of the transport that `secret` and `listen` describe.
 
     Attributes:
         quiet_s: after this many seconds without an answer, the client logs a warning. It keeps trying.
@@ -136,11 +137,14 @@ class ClientSession(ABC):
         timeout_s: float,
         patience: ClientRetryPolicy,
         listen: str | None = None,
+        transport: TcpTransport | None = None,
     ) -> None:
         self.replicas = list(dict.fromkeys(replicas))
         self.timeout_s = timeout_s
         self.target = self.replicas[0]
-        self._transport = TcpTransport(listen or own_address(replicas), secret=secret, is_client=True)
+        if transport is None:
+            transport = TcpTransport(listen, secret=secret, is_client=True) if listen else ClientTransport(replicas, secret=secret)
+        self._transport = transport
         self._transport.on_hang_up = self._hung_up
         self._peer = ProtocolPeer(messages, self._transport)
         self._peer.counters = self._handshakes = HandshakeCounters()
@@ -224,6 +228,11 @@ class ClientSession(ABC):
         """Return why this client cannot connect to a replica, or "" if no problem is known."""
         return self._transport.trouble(replica)
 
+    def check_running(self) -> None:
+        """Raise NodeStopped if this client is closed, or was not entered."""
+        if not self._peer.is_running:
+            raise self._peer.not_running_error(self.named())
+
     # -- sending requests
 
     async def converse(self, content: Any, *, led: bool = True, timeout_s: float | None = None) -> Any:
@@ -238,8 +247,7 @@ class ClientSession(ABC):
             NodeStopped: if this client is closed, or was not entered.
             Exception: the error from `unanswered`, `unsendable` or `without_secret`, or that of a failed handshake.
         """
-        if not self._peer.is_running:
-            raise self._peer.not_running_error(self.named())
+        self.check_running()
         if not self._waiting:
             # The time in which the client was idle does not count as silence of the service.
             self._silent_since = None
@@ -271,7 +279,7 @@ class ClientSession(ABC):
 
     def _answered(self, row: Any) -> None:
         """Handle a reply: complete its request, and end a search if the leader has answered. Ignore duplicate and late replies."""
-        replica = row[1]
+        replica = row[1] if row[1] == self.target else self._transport.dialed_as(row[1])
         request = self._waiting.pop(self.number_of(row), None)
         if request is None:
             return

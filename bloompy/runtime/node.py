@@ -15,10 +15,13 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar
+from weakref import WeakKeyDictionary
 
+from bloompy.analysis.transient_collections import reads
 from bloompy.base.human_readable_text import counted
 from bloompy.base.limits import Limits
 from bloompy.base.throttled_failure_log import only_watches
+from bloompy.engine.machine import Machine
 from bloompy.errors import AuthenticationError, InvariantViolation, TransportError, UsageError
 from bloompy.errors.rule_notes import rule_note
 from bloompy.explainer.child_process_proxy import Explainer
@@ -47,7 +50,7 @@ from bloompy.schema import PlainRow
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.stores.member_store import open_member_store
 from bloompy.stores.rehearsal import open_checked, rehearse_if_changed
-from bloompy.transports.addresses import own_address as address_towards
+from bloompy.transports.client_transport import ClientTransport, SenderTransport, new_return_key
 from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy.transports.frame_codec import FrameCodec
 from bloompy.transports.tcp import TcpTransport
@@ -63,6 +66,8 @@ _UNNAMED = "local"
 """The address of a program that has not been given one."""
 _MAX_QUESTIONS_PER_FRAME = 100
 """The most introspection questions that one frame may contain."""
+_RETURN_KEYS: WeakKeyDictionary[Machine, bytes] = WeakKeyDictionary()
+"""A program keeps its return address if another node takes it over."""
 _ASKING_S = 1.0
 """The longest time that a starting member waits for the answers of the other members."""
 
@@ -80,7 +85,8 @@ class Node(NodeLifecycle, Generic[P]):
 
     Args:
         program: an instance of a `Bloom` class. If it has no address yet, its `me` becomes the node's address.
-        listen: "host:port" for TCP; port 0 is any free port. With None, the node does not listen, and can only send.
+        listen: "host:port" for TCP; port 0 is any free port. With None, the node opens no port.
+            The nodes that it sends to can still answer it at `address`.
         store: the path of a file for durable tables, or a `Store`.
         secret: the secret that all nodes share. It is required unless the node listens on loopback or TLS asks for certificates.
             To change the secret, pass a list of the old and the new secret for a while.
@@ -142,6 +148,8 @@ class Node(NodeLifecycle, Generic[P]):
         self._new_transport: Callable[[str], Transport] | None = None
         if transport is None:
             self._new_transport = partial(_tcp_transport, listen, secret, tls, self._limits, own_address)
+            if listen is None and self._group_start is None and (key := _return_key_of(self._machine)):
+                self._new_transport = lambda previous: SenderTransport(secret=secret, tls=tls, limits=self._limits, return_key=key)
             transport = self._new_transport("")
         self._transport: Transport = transport
         self._store: Store | None = _store_from_argument(store)
@@ -208,7 +216,7 @@ class Node(NodeLifecycle, Generic[P]):
 
     @property
     def address(self) -> str:
-        """The address at which other nodes reach this one. Empty if it does not listen."""
+        """The address at which other nodes reach this one. Without a port, that is a return address, or empty if it has no channels."""
         return self._address
 
     @property
@@ -365,7 +373,7 @@ class Node(NodeLifecycle, Generic[P]):
             await _ask_peers(self._group_start, machine.me, self._transport.credentials)
         # The transport opens first, because the machine needs its address before it restores any rows.
         self._address = await self._transport.open()
-        if self._address and machine.me == _UNNAMED:
+        if machine.me == _UNNAMED and self._gives_its_address():
             machine.move(self._address)
         if self._recording is not None:
             make_room(self._recording, self._limits)
@@ -389,6 +397,8 @@ class Node(NodeLifecycle, Generic[P]):
                 codec, clock, self._transport, self._store, limits, self.counters, self._fail, self._recorder
             )
             group.describe(self.about, self.counters, self._driver)
+        if isinstance(self._transport, SenderTransport):
+            self._driver.outbox.call_itself(_UNNAMED, self._address)
         self._driver.run_callback = self._callbacks.run
         machine.on_stage = self._on_staged
         introspection = Introspection(self.program, self.counters, self._begin_monitor(self._driver), self._recorder, self._explainer)
@@ -405,6 +415,13 @@ class Node(NodeLifecycle, Generic[P]):
             self._driver.gate.check_peers(lambda delay_s, callback: clock.call_at(clock.now() + delay_s, callback))
         self._opening_ends()
         self._driver.wake()
+
+    def _gives_its_address(self) -> bool:
+        """Return whether a program without an address gets that of this node."""
+        if not isinstance(self._transport, SenderTransport):
+            return bool(self._address)
+        # A return address is another one in each process. So the program keeps its name if earlier rows may have it, or no rule needs it.
+        return self._store is None and not self._machine.step and reads(self._machine.program, "me")
 
     @only_watches
     def _begin_recorder(self, clock: LoopClock) -> None:
@@ -445,7 +462,7 @@ class Node(NodeLifecycle, Generic[P]):
         The node counts as healthy either way, because it still serves its current clients.
         """
         # Counting open files is slow, so a node counts them only after it has rejected a client. We ask for two descriptors, because a
-        # client needs a connection in each direction.
+        # client with a port needs a connection in each direction.
         lack = transport.door.lack(descriptors=2) if self.counters.refused["overloaded"] else ""
         return Health(True, lack and f"it turns new clients away, since {lack}")
 
@@ -568,9 +585,16 @@ async def _ask_peers(start: MemberStart, group: str, secret: Secret) -> None:
     if not start.peers:
         return
     with suppress(TransportError, AuthenticationError):  # The node's own transport reports these, if they concern it too.
-        transport = TcpTransport(address_towards(start.peers), secret=secret, is_client=True)
+        transport = ClientTransport(start.peers, secret=secret, is_operator=True)
         async with ProtocolPeer(QUERY_CHANNELS, transport) as peer:
             start.routes = await RouteQuery(peer, transport.trouble, group).routes(start.peers, _ASKING_S, but=start.address)
+
+
+def _return_key_of(machine: Machine) -> bytes:
+    """Return the key of the return address for a program without a port, or b"" if it has a name of its own or no channels."""
+    if machine.me == _UNNAMED and any(collection.kind == "channel" for collection in machine.program.collections):
+        return _RETURN_KEYS.setdefault(machine, new_return_key())
+    return _RETURN_KEYS.get(machine, b"")
 
 
 def _tcp_transport(listen: str | None, secret: Secret, tls: GivenTLS, limits: Limits, address: str | None, previous: str) -> TcpTransport:

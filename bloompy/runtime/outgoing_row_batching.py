@@ -68,6 +68,7 @@ class Outbox:
         self._group_calls: GroupCalls | None = None  # created by the first call to a replicated group
         self.is_closed = False
         self._me = me
+        self._alias = me  # another address of this node
         self._transport = transport
         self._codec = codec
         self._counters = counters
@@ -76,6 +77,11 @@ class Outbox:
         self._recorder = recorder
         self._queued: dict[str, dict[str, list[PlainRow]]] = {}  # by address, then by channel
         self.near: dict[str, Callable[[Mapping[str, list[PlainRow]]], None]] = {}
+
+    def call_itself(self, name: str, return_address: str) -> None:
+        """Give a node without a port two addresses: a name that only it knows, and the address at which others can answer."""
+        self._alias = name
+        self._me = return_address
 
     def add(self, channel: str, rows: Sequence[PlainRow]) -> None:
         """Queue rows of a channel or loopback for the next `flush`. Rows for this node itself go to `to_self` at once."""
@@ -86,7 +92,7 @@ class Outbox:
         rows_to_self: list[PlainRow] = []
         for row in rows:
             address = row[address_column]
-            if address == self._me:
+            if address in (self._me, self._alias):
                 rows_to_self.append(row)
             elif type(address) is str:
                 self._queued.setdefault(address, {}).setdefault(channel, []).append(row)
@@ -150,7 +156,7 @@ class Outbox:
                 self.routers.pop(list(self.routers)[1]).stop()
             clock = self._clock = self._clock or LoopClock(self._counters.clock)
             trouble = getattr(self._transport, "trouble", lambda member: "")
-            # A node that does not listen has the address "local".
+            # Nobody can answer a node whose transport has no address.
             me = self._me if getattr(self._transport, "address", self._me) else ""
             self.routers[address] = GroupRouter(
                 address, layout, me, self._schemas, clock, self.transmit, lambda member: bool(trouble(member))

@@ -6,6 +6,7 @@ A frame is a block of bytes that one node sends to another as a unit. Where to b
 - `column_names.py` adds column names to a frame, so that sender and receiver may declare their columns in different orders.
 - `decode_limits.py` rejects frames that would be too expensive to decode.
 - `tcp.py`, `udp.py` and `memory.py` are the three transports.
+- `client_transport.py` is TCP for a client without a port, and `return_paths.py` is how a server answers it.
 - `authentication_handshake.py` is the handshake of a connection. It checks the secrets of `credentials.py`, and exchanges a `Greeting`.
 - `tls.py` loads certificates, `certificate_subjects.py` reads whom they belong to, and `tls_session.py` encrypts one connection.
 - `user_authorization.py` checks the rows that users send.

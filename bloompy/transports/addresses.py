@@ -1,19 +1,24 @@
 """Parses, builds and checks the addresses of nodes.
 
 An address is "host:port". With certificates, the address of a client also names the owner of its certificate: "ann@host:port".
+A client without a port has a *return address*, such as "client:9f86d081884c7d659a2f" or "ann@client:9f86d081884c7d659a2f".
 """
 
 from __future__ import annotations
 
 import errno
 import ipaddress
+import re
 import socket
 from collections.abc import Sequence
 from contextlib import suppress
+from hashlib import sha256
 from urllib.parse import quote, unquote
 
 from bloompy.errors import AuthenticationError, TransportError
 from bloompy.groups.addresses import members_of
+
+_RETURN_ADDRESS = re.compile(r"([^@]{0,250}@)?client:[0-9a-f]{20}")
 
 
 def split_address(address: str) -> tuple[str, int]:
@@ -62,6 +67,16 @@ def client_address(owner: str, address: str) -> str:
     certificate's owner instead of the host. That way, answers never reach another user who later listens at the same port.
     """
     return f"{quote(owner, safe='')}@{address}"
+
+
+def return_address(key: bytes) -> str:
+    """Return the address of the client that has this random key. Anybody may see the address, but nobody can find the key from it."""
+    return f"client:{sha256(key).hexdigest()[:20]}"
+
+
+def is_return_address(address: str) -> bool:
+    """Return whether an address is that of a client without a port."""
+    return _RETURN_ADDRESS.fullmatch(address) is not None
 
 
 def owner_of(address: str) -> str | None:
@@ -122,7 +137,7 @@ def is_unspecified(host: str) -> bool:
 
 
 def own_address(peers: Sequence[str]) -> str:
-    """Return an address on which a client can listen for answers.
+    """Return an address on which this process can listen for some peers.
 
     The port is 0, which means any free port. The host is the local interface that leads to the peers.
 

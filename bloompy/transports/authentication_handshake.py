@@ -31,6 +31,7 @@ from msgspec.msgpack import Decoder
 
 from bloompy.base.human_readable_text import printable
 from bloompy.errors import AuthenticationError, BloomError, CertificateError, IncompatibleVersion, TransportError, UsageError, WireError
+from bloompy.transports.addresses import is_return_address, return_address
 from bloompy.transports.credentials import Secret, credentials_of
 from bloompy.transports.greeting import FIRST_VERSION, Greeting, version_fault
 from bloompy.transports.value_codec import ENCODER
@@ -78,6 +79,8 @@ class Hello(msgspec.Struct, frozen=True, array_like=True):
         nonce: random bytes that make the session unique.
         reads_names: whether the sender understands column names in frames (`column_names.py`). Earlier releases omit this field.
         release, oldest, features, group, is_client: the sender's `Greeting`. Version 0.1.0 omits these fields.
+        is_two_way: whether the sender knows frames from the listener to the caller (`return_paths.py`). Earlier releases omit this field.
+        return_key: the key of the caller's return address, if it has one.
     """
 
     protocol: Literal["bloompy"]
@@ -90,6 +93,8 @@ class Hello(msgspec.Struct, frozen=True, array_like=True):
     features: tuple[_Word, ...] = ()
     group: _Word = ""
     is_client: bool = False
+    is_two_way: bool = False
+    return_key: bytes = b""
 
     def greeting(self) -> Greeting:
         """Return the sender's greeting."""
@@ -122,6 +127,10 @@ class FrameAuthenticator:
     def __init__(self, key: bytes | None) -> None:
         self._key = key
         self._number = 0
+
+    def for_way_back(self) -> FrameAuthenticator:
+        """Return the authenticator for the other direction. It has another key, so that no frame can be reflected to its sender."""
+        return FrameAuthenticator(self._key and hmac.digest(self._key, b"bloompy way back", "sha256"))
 
     def close(self, body: bytes) -> bytes:
         """Return the next frame to send: its tag, followed by the body."""
@@ -169,18 +178,24 @@ class ClientHandshake:
         address: where this node listens; "" if it does not.
         line: the `LINE_BYTES` bytes that identify the connection in recordings.
         greeting: what this side tells the listener about itself.
+        return_key: the key of `address`, if that is a return address.
 
     Attributes:
         hello: the first message to send.
         listener_reads_names: whether the listener understands column names in frames. `answer` sets it.
+        listener_address, is_two_way: the listener's own name for itself, and whether it can send frames back. `answer` sets them.
         peer: the listener's greeting. `answer` sets it once the listener's proof is checked.
         secret: the secret that both sides know. `answer` sets it.
     """
 
-    def __init__(self, secret: Secret, address: str, line: bytes = b"", greeting: Greeting = _DEFAULT_GREETING) -> None:
+    def __init__(
+        self, secret: Secret, address: str, line: bytes = b"", greeting: Greeting = _DEFAULT_GREETING, return_key: bytes = b""
+    ) -> None:
         self._secrets = credentials_of(secret).secrets
         self._greeting = greeting
-        self.hello = _hello(address, greeting, line)
+        self.hello = _hello(address, greeting, line, return_key)
+        self.listener_address = ""
+        self.is_two_way = False
         self.listener_reads_names = False
         self.peer: Greeting | None = None
         self.secret: bytes | None = None
@@ -204,6 +219,8 @@ class ClientHandshake:
         proofs = (decoded.proof, *decoded.other_proofs)
         self.secret = _shared_secret(self._secrets, "listener", session, proofs, "the peer that was called")
         self.listener_reads_names = hello.reads_names
+        self.listener_address = hello.address
+        self.is_two_way = hello.is_two_way
         self.peer = hello.greeting()
         _check_versions(self._greeting, self.peer)
         return _proof(self.secret, "caller", session), _authenticator_for(self.secret, session)
@@ -220,6 +237,7 @@ class ServerHandshake:
     Attributes:
         peer: the caller's greeting. `welcome` sets it, but it is not authenticated until `accept` has succeeded.
         line: the `LINE_BYTES` bytes that identify the connection in recordings. `welcome` sets it.
+        is_two_way: whether the caller can read frames from this side. `welcome` sets it.
         secret: the secret that both sides know. `accept` sets it.
     """
 
@@ -229,6 +247,7 @@ class ServerHandshake:
         self._hello = _hello(address, greeting)
         self._session = b""
         self.line = b""
+        self.is_two_way = False
         self.peer = _DEFAULT_GREETING
         self.secret: bytes | None = None
 
@@ -237,8 +256,12 @@ class ServerHandshake:
 
         Raises:
             WireError: if the message is not a hello of this protocol version.
+            AuthenticationError: if the caller claims a return address without its key.
         """
         caller = _read_hello(hello)
+        if is_return_address(caller.address) and not caller.address.endswith(return_address(caller.return_key)):
+            raise AuthenticationError(f"the caller claims the address {caller.address!r}, which is that of another client")
+        self.is_two_way = caller.is_two_way
         self._session = _session(hello, self._hello)
         self.line = caller.nonce[:LINE_BYTES]
         self.peer = caller.greeting()
@@ -280,7 +303,7 @@ def _shortened(text: str) -> str:
     return text.encode(errors="replace")[:_REFUSAL_TEXT_BYTES].decode(errors="ignore")
 
 
-def _hello(address: str, greeting: Greeting, line: bytes = b"") -> bytes:
+def _hello(address: str, greeting: Greeting, line: bytes = b"", return_key: bytes = b"") -> bytes:
     """Return an encoded Hello with a fresh nonce, which begins with `line`."""
     nonce = line + secrets.token_bytes(_NONCE_BYTES - len(line))
     hello = Hello(
@@ -294,6 +317,8 @@ def _hello(address: str, greeting: Greeting, line: bytes = b"") -> bytes:
         features=greeting.features,
         group=greeting.group,
         is_client=greeting.is_client,
+        is_two_way=True,
+        return_key=return_key,
     )
     return ENCODER.encode(hello)
 

@@ -5,7 +5,7 @@ The peer is called the caller. A connection goes through these phases:
 1. TLS handshake, if the node uses TLS.
 2. Waiting for the caller's hello, which is answered with a welcome (`authentication_handshake.py`).
 3. Waiting for the caller's proof, which is answered with `ACCEPTED`.
-4. Receiving frames. From here on, this end sends nothing: replies use a connection in the other direction.
+4. Receiving frames. This end sends only invitations, and the answers for a client without a port (`return_paths.py`).
 """
 
 from __future__ import annotations
@@ -16,10 +16,11 @@ from contextlib import suppress
 from typing import cast
 
 from bloompy.errors import AuthenticationError, BloomError, CertificateError, IncompatibleVersion, TransportError
-from bloompy.transports.addresses import owner_of
+from bloompy.transports.addresses import is_return_address, owner_of
 from bloompy.transports.authentication_handshake import ACCEPTED, HELLO_BYTES, TAG_BYTES, FrameAuthenticator, ServerHandshake, refusal
 from bloompy.transports.certificate_subjects import Subject
-from bloompy.transports.stream_framing import FrameReader, enable_keepalive, with_length_prefix
+from bloompy.transports.return_paths import NUMBER_BYTES
+from bloompy.transports.stream_framing import FrameReader, enable_keepalive, limit_reads, with_length_prefix
 from bloompy.transports.tcp_shared_state import TcpTransportBase
 from bloompy.transports.tls_session import HANDSHAKE, TlsSession, certificate_error
 
@@ -67,6 +68,7 @@ class InboundConnection(asyncio.Protocol):
         """Register the connection, and start the timeout for its handshake."""
         self._transport = transport = cast(asyncio.Transport, transport)  # uvloop's transports have the same methods, but another class
         enable_keepalive(transport)
+        limit_reads(transport)
         host, port, *_ = transport.get_extra_info("peername") or ("?", 0)
         self.peer = f"{host}:{port}"
         self._deadline = self._owner.loop.call_later(self._owner.limits.handshake_s, self._on_handshake_timeout)
@@ -114,7 +116,9 @@ class InboundConnection(asyncio.Protocol):
         self._owner.incoming.pop(self, None)
         if self._authenticator is not None and self.address:
             self._owner.release(self.address)
-            self._owner.on_hang_up(self.address)
+            self._owner.return_paths.remove(self.address, self)
+            if self.address not in self._owner.return_paths.clients:  # The client may have a newer connection.
+                self._owner.on_hang_up(self.address)
 
     # -- TLS
 
@@ -149,7 +153,7 @@ class InboundConnection(asyncio.Protocol):
         return plain
 
     def _write(self, message: bytes) -> None:
-        """Send one message of the handshake."""
+        """Send a message of the handshake, or a frame with its tag."""
         data = with_length_prefix(message)
         self._transport.write(data if self._encryption is None else self._encryption.encrypt(data))
 
@@ -187,6 +191,11 @@ class InboundConnection(asyncio.Protocol):
         self._reader.limit = self._owner.limits.frame_bytes + TAG_BYTES
         self._deadline.cancel()
         self._write(ACCEPTED)
+        self._way_back = authenticator.for_way_back()
+        if is_return_address(self.address):
+            self._owner.return_paths.add_client(self.address, self)
+        elif self._handshake.is_two_way and self._user is None and self._owner.is_server(self.address, self._handshake.peer):
+            self._owner.return_paths.servers[self] = None
         if (outgoing := self._owner.outgoing.get(self.address)) is not None:
             outgoing.peer_is_back.set()
 
@@ -208,6 +217,20 @@ class InboundConnection(asyncio.Protocol):
         self._end("unauthenticated", AuthenticationError(f"no proof within {self._owner.limits.handshake_s:g} s"))
 
     # -- frames
+
+    def send_back(self, number: int, frame: bytes) -> None:
+        """Send a frame to the peer. Drop it if too many bytes are waiting, or the connection is closing."""
+        if self._transport.is_closing():
+            self._owner.drop(self.address, 1, "the connection ended")
+        elif (waiting := self._transport.get_write_buffer_size()) and waiting + len(frame) > self._owner.limits.outgoing_bytes:
+            self._owner.drop(self.address, 1, "its queue is full")
+        else:
+            self._write(self._way_back.close(number.to_bytes(NUMBER_BYTES) + frame))
+
+    @property
+    def settled(self) -> bool:
+        """Whether all frames for the peer have reached the operating system."""
+        return self._transport.is_closing() or not self._transport.get_write_buffer_size()
 
     def _receive_frame(self, frame: bytes) -> None:
         """Count an authenticated frame against the rate limit, check it, and pass it to the transport."""

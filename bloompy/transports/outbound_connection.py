@@ -3,6 +3,8 @@
 `connect` retries with exponential backoff until a handshake succeeds (`authentication_handshake.py`). Until then, frames are queued.
 After the handshake, they are written directly. An established connection is never reopened. When it ends, the transport discards the
 `OutboundConnection`, and creates a new one for the next frame.
+
+The peer sends only invitations back, and its answers if this node has no port (`return_paths.py`).
 """
 
 from __future__ import annotations
@@ -24,6 +26,7 @@ from bloompy.transports.authentication_handshake import (
     ACCEPTED,
     HELLO_BYTES,
     LINE_BYTES,
+    TAG_BYTES,
     ClientHandshake,
     FrameAuthenticator,
     raise_if_refusal,
@@ -31,7 +34,8 @@ from bloompy.transports.authentication_handshake import (
 from bloompy.transports.column_names import detach
 from bloompy.transports.descriptor_budget import BUDGET
 from bloompy.transports.greeting import Greeting
-from bloompy.transports.stream_framing import FrameReader, enable_keepalive, with_length_prefix
+from bloompy.transports.return_paths import NUMBER_BYTES, Invitation
+from bloompy.transports.stream_framing import FrameReader, enable_keepalive, limit_reads, with_length_prefix
 from bloompy.transports.tcp_shared_state import TcpTransportBase
 from bloompy.transports.tls_session import TlsSession, certificate_error
 
@@ -56,6 +60,7 @@ class OutboundConnection(asyncio.Protocol):
     def __init__(self, owner: TcpTransportBase, address: str) -> None:
         self._owner = owner
         self.address = address
+        self._is_client = owner_of(address) is not None  # whether the peer is a client with a certificate
         self.trouble = owner.given_up.pop(address, "")
         self.greeting: Greeting | None = None
         self.peer_is_back = asyncio.Event()
@@ -93,6 +98,7 @@ class OutboundConnection(asyncio.Protocol):
 
     def _for_peer(self, frame: bytes) -> bytes:
         """Return the frame in a form that this peer understands. The column names are removed if the peer's release cannot read them."""
+        frame = self._owner.outgoing_form(frame)
         # `listener_reads_names` cannot become stale. A peer that restarts with another release gets a new connection and a new handshake.
         if self._handshake.listener_reads_names:
             return frame
@@ -141,7 +147,7 @@ class OutboundConnection(asyncio.Protocol):
         host, port = split_address(self.address)
         self._reset_handshake()
         if (tls := self._owner.tls) is not None:
-            if owner_of(self.address) is None:
+            if not self._is_client:
                 self._encryption = TlsSession(tls.client, server_side=False, host=host)
             else:
                 # The peer is a client. It keeps the TLS client role even when a server connects back to it.
@@ -172,7 +178,8 @@ class OutboundConnection(asyncio.Protocol):
 
     def _reset_handshake(self) -> None:
         """Reset the state of the handshake for a new attempt to connect."""
-        self._handshake = ClientHandshake(self._owner.credentials, self._owner.address, self._line, self._owner.greeting)
+        owner = self._owner
+        self._handshake = ClientHandshake(owner.credentials, owner.address, self._line, owner.greeting, owner.return_key)
         self._encryption = None
         self._reader = FrameReader(HELLO_BYTES)
         self._pending_authenticator: FrameAuthenticator | None = (
@@ -186,25 +193,30 @@ class OutboundConnection(asyncio.Protocol):
         """Start the handshake: send the hello, or start TLS first."""
         self._transport = transport = cast(asyncio.Transport, transport)  # uvloop's transports have the same methods, but another class
         enable_keepalive(transport)
+        limit_reads(transport)
         if self._encryption is None:
             self._write(self._handshake.hello)
         else:
             self.data_received(b"")  # drives the TLS handshake, which sends its first message if this side is the TLS client
 
     def data_received(self, data: bytes) -> None:
-        """Process the peer's two handshake messages: the welcome, and then `ACCEPTED`. Any other message ends the connection."""
+        """Process the peer's two handshake messages: the welcome, and then `ACCEPTED`. After them, process what it sends back."""
         try:
             if self._encryption is not None:
                 data = self._decrypt(self._encryption, data)
             for frame in self._reader.feed(data):
-                if self._pending_authenticator is None:
+                if self._authenticator is not None:
+                    self._receive_frame(self._way_back.open(frame))
+                elif self._pending_authenticator is None:
                     self._answer_welcome(frame)
-                elif frame == ACCEPTED and self._authenticator is None:
+                elif frame == ACCEPTED:
                     self._finish_handshake(self._pending_authenticator)
                 else:
                     raise_if_refusal(frame)
                     raise WireError("the peer that was called sends what nobody asked for")
         except BloomError as error:
+            if self._authenticator is not None:
+                self._owner.refuse(self.address, _reason(error), error)
             self._fail(error)
             assert self._transport is not None
             self._transport.abort()
@@ -216,7 +228,44 @@ class OutboundConnection(asyncio.Protocol):
         if self._authenticator is not None:
             self._owner.forget(self.address, self)
             _LOG.debug("the connection to %s ended: %s", self.address, error)
+            if self.brings_answers:
+                for address in dict.fromkeys([self.address, self.own_name]):
+                    self._owner.on_hang_up(address)
         self._fail(error or ConnectionResetError("the peer ended the connection"))
+
+    # -- the way back
+
+    @property
+    def brings_answers(self) -> bool:
+        """Whether the connection is established, and the peer answers over it."""
+        return self._authenticator is not None and self._handshake.is_two_way and bool(self._owner.return_key)
+
+    @property
+    def own_name(self) -> str:
+        """The address that the peer has for itself. Behind a forwarded port, it differs from `address`."""
+        return self._handshake.listener_address or self.address
+
+    def _receive_frame(self, numbered: bytes) -> None:
+        owner = self._owner
+        number = int.from_bytes(numbered[:NUMBER_BYTES])
+        # A client that this node has called back may be a user's, whose frames are checked only on its own connections.
+        if number and owner.return_key and not self._is_client:
+            owner.frame_no = number
+            owner.receive(self._peer_name, numbered[NUMBER_BYTES:])
+        elif not number and not self._is_client:
+            owner.invited(Invitation.decode(numbered[NUMBER_BYTES:]))
+        elif number:
+            raise WireError("the peer that was called sends what nobody asked for")
+
+    def hold(self, held: bool) -> None:
+        """Pause reading answers if `held` is true, or resume it."""
+        if self.brings_answers and self._transport is not None and not self._transport.is_closing():
+            if held:
+                self._transport.pause_reading()
+            else:
+                self._transport.resume_reading()
+
+    # -- the handshake
 
     def _decrypt(self, encryption: TlsSession, data: bytes) -> bytes:
         """Return the plaintext of received bytes, and send any pending TLS output.
@@ -264,7 +313,15 @@ class OutboundConnection(asyncio.Protocol):
 
     def _finish_handshake(self, authenticator: FrameAuthenticator) -> None:
         """Finish the handshake, and send the queued frames."""
+        assert self._transport is not None
         self._authenticator = authenticator
+        self._way_back = authenticator.for_way_back()
+        self._peer_name = f"{self.own_name} ({self.address})"
+        if self.brings_answers:
+            self._reader.limit = self._owner.limits.frame_bytes + TAG_BYTES + NUMBER_BYTES
+            self.hold(self._owner.paused)
+        elif not self._handshake.is_two_way:
+            self._owner.met_earlier_release(self._transport.get_extra_info("sockname")[0])
         for frame in self._queued:
             self._write(authenticator.close(self._for_peer(frame)))
         self._queued.clear()
@@ -294,6 +351,12 @@ class OutboundConnection(asyncio.Protocol):
         if self._authenticator is None or self._transport is None:
             return not self._queued or self._failures > 0
         return self._transport.get_write_buffer_size() == 0
+
+    def end_sending(self) -> None:
+        """Tell the peer that no frame follows. It closes the connection when it has read them all."""
+        if self._transport is not None and not self._transport.is_closing():
+            with suppress(OSError):  # The peer has gone.
+                self._transport.write_eof()
 
     def close(self) -> None:
         """Close the connection once the buffered data has been sent."""

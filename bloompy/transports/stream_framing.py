@@ -35,6 +35,12 @@ def enable_keepalive(transport: asyncio.Transport) -> None:
                 connection.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
 
 
+def limit_reads(transport: asyncio.BaseTransport) -> None:
+    """Let asyncio read at most 64 KB at once. For its own 256 KB, glibc may map and unmap memory for each read. uvloop needs no limit."""
+    if hasattr(transport, "max_size"):
+        transport.max_size = 64 * 1024
+
+
 def with_length_prefix(frame: bytes) -> bytes:
     """Return a frame with its length in front."""
     return len(frame).to_bytes(_PREFIX_BYTES, "big") + frame

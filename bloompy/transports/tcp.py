@@ -1,8 +1,9 @@
 """`TcpTransport`, which carries frames over TCP.
 
-Each connection carries frames in one direction. A node writes only to connections that it has opened (`OutboundConnection`), and reads
-only from those that it has accepted (`InboundConnection`). So a frame always goes to the authenticated process that listens at the
-destination address. A peer cannot get another node's frames just by claiming that node's address.
+Between nodes with ports, each connection carries frames in one direction. A node writes to connections that it has opened
+(`OutboundConnection`), and reads from those that it has accepted (`InboundConnection`). So a frame always goes to the authenticated
+process that listens at the destination address. A peer cannot get another node's frames just by claiming that node's address.
+A client without a port (`client_transport.py`) gets its answers over its own connections (`return_paths.py`).
 
 The connections are asyncio protocols rather than streams. A stream costs a task switch per message, which doubles the round-trip time.
 """
@@ -10,6 +11,7 @@ The connections are asyncio protocols rather than streams. A stream costs a task
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable, Coroutine
 
 from bloompy.base.limits import Limits
 from bloompy.errors import AuthenticationError, TransportError
@@ -19,6 +21,7 @@ from bloompy.transports.addresses import (
     check_listen_address,
     client_address,
     is_loopback,
+    is_return_address,
     join_address,
     owner_of,
     split_address,
@@ -28,6 +31,7 @@ from bloompy.transports.descriptor_budget import accept_backlog, lengthen_queue
 from bloompy.transports.greeting import Greeting
 from bloompy.transports.inbound_connection import InboundConnection
 from bloompy.transports.outbound_connection import OutboundConnection
+from bloompy.transports.return_paths import MAX_HOPS, Invitation
 from bloompy.transports.tcp_shared_state import TcpTransportBase, ignore
 
 _FLUSH_S = 1.0
@@ -88,9 +92,8 @@ class TcpTransport(TcpTransportBase):
         self.loop = asyncio.get_running_loop()
         if self._listen is None:
             return self.address
-        if self._is_client and not self.credentials.authenticates and not is_loopback(split_address(self._listen)[0]):
-            hint = "give --secret-file FILE or --tls DIRECTORY, as the servers have; in Python, secret=… or tls=…"
-            raise AuthenticationError("servers on other machines need a secret or a certificate, and this client has neither", hint=hint)
+        if self._is_client:
+            self._check_can_prove(split_address(self._listen)[0])
         host, port = check_listen_address(self._listen, self.credentials.authenticates, self.address)
         if self.tls is not None and self.tls.subject is not None and not self._is_client:
             self.tls.check_serves(split_address(self.address or self._listen)[0])
@@ -105,6 +108,12 @@ class TcpTransport(TcpTransportBase):
             self.address = client_address(self.tls.subject.owner, self.address)
         return self.address
 
+    def _check_can_prove(self, own_host: str) -> None:
+        """Raise AuthenticationError if this client would call other machines from `own_host`, without any credentials."""
+        if not self.credentials.authenticates and not is_loopback(own_host):
+            hint = "give --secret-file FILE or --tls DIRECTORY, as the servers have; in Python, secret=… or tls=…"
+            raise AuthenticationError("servers on other machines need a secret or a certificate, and this client has neither", hint=hint)
+
     async def start(self, receiver: Receiver) -> None:
         """Start accepting connections, and pass their frames to the receiver."""
         for callback in self.on_start:
@@ -116,12 +125,19 @@ class TcpTransport(TcpTransportBase):
 
     def send(self, address: str, frame: bytes) -> None:
         """Send a frame, or drop it if the queue for its address is full."""
-        peer = self.outgoing.get(address)
-        if peer is None:
-            peer = self._connect_to(address)
-            if peer is None:
-                return
-        peer.send(frame)
+        paths = self.return_paths
+        if (peer := self.outgoing.get(address)) is not None:
+            peer.send(frame)
+        elif (way := paths.clients.get(address)) is not None:
+            self.frame_no = paths.next_number()
+            way.send_back(self.frame_no, frame)
+        elif self._server is not None and is_return_address(address):
+            number = paths.next_number()
+            paths.hold(address, number, frame)
+            paths.pass_on(Invitation(address, self.address, MAX_HOPS))
+            self.frame_no = number
+        elif (peer := self._connect_to(address)) is not None:
+            peer.send(frame)
 
     def trouble(self, address: str) -> str:
         """Return why this node cannot reach a peer now, or "" if no problem is known."""
@@ -136,16 +152,22 @@ class TcpTransport(TcpTransportBase):
         peer = self.outgoing.get(address)
         return None if peer is None else peer.greeting
 
+    def dialed_as(self, address: str) -> str:
+        """Return the address by which this node has reached the server that calls itself `address`, as through a forwarded port."""
+        if address in self.outgoing and self.outgoing[address].brings_answers:
+            return address
+        return next((peer.address for peer in self.outgoing.values() if peer.brings_answers and peer.own_name == address), address)
+
     def pause(self) -> None:
         """Stop reading from peers."""
         self.paused = True
-        for peer in self.incoming:
+        for peer in (*self.incoming, *self.outgoing.values()):
             peer.hold(True)
 
     def resume(self) -> None:
         """Read from peers again."""
         self.paused = False
-        for peer in self.incoming:
+        for peer in (*self.incoming, *self.outgoing.values()):
             peer.hold(False)
 
     async def close(self) -> None:
@@ -155,6 +177,7 @@ class TcpTransport(TcpTransportBase):
         if self._server is not None:
             self._server.close()
         await self._flush()
+        self.return_paths.close()
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
@@ -182,13 +205,20 @@ class TcpTransport(TcpTransportBase):
             self.drop(address, 1, f"{len(self.outgoing)} peers are connected")
             return None
         peer = self.outgoing[address] = OutboundConnection(self, address)
-        task = self.loop.create_task(peer.connect())
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        self._begin_task(peer.connect())
         return peer
 
+    def _begin_task(self, work: Coroutine[None, None, None]) -> None:
+        task = self.loop.create_task(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+
     async def _flush(self) -> None:
-        """Wait until all outgoing connections have sent their frames or failed, for at most `_FLUSH_S`."""
+        """Wait until all connections have sent their frames or failed."""
+        await self._wait_briefly(lambda: all(peer.settled for peer in (*self.outgoing.values(), *self.incoming)))
+
+    async def _wait_briefly(self, condition: Callable[[], bool]) -> None:
+        """Wait until a condition holds, for at most `_FLUSH_S`."""
         deadline = self.loop.time() + _FLUSH_S
-        while self.loop.time() < deadline and not all(peer.settled for peer in self.outgoing.values()):
+        while self.loop.time() < deadline and not condition():
             await asyncio.sleep(0.005)

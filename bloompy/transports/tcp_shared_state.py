@@ -13,11 +13,13 @@ from typing import Any
 from bloompy.base.human_readable_text import counted
 from bloompy.base.limits import Limits
 from bloompy.interfaces import Receiver
+from bloompy.transports.addresses import is_return_address
 from bloompy.transports.certificate_subjects import Subject
 from bloompy.transports.connection_admission import AdmissionControl
 from bloompy.transports.credentials import GivenTLS, Secret, credentials_of
 from bloompy.transports.descriptor_budget import BUDGET
 from bloompy.transports.greeting import FIRST_VERSION, Greeting
+from bloompy.transports.return_paths import Invitation, ReturnPaths
 
 _LOG = logging.getLogger("bloompy.transports")
 _MAX_GIVEN_UP = 1_000
@@ -27,7 +29,7 @@ _MAX_GIVEN_UP = 1_000
 class TcpTransportBase:
     """The part of `TcpTransport` that its connections use. `TcpTransport` documents the arguments and the public callbacks.
 
-    A node answers a peer over a second connection, which it opens to the peer's address. So admitting a peer usually costs two file
+    If a peer has a port, a node answers it over a second connection, which it opens to that port. So admitting such a peer costs two file
     descriptors. `promise` reserves the second descriptor, and `release` ends the reservation.
 
     Attributes:
@@ -41,6 +43,8 @@ class TcpTransportBase:
         incoming: the open `InboundConnection`s, as the keys of a dict.
         outgoing: the `OutboundConnection`s, by address.
         given_up: for each address that we stopped trying to reach, the last error. The entry is removed when a new attempt begins.
+        return_paths: the ways back to peers that have connected to this node.
+        return_key: the key of this node's return address, or b"" if it has none.
         door: the admission control of the listening port.
         serves: whether this node is a server. A client admits peers without checking its connection limit.
     """
@@ -68,6 +72,8 @@ class TcpTransportBase:
         self.incoming: dict[Any, None] = {}
         self.outgoing: dict[str, Any] = {}
         self.given_up: dict[str, str] = {}
+        self.return_paths = ReturnPaths(self.limits, self.drop)
+        self.return_key = b""
         for_servers = self.limits.connections // 10
         self.door = AdmissionControl(self.limits.connections + for_servers, for_servers)
         self.knows: Callable[[str], object] = ignore
@@ -102,6 +108,19 @@ class TcpTransportBase:
         """Remove the outgoing connection `peer`, unless it was replaced already. The next frame for its address opens a new one."""
         if self.outgoing.get(address) is peer:
             del self.outgoing[address]
+
+    # -- `ClientTransport` overrides these
+
+    def invited(self, invitation: Invitation) -> None:
+        """Take an invitation from a server to which this node has connected."""
+        self.return_paths.pass_on(invitation)
+
+    def met_earlier_release(self, own_host: str) -> None:
+        """Take note that a server cannot answer over our connection, which leaves this machine at `own_host`."""
+
+    def outgoing_form(self, frame: bytes) -> bytes:
+        """Return a frame as it must leave."""
+        return frame
 
     # -- descriptors
 
@@ -141,7 +160,7 @@ class TcpTransportBase:
 
     def _needs_return_connection(self, address: str) -> bool:
         """Return whether the node would need to reserve a new descriptor to answer this address."""
-        return bool(address) and address not in self.outgoing and address not in self._promised
+        return bool(address) and address not in self.outgoing and address not in self._promised and not is_return_address(address)
 
     # -- peers that cannot be reached
 

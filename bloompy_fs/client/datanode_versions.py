@@ -15,10 +15,9 @@ from typing import Any
 
 from bloompy.runtime.introspection_rpc import ANSWER, ASK, MESSAGES
 from bloompy.runtime.peer import ProtocolPeer
-from bloompy.transports.addresses import own_address
+from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Credentials
 from bloompy.transports.greeting import FIRST_VERSION
-from bloompy.transports.tcp import TcpTransport
 
 _WITHOUT_STATISTICS = (("after", str(2**62)),)
 """The arguments for "who". They ask only for activity after a time far in the future, so that the answer has no statistics."""
@@ -33,7 +32,7 @@ async def datanode_versions(namenodes: Sequence[str], credentials: Credentials, 
     if subject is not None and not subject.is_server:
         return {}
     request_ids = count()
-    async with ProtocolPeer(MESSAGES, TcpTransport(own_address(namenodes), secret=credentials, is_client=True)) as peer:
+    async with ProtocolPeer(MESSAGES, ClientTransport(namenodes, secret=credentials, is_operator=True)) as peer:
 
         async def who(address: str) -> Any:
             """Return a server's description of itself, or {} if the server does not answer in time."""

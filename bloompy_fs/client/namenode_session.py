@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from bloompy.runtime.client_session import ClientRetryPolicy, ClientSession, SessionRequest
-from bloompy.transports.addresses import own_address
+from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
 from bloompy_fs.client.certificate_user import certified_user
 from bloompy_fs.common.client_namenode_schemas import MESSAGES
@@ -51,7 +51,8 @@ class NameNodeSession(ClientSession):
         user: str = "",
         groups: Sequence[str] = (),
     ) -> None:
-        super().__init__(MESSAGES, ["response"], namenodes, secret, timeout_s, PATIENCE, own_address([*namenodes, *others]))
+        transport = ClientTransport([*namenodes, *others], secret=secret)
+        super().__init__(MESSAGES, ["response"], namenodes, secret, timeout_s, PATIENCE, transport=transport)
         # A client with a user's certificate needs tickets (access tokens for chunks). It asks the NameNode for them with a prefix in its
         # session name.
         nonce = self._session if certified_user(secret) is None else WANTS_TICKETS + self._session[len(WANTS_TICKETS) :]

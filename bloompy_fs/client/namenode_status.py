@@ -8,9 +8,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from attrs import evolve
 
 from bloompy.runtime.peer import ProtocolPeer
-from bloompy.transports.addresses import own_address
+from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
-from bloompy.transports.tcp import TcpTransport
 from bloompy_fs.common.client_namenode_schemas import ALONE, MESSAGES
 from bloompy_fs.common.namenode_addresses import Groups
 from bloompy_paxos.status import Status, status_of
@@ -32,7 +31,7 @@ async def namenode_statuses(groups: Groups, secret: Secret, timeout_s: float = S
         timeout_s: how long to wait for each NameNode before it counts as silent.
     """
     all_addresses = [address for group in groups for address in group]
-    transport = TcpTransport(own_address(all_addresses), secret=secret, is_client=True)
+    transport = ClientTransport(all_addresses, secret=secret, is_operator=True)
     async with ProtocolPeer(MESSAGES, transport) as peer:
 
         async def ask(address: str) -> Status:

@@ -10,11 +10,10 @@ import msgspec
 from bloompy.errors import CallTimeout
 from bloompy.runtime.introspection_rpc import ANSWER, ASK, MESSAGES
 from bloompy.runtime.peer import ProtocolPeer
-from bloompy.transports.addresses import own_address
+from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
 from bloompy.transports.greeting import FIRST_VERSION
 from bloompy.transports.greeting_probe import greetings_at
-from bloompy.transports.tcp import TcpTransport
 from bloompy_fs.rules.several.upgrading import stop_beside
 
 _GREETING_TIMEOUT_S = 1.0
@@ -35,7 +34,7 @@ async def check_members(others: Sequence[str], secret: Secret) -> None:
     suspects = [address for address, greeting in greetings.items() if greeting.version == FIRST_VERSION]
     if not suspects:
         return
-    async with ProtocolPeer(MESSAGES, TcpTransport(own_address(suspects), secret=secret, is_client=True)) as peer:
+    async with ProtocolPeer(MESSAGES, ClientTransport(suspects, secret=secret, is_operator=True)) as peer:
         answers = await asyncio.gather(*(_is_too_old(peer, address, number, secret) for number, address in enumerate(suspects)))
     for address, is_too_old in zip(suspects, answers, strict=True):
         if is_too_old:

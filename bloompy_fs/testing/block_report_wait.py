@@ -16,9 +16,8 @@ from bloompy.runtime.blocking_client import BlockingClient
 from bloompy.runtime.introspection_rpc import ANSWER, ASK, MESSAGES
 from bloompy.runtime.peer import ProtocolPeer
 from bloompy.tools.server_launchers import wait_for
-from bloompy.transports.addresses import own_address
+from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
-from bloompy.transports.tcp import TcpTransport
 
 _ANSWER_S = 2.0
 """The timeout of one query to a server. After a timeout, the query is retried."""
@@ -37,7 +36,7 @@ def wait_for_reports(namenodes: Sequence[str], datanodes: Mapping[str, str], sec
     """
     if not namenodes:
         return
-    with _ServerTableReader(ProtocolPeer(MESSAGES, TcpTransport(own_address(namenodes), secret=secret, is_client=True))) as tables:
+    with _ServerTableReader(ProtocolPeer(MESSAGES, ClientTransport(namenodes, secret=secret))) as tables:
         for namenode in namenodes:
             for node, address in datanodes.items():
                 description = f"the DataNode at {address} to report its chunks to the NameNode at {namenode}"

@@ -30,7 +30,7 @@ class AsyncJobTrackerRpc(ClientSession):
     Args:
         jobtracker: the JobTracker's address, as "host:port", or the address of its group.
         secret: the cluster's secret.
-        listen: the client's own address, to which replies are sent.
+        listen: a port to which replies are sent, or None.
         timeout_s: the time limit for a request, including all retries.
         quiet_s: the client logs a warning after this many seconds without a reply.
 
@@ -40,7 +40,7 @@ class AsyncJobTrackerRpc(ClientSession):
 
     has_answered = False
 
-    def __init__(self, jobtracker: str, secret: ClusterSecret, listen: str, timeout_s: float, quiet_s: float) -> None:
+    def __init__(self, jobtracker: str, secret: ClusterSecret, listen: str | None, timeout_s: float, quiet_s: float) -> None:
         answers = [name for name, schema in QUESTIONS.items() if schema.startswith("@client")]
         super().__init__(QUESTIONS, answers, members_of(jobtracker), secret or None, timeout_s, _RETRY_POLICY, listen)
         # Requests go to the address of the group, but connections and handshakes fail at its members.
@@ -81,7 +81,9 @@ class AsyncJobTrackerRpc(ClientSession):
 
     def unanswered(self, request: SessionRequest) -> Exception:
         """Return the error for a request that has timed out. The JobTracker may have received the request anyway."""
-        hint = f"check that it runs there, and that its machine can reach this one at {self._peer.address}"
+        hint = "check that it runs there"
+        if not self._transport.return_key:
+            hint += f", and that its machine can reach this one at {self._peer.address}"
         _, _, timeout_s = request.content
         return CallTimeout(f"{self.named()}{self.troubles()} did not answer in {round(timeout_s, 2):g} s", hint=hint)
 

@@ -21,9 +21,8 @@ from bloompy.runtime import introspection_rpc
 from bloompy.runtime.peer import ProtocolPeer
 from bloompy.schema import PlainRow
 from bloompy.stores.durable_table_schemas import tables_of
-from bloompy.transports.addresses import own_address
+from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret, credentials_of
-from bloompy.transports.tcp import TcpTransport
 from bloompy_paxos.backups.errors import BackupFailed
 from bloompy_paxos.backups.log_replay import Entry, replayed
 from bloompy_paxos.backups.snapshot_data_types import Backup, BackupOrigin, last_change_s, unknown_tables
@@ -89,7 +88,7 @@ async def fetch_backup(group: RunningGroup, secret: Secret, timeout_s: float) ->
         leader = await _confirmed_leader(group, timeout_s)
         source = await _source(group, leader)
         # Connect as a client, so that the certificate does not have to name this machine.
-        transport = TcpTransport(own_address([source]), secret=secret, is_client=True)
+        transport = ClientTransport([source], secret=secret, is_operator=True)
         transport.greeting = evolve(transport.greeting, group=ANY_GROUP)
         messages = {name: str(group.program.program_ir.by_name[name].schema) for name in _CHANNELS}
         async with ProtocolPeer(messages | introspection_rpc.MESSAGES, transport) as peer:
@@ -97,7 +96,7 @@ async def fetch_backup(group: RunningGroup, secret: Secret, timeout_s: float) ->
             if await _runs_the_program(peer, source, group) and await download.run(leader.applied):
                 break
         if time.monotonic() > deadline:
-            hint = "check that the servers can connect to this machine; for a large state, raise --timeout-s"
+            hint = "check that this machine can reach all servers; for a large state, raise --timeout-s"
             raise BackupFailed(f"{source} did not send its whole state in time", hint=hint)
     return download.backup(group, BackupOrigin(group.system, source, leader.members, 0, 0, complete_s=began_s))
 

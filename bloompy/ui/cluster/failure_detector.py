@@ -18,6 +18,7 @@ from itertools import count
 
 from bloompy.base.default_server_display_names import default_name
 from bloompy.runtime.tick_rate_history import HALF_S
+from bloompy.transports.addresses import is_return_address, owner_of
 from bloompy.ui.cluster.activity_history import ClusterHistory, ServerHistory
 from bloompy.ui.cluster.failure_detector_state import PolledAddress
 from bloompy.ui.cluster.membership import MembershipCache
@@ -444,6 +445,8 @@ class PollFailureDetector:
         if (contact := self.contacts.get(address)) is None:
             contact = self.contacts[address] = PolledAddress(next(self._numbers))
             self.addresses[contact.number] = address
+            # Only clients have such addresses. Nobody can connect to the first kind, and the second would warn of our certificate.
+            contact.passive = (is_return_address(address) or owner_of(address) is not None) and address not in self._named
         return contact
 
     def _note_mention(self, address: str, at: float, kind: str = "") -> None:

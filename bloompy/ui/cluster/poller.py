@@ -23,10 +23,8 @@ from bloompy.runtime.blocking_client import BlockingClient
 from bloompy.runtime.introspection_rpc import ANSWER, ASK, MESSAGES
 from bloompy.runtime.peer import ProtocolPeer
 from bloompy.runtime.tick_rate_history import HALF_S
-from bloompy.transports.addresses import own_address
+from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret, credentials_of
-from bloompy.transports.greeting import Greeting
-from bloompy.transports.tcp import TcpTransport
 from bloompy.ui.cluster.event_log.collector import EventLogCollector, PollAnswer
 from bloompy.ui.cluster.explainer_warmup import LEADERS, ExplainerWarmup
 from bloompy.ui.cluster.failure_detector import PATIENCE, REFUSED, PollFailureDetector
@@ -82,8 +80,7 @@ class ClusterPoller:
         self._warmup = ExplainerWarmup(lambda address: self.ask(address, "prepare", {}, EXPLAINED_S))
 
     async def __aenter__(self) -> Self:
-        self._transport = TcpTransport(own_address(self.named), secret=self._secret, is_client=True)
-        self._transport.greeting = Greeting()  # do not identify as a client, because the page must also reach servers that reject clients
+        self._transport = ClientTransport(self.named, secret=self._secret, is_operator=True)
         self._transport.on_hang_up = self._hung_up
         self._peer = ProtocolPeer(MESSAGES, self._transport)
         self._peer.listen(ANSWER, self._answered)
