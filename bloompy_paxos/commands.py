@@ -242,6 +242,7 @@ def remove_member(client: Client, address: str) -> None:
 @paxos.command()
 @click.argument("directory", type=click.Path(file_okay=False, path_type=Path))
 @click.option("--listen", metavar="HOST:PORT", help="The address of this replica. Needed at its first start; it never changes.")
+@address_option
 @click.option("--members", "first", metavar="ADDRESSES", help="All first members, separated by commas. Needed at the first start.")
 @click.option("--join", is_flag=True, help="Instead of --members: this replica waits until `members add` adds it to a group.")
 @click.option("--local", type=click.IntRange(1, 9), metavar="N", help="Start N replicas on this machine, each as a process.")
@@ -251,6 +252,7 @@ def remove_member(client: Client, address: str) -> None:
 def serve(
     directory: Path,
     listen: str | None,
+    address: str | None,
     first: str | None,
     join: bool,
     local: int | None,
@@ -270,8 +272,8 @@ def serve(
     """
     if local is not None:
         # Only options on the command line conflict with --local. Values in a configuration file are meant for single replicas.
-        if typed("listen", "first", "join", "web", "web_secret_file"):
-            others = "--listen, --members, --join, --web and --web-secret-file"
+        if typed("listen", "address", "first", "join", "web", "web_secret_file"):
+            others = "--listen, --address, --members, --join, --web and --web-secret-file"
             raise click.UsageError(f"--local cannot be used with {others}: it chooses the addresses itself")
         _serve_all(directory, local, settings, secret, serving.name)
         return
@@ -279,6 +281,7 @@ def serve(
         raise click.UsageError("give --members to a first member of a group, or --join to a later one, not both")
     from bloompy.runtime.health_status import HEALTHY
     from bloompy.tools.private_directories import with_privacy_warning
+    from bloompy.transports.addresses import is_unspecified, split_address
     from bloompy_paxos.metrics import log_metrics
     from bloompy_paxos.server import identity_of, replica_server  # imported late: the rules load slowly, and clients do not need them
 
@@ -288,9 +291,12 @@ def serve(
     elif first is not None:
         named = tuple(part.strip() for part in first.split(","))
     secret = or_secret(secret, _local_group_secret(directory))
-    if named and listen in named and identity_of(directory) is None:
-        _check_is_new(directory, listen, named, secret)
-    node = replica_server(directory, listen, named, secret, **settings)
+    # An address in the configuration may belong to another server. Only a replica that listens on all interfaces must have one.
+    if not (typed("address") or address in (named or ()) or (listen and is_unspecified(split_address(listen)[0]))):
+        address = None
+    if named and (own := address or listen) in named and identity_of(directory) is None:
+        _check_is_new(directory, own, named, secret)
+    node = replica_server(directory, listen, named, secret, address=address, **settings)
     node.about.name = serving.name
 
     def health() -> Health:

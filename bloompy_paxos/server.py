@@ -21,6 +21,7 @@ from bloompy.tools.private_directories import private_directory
 from bloompy.tools.server_identity_files import MetadataFileFormat
 from bloompy.transports.addresses import split_address
 from bloompy.transports.credentials import GivenTLS, Secret
+from bloompy.transports.side_ports import told_host
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
 from bloompy_paxos.node import replica_node
 from bloompy_paxos.parameter_checks import check_parameters
@@ -58,6 +59,7 @@ def replica_server(
     secret: Secret = None,
     *,
     tls: GivenTLS = None,
+    address: str | None = None,
     **parameters: Any,
 ) -> Node[ReplicatedKeyValueStore]:
     """Return a node that runs one replica of the key-value store. Call the node's `run()`, or use it in a `with` statement.
@@ -71,6 +73,7 @@ def replica_server(
             group. This argument is needed only at the first start.
         secret: the secret of the group. While you change the secret, pass a list of the old and the new secret.
         tls: a directory with the certificate of this server. You need `tls` or `secret`, unless the replica listens on a loopback address.
+        address: where the others reach this replica, if `listen` is 0.0.0.0 or a forwarded port. Then give both at each start.
         **parameters: passed to `ReplicatedKeyValueStore`. All replicas need the same values.
 
     Raises:
@@ -83,8 +86,10 @@ def replica_server(
     parameters = parameters if "election_s" in parameters else RHYTHM | parameters
     check_parameters(parameters)
     path = Path(directory)
-    identity = identify(path, listen, members)
-    program = ReplicatedKeyValueStore(members=identity.members, **parameters)
+    identity = identify(path, address or listen, members)
+    listen = listen or identity.address
+    told_host(listen, address)
+    program = ReplicatedKeyValueStore(address or "local", members=identity.members, **parameters)
 
     def check() -> None:
         """Raise LostStore if the replica had a store that is now missing or empty. Otherwise write the identity file."""
@@ -93,7 +98,7 @@ def replica_server(
         identity.save(path)
 
     store = OwnedStore(path / STORE, replacing(identity.address), lambda: evolve(identity, started=True).save(path), check)
-    return replica_node(program, listen=identity.address, store=store, secret=secret, tls=tls)
+    return replica_node(program, listen=listen, store=store, secret=secret, tls=tls)
 
 
 def lost_store(directory: Path, address: str) -> LostStore:

@@ -123,3 +123,10 @@ def notify_systemd(state: str) -> None:
                 notify_socket.sendto(state.encode(), f"\0{path[1:]}" if path.startswith("@") else path)
         except OSError as error:  # NOTIFY_SOCKET may be inherited from a service that has exited.
             _LOG.warning("cannot report %s to systemd at NOTIFY_SOCKET=%s: %s", state, path, error)
+
+
+address_option = click.option("--address", metavar="HOST:PORT", help="Address that others use, if --listen is 0.0.0.0 or a forwarded port.")
+data_listen_option = click.option(
+    "--data-listen", metavar="HOST:PORT", help="The data port.  [default: a free port of the host in --listen]"
+)
+data_address_option = click.option("--data-address", metavar="HOST:PORT", help="Address that others use for a forwarded data port.")

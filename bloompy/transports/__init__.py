@@ -9,6 +9,7 @@ A frame is a block of bytes that one node sends to another as a unit. Where to b
 - `client_transport.py` is TCP for a client without a port, and `return_paths.py` is how a server answers it.
 - `authentication_handshake.py` is the handshake of a connection. It checks the secrets of `credentials.py`, and exchanges a `Greeting`.
 - `tls.py` loads certificates, `certificate_subjects.py` reads whom they belong to, and `tls_session.py` encrypts one connection.
+- `side_ports.py` plans the further ports of a server.
 - `user_authorization.py` checks the rows that users send.
 - `connection_admission.py` and `descriptor_budget.py` limit the number of connections.
 

@@ -11,8 +11,8 @@ from click.core import ParameterSource
 
 from bloompy.errors import BloomError
 from bloompy.tools.credential_options import server_secret_option
-from bloompy.tools.options import RenamedOption, settings_option
-from bloompy.tools.server_options import ServerOptions, serving_options
+from bloompy.tools.options import RenamedOption, settings_option, typed
+from bloompy.tools.server_options import ServerOptions, address_option, data_address_option, data_listen_option, serving_options
 from bloompy_fs import DEFAULT_RACK
 from bloompy_fs.commands.group import fs, namenode_option, require_namenode
 
@@ -45,7 +45,7 @@ hdfs_option = click.option("--hdfs", metavar="HOST:PORT", help="Serve hdfs://HOS
     metavar="HOST:PORT",
     help="Address of this NameNode; port 0 means any free port.",
 )
-@click.option("--address", metavar="HOST:PORT", help="Address that others use, if --listen is one such as 0.0.0.0:8001.")
+@address_option
 @click.option("--store", type=click.Path(dir_okay=False), required=True, help="File for the metadata; created if it does not exist.")
 @click.option(
     "--members", metavar="HOST:PORT,…", help="All NameNodes, including this one: ',' between replicas (3 or 5), ';' between partitions."
@@ -124,6 +124,10 @@ def _check_is_new(store: Path, address: str, members: str, secret: Secret) -> No
 @namenode_option
 @click.option("--data-dir", type=click.Path(file_okay=False), required=True, help="Directory for the chunks; created if it does not exist.")
 @click.option("--listen", default="127.0.0.1:0", metavar="HOST:PORT", help=_DATANODE_LISTEN)
+@address_option
+@data_listen_option
+@data_address_option
+@click.option("--web-address", metavar="HOST:PORT", help="Address to which NameNodes send WebHDFS clients, if --web is forwarded.")
 @click.option("--host", help="Name of this machine, used to place replicas.  [default: its host name]")
 @click.option(
     "--rack", default=DEFAULT_RACK, show_default=True, help="Rack of this machine, such as /hall/rack3: replicas go to two racks."
@@ -146,6 +150,7 @@ def datanode_command(
     secret: Secret,
     serving: ServerOptions,
     no_authentication: bool,
+    **ports: str | None,
 ) -> None:
     """Run a DataNode, which stores the data of files in chunks.
 
@@ -164,7 +169,9 @@ def datanode_command(
     check_scanner_settings(**{name: value for name, value in settings.items() if name != "profile"})
     if click.get_current_context().get_parameter_source("listen") is ParameterSource.DEFAULT:
         listen = own_address([member for group in groups(address) for member in group])
-    settings |= {"host": host, "rack": rack, "heartbeat_s": heartbeat_s, "web": web, "name": serving.name}
+        if not typed("address"):  # An address in the configuration belongs to another server, which has a fixed port.
+            ports["address"] = None
+    settings |= {"host": host, "rack": rack, "heartbeat_s": heartbeat_s, "web": web, "name": serving.name, **ports}
     server = DataNodeServer(address, data_dir, listen, secret, **settings)
 
     def announce(started: DataNodeServer) -> None:

@@ -33,9 +33,9 @@ LOST = (OSError, BloomError, WireFault)
 """The errors that a broken connection can raise."""
 
 
-def listening(host: str) -> socket.socket:
-    """Return a socket that listens on a free port of `host`, which must be an address of this machine."""
-    family, _, _, _, socket_address = socket.getaddrinfo(host, 0, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)[0]
+def listening(host: str, port: int = 0) -> socket.socket:
+    """Return a socket that listens on `host`, which must be an address of this machine. Port 0 is any free port."""
+    family, _, _, _, socket_address = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)[0]
     return socket.create_server(socket_address, family=family, backlog=_BACKLOG)
 
 

@@ -33,8 +33,9 @@ from bloompy.runtime.node import Node
 from bloompy.runtime.not_running import set_at_start
 from bloompy.runtime.server_info import ServerInfo, checked_name
 from bloompy.tools.private_directories import private_directory, with_privacy_warning
-from bloompy.transports.addresses import is_unspecified, join_address, split_address
+from bloompy.transports.addresses import cannot_listen, split_address
 from bloompy.transports.credentials import GivenTLS, Secret, credentials_of
+from bloompy.transports.side_ports import SidePort
 from bloompy_fs.chunks.background_error_handling import BackgroundTask
 from bloompy_fs.chunks.open_replicas import PipelineReplicas
 from bloompy_fs.chunks.scanner import ChunkScanner, check_scanner_settings
@@ -70,7 +71,7 @@ class DataNodeServer:
     Args:
         namenode: "host:port" of the NameNode. With several, write "," between replicas and ";" between partitions.
         directory: directory for the chunks; created if it does not exist. It belongs to one DataNode of one cluster.
-        listen: "host:port" of this server. The data port is a free port of the same host.
+        listen: "host:port" of this server.
         secret: the secret of the cluster, or a list of two while it is being changed. Hosts other than loopback need a secret or TLS.
         host: name of the machine, so that clients and tasks find data near them.
         rack: rack of the machine, such as "/hall/rack3". The replicas of a chunk are on two racks, if there are two.
@@ -82,7 +83,9 @@ class DataNodeServer:
         web: where and how to serve WebHDFS and the monitoring pages; None: do not serve HTTP.
         profile: measure how long each rule takes, for `bloompy ui`.
         name: the name under which `bloompy ui` shows this server.
-        tls: a directory with the certificate of this server, which must name the host in `listen`.
+        tls: a directory with the certificate of this server, which must name the hosts at which others reach it.
+        data_listen: "host:port" of the data port. The default is a free port of the host in `listen`.
+        address, data_address, web_address: where others reach the three ports, if that is not where they listen.
 
     Entering the block raises UsageError if another DataNode uses the directory. It can also raise any error that `Node` raises.
     The server stops with ClusterMismatch if its directory belongs to a different cluster than the NameNodes.
@@ -112,6 +115,10 @@ class DataNodeServer:
         profile: bool = False,
         name: str = "",
         tls: GivenTLS = None,
+        address: str | None = None,
+        data_listen: str | None = None,
+        data_address: str | None = None,
+        web_address: str | None = None,
     ) -> None:
         limits = {"look_s": look_s, "scrub_s": scrub_s, "scrub_bytes_per_s": scrub_bytes_per_s, "timeout_s": timeout_s}
         check_scanner_settings(**{name: value for name, value in limits.items() if value is not None})
@@ -127,6 +134,12 @@ class DataNodeServer:
         self.namenode = namenode
         self.directory = Path(directory)
         self.listen = listen
+        self._address = address
+        self._data_listen = data_listen
+        self._data_address = data_address
+        self._web_address = web_address
+        if web_address and web is None:
+            raise UsageError("--web-address names a port that this DataNode does not open", hint="also give --web HOST:PORT")
         self.host = host or socket.gethostname()
         self.rack = rack_of(rack)
         self._heartbeat_s = heartbeat_s
@@ -182,13 +195,7 @@ class DataNodeServer:
         # The random name is used only if the directory has no identity yet.
         self.identity = self.store.identity(DataNodeIdentity(f"dn-{random_secrets.token_hex(6)}"))
         await to_thread.run_sync(PipelineReplicas(self.store).restore)
-        host, _ = split_address(self.listen)
-        if is_unspecified(host):
-            raise UsageError(
-                f"a DataNode cannot listen on {self.listen!r}: others could not reach it", hint="give an address of this machine"
-            )
-        listener = self._stack.enter_context(listening(host))
-        self.data = join_address(host, listener.getsockname()[1])
+        listener = self._open_data_port()
         http_server = None if self._web is None else await self._start_http_server(self._web)
         await self._start_rules()
         if http_server is not None:
@@ -209,17 +216,30 @@ class DataNodeServer:
             self._group.start_soon(scanner.scrub, self._scrub_s)
         self.program.nudge.insert(("started",))
 
+    def _open_data_port(self) -> socket.socket:
+        """Listen on the data port, and set `data`."""
+        port = SidePort.planned(self._data_listen, self._data_address, "--data-address", self.listen, self._address)
+        port.check_guarded(self._secret.authenticates)
+        if self._secret.tls is not None:
+            self._secret.tls.check_serves(port.told_host)
+        try:
+            listener = self._stack.enter_context(listening(port.host, port.port))
+        except OSError as error:
+            raise cannot_listen(port.listen, error) from error
+        self.data = port.address(listener.getsockname()[1])
+        return listener
+
     async def _start_http_server(self, web: HttpSettings) -> WebHdfsServer:
         """Start the HTTP server and return it. Call this before the rules start, because they send its address to the NameNodes."""
         from bloompy_fs.webhdfs.datanode import DataNodeWebHandler
 
+        port = SidePort.planned(web.listen, self._web_address, "--web-address", self.listen, self._address)
         http_server = WebHdfsServer(web, self._secret, checks=True)
         tickets = http_server.tickets if self._secret.tls is None else WebHdfsTickets(self._key)
         files = DataNodeWebHandler(lambda: self.plane, self._namenodes, self._secret, tickets, http_server)
         http_server.files = await self._stack.enter_async_context(files)
         await self._stack.enter_async_context(http_server)
-        host, port_number = split_address(http_server.address)
-        self.web = join_address(split_address(self.data)[0] if is_unspecified(host) else host, port_number)
+        self.web = port.address(split_address(http_server.address)[1])
         if self._secret.tls is not None:
             # NameNodes send WebHDFS clients to this host, so the certificate must name it
             self._secret.tls.check_serves(split_address(self.web)[0])
@@ -245,6 +265,7 @@ class DataNodeServer:
         """Create the DataNode's program, fill its tables from the disk, register the callbacks, and start its node."""
         rules = DataNode if self._secret.tls is None else DataNodeWithKey
         self.program = rules(
+            self._address or "local",
             namenodes=self._namenodes,
             node=self.identity.node,
             incarnation=time.time_ns(),

@@ -10,7 +10,7 @@ import click
 
 from bloompy.tools.credential_options import server_secret_option
 from bloompy.tools.options import typed
-from bloompy.tools.server_options import ServerOptions, serving_options
+from bloompy.tools.server_options import ServerOptions, address_option, serving_options
 from bloompy_mr.commands.command_group import mr, require_secret
 from bloompy_mr.commands.scheduler_options import scheduling_options
 from bloompy_mr.credentials import ClusterSecret, tls_in
@@ -22,7 +22,7 @@ from bloompy_mr.credentials import ClusterSecret, tls_in
 )
 @click.option("--store", type=click.Path(dir_okay=False), help="File that keeps jobs across restarts.  [default: memory only]")
 @click.option("--group-address", "--group", "group", metavar="ADDRESS", help="For standbys: all first members, as h1:9001,h2:9001,h3:9001.")
-@click.option("--address", metavar="HOST:PORT", help="With --group: this member's address, if --listen is one such as 0.0.0.0:9001.")
+@address_option
 @click.option("--joins", is_flag=True, help="With --group: this is a new member, which waits for `bloompy group add`.")
 @click.option("--adopt", is_flag=True, help="With --group: continue a log that an earlier release wrote with other options.")
 @click.option("--expiry-s", default=10.0, show_default=True, help="A TaskTracker is lost after this time without a heartbeat.")
@@ -58,6 +58,8 @@ def jobtracker_command(
     from bloompy.monitoring.health import Health
     from bloompy.tools.private_directories import with_privacy_warning
     from bloompy.tools.run_command import check_member_options
+    from bloompy.transports.addresses import is_unspecified, split_address
+    from bloompy.transports.side_ports import told_host
     from bloompy_mr.node import jobtracker_node
     from bloompy_mr.policies import make_jobtracker
     from bloompy_mr.ui.metrics import jobtracker_health, jobtracker_metrics
@@ -67,8 +69,12 @@ def jobtracker_command(
     parameters = {**scheduling, "secret": require_secret(secret), "submitters": submitters, "expiry_s": expiry_s}
     place: dict[str, Any] = {}
     if group is None:
-        if typed("address", "joins", "adopt"):
-            raise click.UsageError("--address, --joins and --adopt are for a JobTracker with standbys: add --group ADDRESS")
+        if typed("joins", "adopt"):
+            raise click.UsageError("--joins and --adopt are for a JobTracker with standbys: add --group ADDRESS")
+        # An address in the configuration may belong to another server. Only a JobTracker that listens on all interfaces must have one.
+        if address and (typed("address") or is_unspecified(split_address(listen)[0])):
+            parameters["me"] = address
+        told_host(listen, parameters.get("me"))
         # Derive the first job id from the clock, so that a restart does not reuse ids. TaskTrackers may still know the jobs of the previous
         # JobTracker.
         program = make_jobtracker(**parameters, first_job=int(time.time()) * 20)

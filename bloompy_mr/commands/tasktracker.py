@@ -8,8 +8,8 @@ from typing import Any
 import click
 
 from bloompy.tools.credential_options import server_secret_option
-from bloompy.tools.options import RenamedOption, settings_option
-from bloompy.tools.server_options import ServerOptions, serving_options
+from bloompy.tools.options import RenamedOption, settings_option, typed
+from bloompy.tools.server_options import ServerOptions, address_option, data_address_option, data_listen_option, serving_options
 from bloompy.tools.stop_signals import StopSignal
 from bloompy_mr.commands.command_group import jobtracker_option, mr, require_jobtracker, require_secret
 from bloompy_mr.credentials import ClusterSecret
@@ -23,6 +23,9 @@ QUIET_S = 1.0
 @mr.command("tasktracker")
 @jobtracker_option
 @click.option("--listen", metavar="HOST:PORT", help="Address to listen on.  [default: a free port that the JobTracker can reach]")
+@address_option
+@data_listen_option
+@data_address_option
 @click.option("--host", help="Name of this machine, as its DataNode uses it, to run tasks near their input.  [default: the host name]")
 @click.option(
     "--data-dir",
@@ -58,6 +61,8 @@ def tasktracker_command(
         raise click.UsageError(f"a TaskTracker has no setting {name!r}: --set takes {', '.join(_SETTINGS)}, and --help lists its options")
     limits = Limits(memory_mb << 20, task_timeout_s, options["map_slots"] + options["reduce_slots"])
     options |= {"name": serving.name, **settings}
+    if not (options["listen"] or typed("address")):  # An address in the configuration belongs to another server, which has a fixed port.
+        options["address"] = None
     tracker = TaskTracker(require_jobtracker(jobtracker), secret=require_secret(secret), directory=data_dir, limits=limits, **options)
     last_warning = ""
     with (

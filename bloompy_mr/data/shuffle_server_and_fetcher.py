@@ -74,7 +74,7 @@ class ShuffleServer:
     Args:
         directory: the TaskTracker's work directory.
         secret: the cluster's secret.
-        host: the address to listen on. The server picks a free port.
+        host, port: where to listen. Port 0 is any free port.
 
     Attributes:
         logs: a callback that returns the log of an attempt, given (job, task, attempt number).
@@ -82,7 +82,7 @@ class ShuffleServer:
         slots: limits how many answers are sent at once.
     """
 
-    def __init__(self, directory: Path, secret: ClusterSecret, host: str = "127.0.0.1") -> None:
+    def __init__(self, directory: Path, secret: ClusterSecret, host: str = "127.0.0.1", port: int = 0) -> None:
         from bloompy_mr.data.threaded_tcp_server import ThreadedTcpServer
 
         self.directory = directory
@@ -91,7 +91,7 @@ class ShuffleServer:
         self.logs: Callable[[tuple[int, int, int]], bytes] = lambda attempt: b""
         self.owners: dict[int, str] = {}
         self.slots = threading.BoundedSemaphore(MAX_ANSWERS)
-        self._port = ThreadedTcpServer(host, 0, self._serve, "shuffle")
+        self._port = ThreadedTcpServer(host, port, self._serve, "shuffle")
         self.host = host
         self.port = self._port.port
 

@@ -27,9 +27,10 @@ from bloompy.runtime.node import Node
 from bloompy.runtime.not_running import set_at_start
 from bloompy.runtime.server_info import ServerInfo
 from bloompy.tools.private_directories import private_directory
-from bloompy.transports.addresses import own_address, split_address
+from bloompy.transports.addresses import cannot_listen, own_address
 from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy.transports.greeting import Greeting
+from bloompy.transports.side_ports import SidePort
 from bloompy.transports.tcp import TcpTransport
 from bloompy_mr.credentials import check_tracker_credentials, cluster_secret_of, fs_secret_of
 from bloompy_mr.data.map_output_files import index_path, map_output_path
@@ -61,8 +62,7 @@ class TaskTracker:
         jobtracker: the address of the JobTracker. With standbys, it is that of their group.
         secret: the secret of the cluster. While you change the secret, pass a list of the old and the new secret.
             With TLS, you need no secret.
-        listen: the address to listen on. The data port uses the same host. The default is a local address that can reach the JobTracker, as
-            for a `Client`.
+        listen: the address to listen on. The default is a free port of the interface that leads to the JobTracker.
         host: the name of this machine. It must match the name that the DataNode on this machine uses, so that tasks can run near their
             input. The default is the host name.
         directory: where to create the work directory, which is removed at the end. The default is the directory for temporary files.
@@ -75,6 +75,8 @@ class TaskTracker:
         name: the name of this server on the cluster's web page.
         tls: a directory with a server certificate that names the host of `listen`. The certificate is also used for connections to the file
             systems.
+        data_listen: "host:port" of the data port, which serves map output and logs. The default is a free port of the host in `listen`.
+        address, data_address: where others reach the two ports, if that is not where they listen.
 
     If the node, the pool or the thread between them dies, the TaskTracker stops its heartbeats, so that others take over its tasks.
     The end of the `with` block then raises the error.
@@ -101,12 +103,17 @@ class TaskTracker:
         profile: bool = False,
         name: str = "",
         tls: GivenTLS = None,
+        address: str | None = None,
+        data_listen: str | None = None,
+        data_address: str | None = None,
     ) -> None:
         self.jobtracker = jobtracker
         self.secret = cluster_secret_of(secret, tls)
         self.listen = listen or own_address([jobtracker])
         self.fs_secret = fs_secret_of(fs_secret, self.secret)
-        check_tracker_credentials(self.secret, self.fs_secret, split_address(self.listen)[0])
+        self._address = address
+        self._data_port = SidePort.planned(data_listen, data_address, "--data-address", self.listen, address)
+        check_tracker_credentials(self.secret, self.fs_secret, self._data_port.told_host)
         self.host = host or socket.gethostname()
         self.directory = Path(directory).resolve() if directory is not None else None
         self.map_slots = map_slots
@@ -130,25 +137,29 @@ class TaskTracker:
         """Start the data port, the worker pool and the node, and begin to register with the JobTracker."""
         with ExitStack() as stack:
             directory = self._create_work_directory(stack)
-            shuffle = self._shuffle = ShuffleServer(directory, self.secret, split_address(self.listen)[0])
+            try:
+                shuffle = self._shuffle = ShuffleServer(directory, self.secret, self._data_port.host, self._data_port.port)
+            except OSError as error:
+                raise cannot_listen(self._data_port.listen, error) from error
+            data_address = self._data_port.address(shuffle.port)
             stack.callback(shuffle.close)
             self.program = Slots(
                 jobtracker=self.jobtracker,
                 incarnation=secrets.token_hex(8),
                 host=self.host,
-                data_address=shuffle.address,
+                data_address=data_address,
                 map_slots=self.map_slots,
                 reduce_slots=self.reduce_slots,
                 heartbeat_s=self.heartbeat_s,
                 profile=self._profile,
             )
             slots = (self.map_slots, self.reduce_slots)
-            self.pool = WorkerPool(directory, self.secret, shuffle.address, slots, self.limits, self.fs_secret, self._fork_server)
+            self.pool = WorkerPool(directory, self.secret, data_address, slots, self.limits, self.fs_secret, self._fork_server)
             stack.callback(self.pool.close)
             shuffle.logs = self.pool.logs.read
             self._work_directory = directory
             self._connect_rules_and_pool()
-            transport = TcpTransport(self.listen, secret=self.secret)
+            transport = TcpTransport(self.listen, secret=self.secret, address=self._address)
             transport.greeting = Greeting(oldest=OLDEST_SERVER)
             node = Node(self.program, transport=transport)
             node.about = self._server_info
