@@ -44,6 +44,8 @@ class Reporting(Bloom):
     place = channel("@nn: str, node: str, incarnation: int, no: int -> rack: str, web: str")
     # Accompanies each heartbeat: the id of the DataNode's disk.
     mount = channel("@nn: str, node: str, incarnation: int, no: int -> disk: str")
+    # Accompanies each heartbeat while the DataNode cannot write to its disk.
+    disk_failure = channel("@nn: str, node: str, incarnation: int, no: int -> why: str")
     # The NameNode answers a heartbeat. `registration` is "" if the DataNode belongs to another cluster. `ballot` is () unless the NameNode
     # is the leader.
     heartbeat_ack = channel(

@@ -45,6 +45,7 @@ class ServerInfo:
         data_bytes: a function that returns the size of its data on disk, or None if that is unknown.
         wanders: whether the server may restart at another port. Observers then recognize it by its identity instead of its port.
         shortage: a function that returns a text if the store has run out of a resource, such as disk space. Otherwise it returns "".
+        disk_fault: a function that returns why the store cannot be written any more, or "".
         checks: health checks, which report whether the server can take requests. They are called between two ticks.
         overhears: maps a channel to a function that gets the arriving rows, so that health checks can use them.
             Unlike an `on_insert` callback, the function does not change how the node ticks. While the node has many requests, the function
@@ -67,6 +68,7 @@ class ServerInfo:
     leader: Callable[[], str] | None = None
     replicas: Callable[[], tuple[str, ...]] = tuple
     pulse: tuple[int, float] | None = None
+    disk_fault: Callable[[], str] = str
 
     def called(self, program: type, address: str) -> str:
         """Return the name that pages and recordings show for the server: its given name, or else a `default_name`."""
@@ -80,10 +82,12 @@ class ServerInfo:
         """
         if shortage := self.shortage():
             return Health(False, f"{shortage}, so it stores no new data")
+        if fault := self.disk_fault():
+            return Health(False, f"it cannot write to its disk ({fault})")
         return run_checks(tuple(self.checks))
 
     def keeps(self, store: Any, address: str = "") -> None:
-        """Set `identity`, `data_bytes` and `shortage` from the server's store. Do nothing unless the store is a file.
+        """Set `identity`, `data_bytes`, `shortage` and `disk_fault` from the server's store. Do nothing unless the store is a file.
 
         Args:
             store: any `Store`, or None.
@@ -95,3 +99,4 @@ class ServerInfo:
             self.identity = f"store-{hashlib.sha256(place).hexdigest()[:12]}"
             self.data_bytes = lambda: getattr(store, "size_bytes", None)
             self.shortage = lambda: getattr(store, "shortage", "")
+            self.disk_fault = lambda: getattr(store, "fault", "")

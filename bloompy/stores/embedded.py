@@ -129,6 +129,21 @@ class EmbeddedStore:
                 size += os.stat(name).st_size
         return size
 
+    @property
+    def fault(self) -> str:
+        """Why the next write will fail, as far as that shows without writing, or "". A write that fails ends the node."""
+        main = self._main
+        files = self._files
+        if main is None or files is None:
+            return ""
+        try:
+            files.check()
+            return "Read-only file system" if os.statvfs(main.name).f_flag & os.ST_RDONLY else ""
+        except (StoreError, FileNotFoundError):
+            return "a file of its store was removed or replaced"
+        except OSError as error:
+            return str(error.strerror)
+
     # -- opening
 
     def open(self, tables: Mapping[str, Schema]) -> None:

@@ -247,7 +247,7 @@ async def additional_datanode(call: RpcCall, request: MessageFields) -> Answer:
     program = call.program
     await _check_writer(call, request, block["stamp"])
     taken = {node["address"]["node"] for name in ("nodes", "excluded") for node in request[name]}
-    free = [(node.node, node.data) for node in program.datanode if node.node not in taken and node.node not in program.retiring]
+    free = [(node.node, node.data) for node in program.datanode if node.node not in taken and node.node not in program.draining]
     replacements = free[: request["count"]]
     if len(replacements) < request["count"]:
         raise RemoteException("IOException", f"No further DataNode is there for {request['src']}.")

@@ -67,6 +67,8 @@ class DataNode(Reporting, PipelineMessages):
     vanished = interface.input("chunk: int")
     # The free and used bytes of the disk.
     usage = table("-> free: int, used: int", default=(0, 0))
+    # Why the DataNode cannot write to its disk, or "".
+    disk_fault = table("-> why: str", default="")
     # A row here makes the DataNode send a heartbeat at once, without waiting for the timer. Both the data plane and the rules insert rows.
     nudge = scratch("why: str")
     # The data plane has finished this order, with or without success.
@@ -154,10 +156,12 @@ class DataNode(Reporting, PipelineMessages):
         self.beat <= ((self.step,) for t in self.timer)
         self.beat <= ((self.step,) for n in self.nudge)
         self.heartbeat <~ (row(b, p, node=self.node, address=self.me, data=self.data, host=self.host, cluster=self.cluster.id,
-                               free=self.usage.free, used=self.usage.used, ballot=self.settled[p].ballot)
+                               free=0 if self.disk_fault.why else self.usage.free, used=self.usage.used, ballot=self.settled[p].ballot)
                            for b in self.beat for p in self.peer)
         self.place <~ (row(b, p, node=self.node, rack=self.rack, web=self.web) for b in self.beat for p in self.peer)
         self.mount <~ (row(b, p, node=self.node, disk=self.disk) for b in self.beat for p in self.peer)
+        # A failed disk also has no free space in the heartbeat, so a NameNode of an earlier release places nothing here either.
+        self.disk_failure <~ (row(b, p, f, node=self.node) for b in self.beat for f in self.disk_fault if f.why for p in self.peer)
 
     @rule
     def joining(self) -> None:

@@ -57,6 +57,8 @@ class Membership(Reporting):
     whereabouts = table("node: str -> rack: str, web: str", default=(DEFAULT_RACK, ""))
     # The disk of a live DataNode. Several DataNodes may share one.
     mounted = table("node: str -> disk: str", default="")
+    # A live DataNode that cannot write to its disk.
+    failing = table("node: str -> why: str")
     # A live DataNode with its machine and rack: `datanode` joined with `whereabouts`.
     located = scratch("node -> data, host, rack, web")
     # The last heartbeat of a live DataNode: when it arrived, free and used bytes, and the ballot that it confirmed.
@@ -129,6 +131,13 @@ class Membership(Reporting):
         # An empty registration tells a DataNode that it belongs to another cluster.
         self.heartbeat_ack <~ (row(h, nn=self.me, registration="", cluster=self.cluster.id, ballot=())
                                for h in self.heartbeat if h.cluster not in ("", self.cluster.id))
+
+    @rule
+    def failed_disks(self) -> None:
+        # Each heartbeat tells anew whether the disk has failed.
+        self.failing <+- (row(f) for b in self.beat for f in self.disk_failure(node=b.node, incarnation=b.incarnation, no=b.no))
+        self.failing <- (f for b in self.beat for f in self.failing(b) if not self.disk_failure(node=b.node, no=b.no))
+        self.failing <- self.dead
 
     @rule
     def reports(self) -> None:

@@ -41,6 +41,8 @@ class Racks(Namespace, Decommissioning):
     choice = scratch("session, reqid, place, node, data")
     # A live DataNode that may get new chunks: it has free space, and is not being decommissioned.
     roomy = scratch("node")
+    # A DataNode that is being decommissioned, or whose disk has failed. It gets no chunks, and its replicas are copied elsewhere.
+    draining = scratch("node")
     # A request gets no chain, because the disks of all DataNodes are full.
     without_room = scratch("session, reqid")
     # The chain of a request, as (place, node, data) for each DataNode.
@@ -64,7 +66,7 @@ class Racks(Namespace, Decommissioning):
     @rule
     def have_room(self) -> None:
         # Writers, repairs and the balancer all send new replicas only to these DataNodes.
-        self.roomy <= (row(h) for h in self.heard if h in self.datanode and h not in self.retiring and h.free > self.reserve_bytes)
+        self.roomy <= (row(h) for h in self.heard if h in self.datanode and h not in self.draining and h.free > self.reserve_bytes)
 
     @rule
     def spread_copies(self) -> None:
@@ -94,8 +96,13 @@ class Racks(Namespace, Decommissioning):
         # Report full disks only if no DataNode at all has free space. It may be that the only DataNodes with space are those that the
         # writer has excluded as unreachable. They may be back soon, so the chain stays empty, and the writer is told to retry.
         self.without_room <= (row(w) for w in self.growth if w not in self.chain and not self.roomy for d in self.located
-                         if d.node not in w.excluded and d not in self.retiring)
+                         if d.node not in w.excluded and d not in self.draining)
         # Propose the request, with its chain as a further argument.
         self.proposal <= (row(w, args=with_added(w.op, w.args, tuple((node, data) for place, node, data in self.chain[w].nodes)))
                           for w in self.growth if w not in self.without_room)
         self.proposal <= (row(w, args=with_added(w.op, w.args, NO_ROOM)) for w in self.growth if w in self.without_room)
+
+    @rule
+    def drain(self) -> None:
+        self.draining <= (x.node for x in self.retiring)
+        self.draining <= (x.node for x in self.failing)

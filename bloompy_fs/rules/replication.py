@@ -11,7 +11,10 @@ A timer starts each round of repair. A round does two things:
   DataNode is ordered to delete it. The order is repeated until the DataNode reports the deletion. A surplus replica is taken from the rack
   with the most replicas, so the chunk stays on two racks. A corrupt replica is only deleted if a good one exists.
 
-Replicas on a DataNode that is being decommissioned do not count. So they are copied elsewhere, and are never deleted as surplus.
+Between two rounds, each finished copy lets its source begin the next one. So repair is as fast as the disks and the network allow.
+
+Replicas on a DataNode that is being decommissioned, or whose disk has failed, do not count. So they are copied elsewhere, and are never
+deleted as surplus.
 
 No repair happens in safe mode. After a start, safe mode lasts until nearly all chunks are reported, or for `safe_timeout_s`. An
 administrator can also switch it on (`safemode.py`).
@@ -24,10 +27,15 @@ With partitions, a chunk may belong to a file on another partition. The *home* o
 home may delete the chunk as garbage (`several/lending.py`). Without partitions, the NameNode is the home of all chunks.
 """
 
+from math import inf
+
 from bloompy import agg, bootstrap, interface, param, periodic, row, rule, scratch, table
 from bloompy_fs.common.operations import REPLICATION_LIMIT, WRITING
 from bloompy_fs.placement import fullness, home_of, index_of, spread
 from bloompy_fs.rules.chunks import Chunks
+
+QUEUED_COPIES = 5_000
+"""A round plans at most this many copies for one source."""
 
 
 class Replication(Chunks):
@@ -41,7 +49,7 @@ class Replication(Chunks):
     propagation_s = param(15.0)
     # An order to copy a chunk counts as failed after this time.
     order_timeout_s = param(300.0)
-    # How many chunks one DataNode is ordered to copy in one round.
+    # How many chunks one DataNode is ordered to copy at once.
     streams_per_source = param(8)
     # No chunk gets more replicas than this, even if its file asks for more.
     most_replicas = param(REPLICATION_LIMIT)
@@ -75,7 +83,7 @@ class Replication(Chunks):
     wanted = scratch("chunk -> replication")
     # A chunk has this many good replicas.
     copies = scratch("chunk -> n", default=0)
-    # A good replica on a DataNode that is being decommissioned.
+    # A good replica on a DataNode in `draining`.
     leaving_replica = scratch("chunk, node")
     # A chunk has this many replicas in `leaving_replica`.
     leaving_replicas = scratch("chunk -> n", default=0)
@@ -110,6 +118,16 @@ class Replication(Chunks):
     candidate = scratch("chunk, node -> data, turn")
     # In this tick, `source` is ordered to copy a chunk to `node`, whose data port is `data`.
     copy_order = scratch("chunk, node -> source, data")
+    # An order to copy this chunk to this DataNode has timed out at this time.
+    timed_out = table("chunk: int, node: str -> time: float", default=-inf)
+    # `source` is sending this chunk to `node`.
+    copy_stream = table("chunk: int, node: str -> source: str")
+    # The last round has planned that this DataNode copies this chunk, with this rank.
+    copy_queue = table("node: str, turn: int -> chunk: int")
+    # The rank of the next chunk in the queue of a source.
+    copy_cursor = table("node: str -> turn: int")
+    # A source has finished a copy in this tick, and goes on with the ranks from `first` to before `end`.
+    copy_window = scratch("node -> first, end")
 
     # -- deleting
 
@@ -149,9 +167,9 @@ class Replication(Chunks):
         # Compare how many replicas each committed chunk should have with how many it has.
         self.wanted <= (row(o, replication=min(self.by_id[o].replication, self.most_replicas)) for o in self.owner if o.length != WRITING)
         self.copies <= (row(h, n=agg.count()) for h in self.hold)
-        # Replicas on DataNodes that are being decommissioned can be read and copied, but do not count.
-        self.leaving_replica <= (row(h) for x in self.retiring for h in self.hb_chunk(node=x.node) if h in self.hold)
-        self.leaving_replica <= (row(c) for x in self.retiring for c in self.claim(node=x.node) if c in self.hold)
+        # Replicas on draining DataNodes can be read and copied, but do not count.
+        self.leaving_replica <= (row(h) for x in self.draining for h in self.hb_chunk(node=x.node) if h in self.hold)
+        self.leaving_replica <= (row(c) for x in self.draining for c in self.claim(node=x.node) if c in self.hold)
         self.leaving_replicas <= (row(p, n=agg.count()) for p in self.leaving_replica)
         self.short <= (row(w, n=self.copies[w].n - self.leaving_replicas[w].n)
                        for w in self.wanted if self.copies[w].n - self.leaving_replicas[w].n < w.replication)
@@ -184,9 +202,12 @@ class Replication(Chunks):
         # Record when each chunk was first seen to be under-replicated.
         self.short_since <+ (row(s, since=t.time) for t in self.acting for s in self.short if s not in self.short_since)
         self.short_since <- (s for t in self.acting for s in self.short_since if s not in self.short)
-        # Forget an order when the new replica is reported, the order times out, its target is dead, or the chunk has left its file.
+        # Forget an order when the new replica is reported, the order times out, its target is dead or failing, or the chunk is removed.
         self.inflight <- (i for t in self.repair for i in self.inflight if i in self.hb_chunk or t.time - i.since > self.order_timeout_s
-                          or i not in self.datanode or i not in self.owner)
+                          or i not in self.datanode or i in self.failing or i not in self.owner)
+        # A target may fail without knowing it. So after a timeout, the other targets come first.
+        self.timed_out <+- (row(i, time=t.time) for t in self.repair for i in self.inflight if t.time - i.since > self.order_timeout_s)
+        self.timed_out <- (x for t in self.repair for x in self.timed_out if x not in self.short)
 
     @rule
     def order_copies(self) -> None:
@@ -197,15 +218,17 @@ class Replication(Chunks):
                      for t in self.acting for x in self.short_since for s in self.short(x)
                      if s in self.copies and t.time - x.since >= self.propagation_s
                      and s.n + self.inflight_count[s].n < s.replication and s not in self.being_written)
-        # Choose one holder as the source. `spread` picks different holders for different chunks.
-        self.source <= (row(d, node=agg.argmin(h.node, spread(d.chunk, h.node))) for d in self.due for h in self.hold(chunk=d.chunk))
-        # Each source copies only a few chunks in a round. Chunks with the fewest replicas come first.
+        # Choose one holder as the source, if possible with a good disk. `spread` picks different holders for different chunks.
+        self.source <= (row(d, node=agg.argmin(h.node, (h in self.failing, spread(d.chunk, h.node))))
+                        for d in self.due for h in self.hold(chunk=d.chunk))
+        # Each source begins with only a few chunks. Chunks with the fewest replicas come first.
         self.turn <= (row(d, turn=agg.rank((d.n, d.chunk), per=(s.node,))) for d in self.due for s in self.source(d))
         self.at_hand <= (row(d) for d in self.due if self.turn[d].turn < self.streams_per_source)
         # Rank the possible targets: DataNodes with free space that neither have the chunk nor are about to get it.
         # Prefer the rack with the fewest replicas of the chunk, and then the machine with the fewest.
         self.weighed <= (row(d) for d in self.at_hand)
-        self.candidate <= (row(d, n, turn=agg.rank((self.beside[d.chunk, n.rack].n, self.beside[d.chunk, n.host].n,
+        self.candidate <= (row(d, n, turn=agg.rank((self.timed_out[d.chunk, n.node].time,
+                                                    self.beside[d.chunk, n.rack].n, self.beside[d.chunk, n.host].n,
                                                     spread(d.chunk, n.node), n.node), per=(d.chunk,)))
                            for d in self.at_hand for n in self.located
                            if n in self.roomy and (n.node, d.chunk) not in self.hb_chunk and (n.node, d.chunk) not in self.claim
@@ -217,10 +240,35 @@ class Replication(Chunks):
         self.command <~ ((self.datanode[c.source].address, self.me, "copy", c.chunk, c.data, self.leads.ballot) for c in self.copy_order)
 
     @rule
+    def keep_copying(self) -> None:
+        # A round ranks all due chunks, which would be too slow after each copy. So it leaves a queue for each source that it has started.
+        self.copy_queue <- (q for t in self.repair for q in self.copy_queue)
+        self.copy_queue <+- (row(s, t) for t in self.turn if self.streams_per_source <= t.turn < QUEUED_COPIES for s in self.source(t)
+                             if self.copy_order(source=s.node))
+        self.copy_cursor <- (c for t in self.repair for c in self.copy_cursor)
+        self.copy_cursor <+- ((c.source, self.streams_per_source) for t in self.acting for c in self.copy_order)
+        # A stream ends with the target's report, or when its order is forgotten.
+        self.copy_stream <+- (row(c) for c in self.copy_order)
+        self.copy_stream <- (c for t in self.told for c in self.copy_stream(t))
+        self.copy_stream <- (c for t in self.repair for c in self.copy_stream if c not in self.inflight)
+        # Its source then takes chunks from its queue, until it has `streams_per_source` streams again.
+        self.copy_window <= ((x.node, x.turn, x.turn + self.streams_per_source
+                              - len([o for o in self.copy_stream(source=x.node) if o not in self.told]))
+                             for t in self.told for c in self.copy_stream(t) for x in self.copy_cursor(c.source)
+                             if self.leads and not (self.repair or self.safe_mode or self.readonly))
+        self.copy_cursor <+- ((w.node, w.end) for w in self.copy_window if w.end > w.first)
+        # Much may have changed since the round, so check each chunk again. `order_copies` chooses the targets.
+        taken = (row(q) for w in self.copy_window for turn in range(w.first, w.end) for q in self.copy_queue((w.node, turn))
+                 if q in self.hold and q in self.datanode)
+        self.source <= (row(q) for q in taken)
+        self.at_hand <= (row(s, missing=s.replication - s.n - self.inflight_count[s].n) for q in taken for s in self.short(q)
+                         if s.n + self.inflight_count[s].n < s.replication and self.owner[s].fid not in self.open_file)
+
+    @rule
     def weigh_places(self) -> None:
-        # Count the replicas of a chunk in each rack and on each machine. DataNodes that are being decommissioned do not count.
+        # Count the replicas of a chunk in each rack and on each machine. Draining DataNodes do not count.
         self.beside <= (row(x, place=place, n=agg.count()) for x in self.weighed for h in self.hold(chunk=x.chunk)
-                      if h.node not in self.retiring for d in self.located(h.node) for place in (d.rack, d.host))
+                      if h.node not in self.draining for d in self.located(h.node) for place in (d.rack, d.host))
 
     @rule
     def condemn(self) -> None:
@@ -235,7 +283,7 @@ class Replication(Chunks):
         # replicas, the machine with the most, and the fullest disk.
         self.weighed <= self.trimmed
         rivals = (row(h, rack=d.rack, full=fullness(self.heard[d].used, self.heard[d].free)) for e in self.trimmed
-                  for h in self.hold(chunk=e.chunk) if h.node not in self.retiring for d in self.located(h.node))
+                  for h in self.hold(chunk=e.chunk) if h.node not in self.draining for d in self.located(h.node))
         self.doomed <= (row(r, node=agg.argmin(r.node, (r not in self.moving, -self.beside[r.chunk, r.rack].n,
                                                         -self.beside[r.chunk, r.host].n, -r.full, spread(r.chunk, r.node), r.node)))
                         for r in rivals)

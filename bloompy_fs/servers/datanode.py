@@ -28,6 +28,7 @@ from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import UsageError
 from bloompy.monitoring.health import HEALTHY
 from bloompy.monitoring.http_endpoints import MonitorHandler
+from bloompy.runtime.disk_watch import DiskWatch
 from bloompy.runtime.incident_triggers import make_room
 from bloompy.runtime.node import Node
 from bloompy.runtime.not_running import set_at_start
@@ -94,6 +95,7 @@ class DataNodeServer:
     program: DataNode = set_at_start("async with")
     node: Node[DataNode] = set_at_start("async with")
     plane: DataPortServer = set_at_start("async with")
+    disk: DiskWatch = set_at_start("async with")
     store: ChunkStore = set_at_start("async with")
     identity: DataNodeIdentity = set_at_start("async with")
 
@@ -291,9 +293,15 @@ class DataNodeServer:
         self.program.heartbeat_ack.on_insert(self._on_heartbeat_ack)
         node = Node(self.program, listen=self.listen, secret=self._secret, recording=self.directory / "recording")
         node.about = ServerInfo(self._name, self.identity.node, self.host, lambda: sum(self._chunk_lengths.values()), wanders=True)
-        node.about.checks.append(lambda: datanode_health(self))
+        self.disk = DiskWatch(self.directory, self._note_disk)
+        node.about.checks += [self.disk.health, lambda: datanode_health(self)]
         self.node = node
         await self._stack.enter_async_context(node)
+        self._stack.enter_context(self.disk)
+
+    def _note_disk(self, fault: str) -> None:
+        self.program.disk_fault.upsert((fault,))
+        self.program.nudge.insert(("disk",))
 
     # -- The link between the rules and the data port
 

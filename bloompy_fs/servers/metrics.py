@@ -33,6 +33,7 @@ def namenode_metrics(program: NameNode) -> Iterator[Metric]:
     yield gauge("bloompy_fs_datanodes", "Live DataNodes.", len(live_datanodes))
     leaving = sum(datanode.node in program.retiring for datanode in live_datanodes)
     yield gauge("bloompy_fs_datanodes_leaving", "Live DataNodes that are being decommissioned.", leaving)
+    yield gauge("bloompy_fs_datanodes_failing", "Live DataNodes that cannot write to their disks.", len(program.failing))
     disks = Capacity.of((program.mounted[datanode].disk or datanode.node, datanode.free, datanode.used) for datanode in live_datanodes)
     yield gauge("bloompy_fs_free_bytes", "Free space on the disks of all DataNodes.", disks.free)
     yield gauge("bloompy_fs_used_bytes", "Used space on these disks, by chunks and everything else.", disks.used)
@@ -73,6 +74,7 @@ def datanode_metrics(server: DataNodeServer) -> Iterator[Metric]:
     usage = server.program.usage[()]
     yield gauge("bloompy_fs_datanode_chunks", "Chunks on this DataNode.", len(program.local))
     yield gauge("bloompy_fs_datanode_chunks_damaged", "Damaged chunks.", len(server.damaged))
+    yield gauge("bloompy_fs_datanode_disk_failed", "1 while it cannot write to its disk.", int(bool(server.disk.fault)))
     yield gauge("bloompy_fs_datanode_free_bytes", "Free space on its disk.", usage.free)
     yield gauge("bloompy_fs_datanode_used_bytes", "Used space on this disk, by chunks and everything else.", usage.used)
     yield gauge("bloompy_fs_datanode_orders", "Chunks that this DataNode has yet to copy, delete or check.", len(program.doing))

@@ -28,8 +28,7 @@ def why_short(read: Read, chunk: int) -> dict[str, Any] | None:
     if holds:
         inputs.append(derivation.add("copies", read("copies")[chunk], holds))
     if holders and (leaving_replicas := read("leaving_replicas").get(chunk)):
-        retiring = read("retiring")
-        retiring_holders = [derivation.add("retiring", (node,)) for node, *_ in holders[1] if node in retiring]
-        inputs.append(derivation.add("leaving_replicas", leaving_replicas, retiring_holders))
+        draining = [derivation.add(cause, (node,)) for cause in ("retiring", "failing") for node, *_ in holders[1] if node in read(cause)]
+        inputs.append(derivation.add("leaving_replicas", leaving_replicas, draining))
     absent_rows = () if holds else (f"no copies({chunk})",)
     return derivation.told(derivation.add("short", short, inputs, absent_rows))

@@ -66,15 +66,19 @@ class Slots(Messages):
     feed = scratch("jobid, taskid, n, map_taskid, map_n, data_address")
     # An attempt that has reports in `says` in this tick, and the highest `seq` of these reports.
     latest = scratch("jobid, taskid, n -> seq")
+    # Why the TaskTracker cannot write to its disk, or "". It offers no slots meanwhile.
+    disk_fault = table("-> why: str", default="")
 
     @rule
     def heartbeats(self) -> None:
         # Each heartbeat describes the TaskTracker in full, so any of them can register it with the JobTracker.
         self.heartbeat <~ ((self.jobtracker, self.me, b.no, self.incarnation, self.host, self.data_address,
-                            self.map_slots, self.reduce_slots) for b in self.beat)
+                            0 if self.disk_fault.why else self.map_slots, 0 if self.disk_fault.why else self.reduce_slots)
+                           for b in self.beat)
         # Also send a heartbeat at startup, so that the first tasks need not wait for the timer.
         self.heartbeat <~ ((self.jobtracker, self.me, r.no, self.incarnation, self.host, self.data_address,
-                            self.map_slots, self.reduce_slots) for r in self.register)
+                            0 if self.disk_fault.why else self.map_slots, 0 if self.disk_fault.why else self.reduce_slots)
+                           for r in self.register)
 
     @rule
     def assignments(self) -> None:

@@ -22,7 +22,8 @@ from typing import IO, Any, Self
 
 from bloompy.errors import BloomError
 from bloompy.groups.addresses import members_of
-from bloompy.runtime.health_status import HEALTHY, Health, cannot_reach
+from bloompy.runtime.disk_watch import DiskWatch
+from bloompy.runtime.health_status import Health, cannot_reach
 from bloompy.runtime.node import Node
 from bloompy.runtime.not_running import set_at_start
 from bloompy.runtime.server_info import ServerInfo
@@ -83,6 +84,7 @@ class TaskTracker:
     """
 
     program: Slots = set_at_start()
+    disk: DiskWatch = set_at_start()
     pool: WorkerPool = set_at_start()
     node: Node[Slots] = set_at_start()
 
@@ -165,7 +167,9 @@ class TaskTracker:
             node.about = self._server_info
             node.about.checks.append(self.health)
             self.node = node  # The health check needs it from the first tick on.
+            self.disk = DiskWatch(directory, lambda fault: self.program.disk_fault.upsert((fault,)))
             stack.enter_context(node)
+            stack.enter_context(self.disk)
             stack.enter_context(self._forwarding_events())
             self.program.register.insert((-1,))
             self._stack = stack.pop_all()
@@ -197,11 +201,11 @@ class TaskTracker:
         return "; ".join(dict.fromkeys(troubles)) if all(troubles) else ""
 
     def health(self) -> Health:
-        """Return whether the TaskTracker can reach the JobTracker, with the reason if it cannot."""
+        """Return whether the TaskTracker can reach the JobTracker and write to its disk, with the reason if it cannot."""
         if (state := self.node.state) != "running":
             return Health(False, f"the TaskTracker is not running: {state}")
         trouble = self.trouble
-        return Health(False, f"no JobTracker: {cannot_reach({self.jobtracker: trouble})}") if trouble else HEALTHY
+        return Health(False, f"no JobTracker: {cannot_reach({self.jobtracker: trouble})}") if trouble else self.disk.health()
 
     def _create_work_directory(self, stack: ExitStack) -> Path:
         """Create a work directory that is removed when `stack` closes. Also remove the directories that killed trackers left behind."""

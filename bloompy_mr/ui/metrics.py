@@ -44,10 +44,11 @@ def tasktracker_metrics(tracker: TaskTracker) -> Iterator[Metric]:
     """Yield gauges for a TaskTracker's attempts and slots."""
     yield gauge("bloompy_mr_tasktracker_attempts", "Attempts that it runs or has queued.", len(tracker.program.assigned))
     yield gauge("bloompy_mr_tasktracker_processes", "Attempts that are running, each in its own process.", len(tracker.pool.processes))
+    yield gauge("bloompy_mr_tasktracker_disk_failed", "1 while it cannot write to its disk.", int(bool(tracker.disk.fault)))
     slots = {"map": tracker.map_slots, "reduce": tracker.reduce_slots}
     yield gauge("bloompy_mr_tasktracker_slots", "Attempts that can run at once.", slots, "kind")
 
 
 def tasktracker_health(tracker: TaskTracker) -> Health:
-    """Return a TaskTracker's health. It is healthy if it can reach its JobTracker."""
+    """Return a TaskTracker's health. It is healthy if it can write to its disk, and reach its JobTracker."""
     return tracker.health()

@@ -65,7 +65,7 @@ class Appending(Chunks):
         # A DataNode on the writer's own machine comes first.
         self.holders_left <= (row(r, nodes=agg.collect((h.host != r.writer, spread((r.session, r.reqid), h.node), h.node, h.data)))
                               for r in self.resumed for b in self.base(r) for h in self.hold(chunk=b.chunk)
-                              if h.node not in r.excluded and h not in self.retiring and h not in self.estranged)
+                              if h.node not in r.excluded and h not in self.draining and h not in self.estranged)
         self.heirs <= (row(r, chain=heirs_of(self.holders_left[r].nodes, r.replication,
                                              len([d for d in self.roomy if d.node not in r.excluded]))) for r in self.resumed)
         # Only the leader knows whether the present writer is silent, so that fact goes into the log entry, too.

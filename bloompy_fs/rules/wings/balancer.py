@@ -72,7 +72,7 @@ class Balancer(Patrol):
         # Measure only for a round or for a request. Otherwise each heartbeat would recompute these views.
         self.measuring <= (("round",) for r in self.round if self.balancing)
         self.measuring <= (("asked",) for a in self.allowed(op="balancer"))
-        self.disk <= (row(d, used=h.used, size=h.used + h.free) for m in self.measuring for d in self.located if d not in self.retiring
+        self.disk <= (row(d, used=h.used, size=h.used + h.free) for m in self.measuring for d in self.located if d not in self.draining
                       for h in self.heard(d) if h.used + h.free > 0)
         self.disks <= ((agg.sum(d.used), agg.sum(d.size)) for d in self.disk)
         # Each partition moves only its own chunks, so it takes on only its share of the difference.

@@ -58,7 +58,7 @@ class Patrol(Replication):
     @rule
     def go_round(self) -> None:
         # Scan if there are several racks, or if the balancer runs.
-        self.racks <= (agg.count_distinct(d.rack) for d in self.located if d not in self.retiring)
+        self.racks <= (agg.count_distinct(d.rack) for d in self.located if d not in self.draining)
         self.patrolled <= (("racks",) for r in self.racks if r.n > 1)
         # Drawer 0 always exists, so rounds also happen in a file system without chunks.
         self.drawer <= [(0,)]
