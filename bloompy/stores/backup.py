@@ -25,7 +25,8 @@ from attrs import frozen
 from bloompy.errors import StoreError, UsageError
 from bloompy.stores.atomic_files import new_file
 from bloompy.stores.error_translation import translating_errors
-from bloompy.stores.main_file import FORMAT, OPEN_HERE, is_in_use
+from bloompy.stores.main_file import FORMAT
+from bloompy.stores.ownership import is_in_use
 from bloompy.stores.recovery import open_file
 
 _TRIES = 5
@@ -101,7 +102,7 @@ def private_copy(path: str | os.PathLike[str]) -> Iterator[tuple[Path, StoreSumm
 def check_is_unused(path: str | os.PathLike[str]) -> None:
     """Raise StoreError if a node uses the store."""
     name = os.path.realpath(path)
-    if name in OPEN_HERE or is_in_use(name):
+    if is_in_use(name):
         raise StoreError(f"{os.fspath(path)} is in use by another node", hint="stop that node first")
 
 
@@ -111,9 +112,6 @@ def _copy_with_retries(path: str | os.PathLike[str], copy: Path) -> StoreSummary
     name = os.path.realpath(path)
     if not os.path.isfile(name):
         raise UsageError(f"{shown_path} is not the file of a store", hint="name the file that the node was given, such as state.db")
-    # Copying opens and closes the main file, which would release this process's lock on it.
-    if name in OPEN_HERE:
-        raise UsageError(f"{shown_path} is in use by this process", hint="run `bloompy store backup` in another process")
     for tries_left in reversed(range(_TRIES)):
         was_in_use = is_in_use(name)
         try:

@@ -269,7 +269,7 @@ class EmbeddedStore:
         log = self._log
         files = self._files
         checkpointer = self._checkpointer
-        if log is None or files is None or checkpointer is None or self._failed:
+        if log is None or files is None or checkpointer is None or self._failed or self._is_inherited:
             # `_errors` raises if the store has failed, and `_opened` if it is closed. Otherwise there is no log, and nothing to sync.
             with self._errors("written"):
                 self._opened()
@@ -379,7 +379,7 @@ class EmbeddedStore:
         log = self._log
         erasure = self._erasure
         wait_s = None
-        if log is not None and erasure is not None:
+        if log is not None and erasure is not None and not self._is_inherited:
             # An erasure starts a new generation, and may shorten the log.
             self._room_bytes = self._generation_bytes = 0
             try:
@@ -403,13 +403,16 @@ class EmbeddedStore:
         main = self._main
         log = self._log
         checkpointer = self._checkpointer
-        is_log_needed = True
+        if self._is_inherited:
+            return
         try:
             # After a failure we write nothing more. The next start then recovers from the log, as after a crash.
             if main is not None and log is not None and checkpointer is not None and self._is_healthy():
                 with suppress(StoreFull), self._errors("closed"):
                     checkpointer.place_all(log)
-                    is_log_needed = False
+                    # The main file now has all rows, and says so in its seal. The log must go while we hold the lock, because the next
+                    # owner makes a log of the same name. After a crash just before this line, the next start removes it.
+                    os.unlink(log.name)
                     erase_at_once(main)
         finally:
             self._main = self._log = None
@@ -418,11 +421,10 @@ class EmbeddedStore:
                 log.close()
             if main is not None:
                 main.close()
-        # The log is removed last, so a crash at any earlier step still finds it. If we crash just before this line,
-        # the next start sees in the main file's seal that the log is not needed, and removes it.
-        if log is not None and not is_log_needed:
-            with self._errors("closed"):
-                os.unlink(log.name)
+
+    @property
+    def _is_inherited(self) -> bool:
+        return self._main is not None and self._main.lock.is_inherited
 
     def _is_healthy(self) -> bool:
         """Return whether the store is open, has no failed write, and still has all its files."""
@@ -439,6 +441,8 @@ class EmbeddedStore:
         """Return the parts of the open store. Raise StoreError if the store is closed."""
         if self._main is None or self._files is None or self._checkpointer is None:
             raise StoreError(f"{self.path} is not open")
+        if self._is_inherited:
+            raise StoreError(f"{self.path} belongs to the process that has forked this one", hint="open the store after the fork")
         return self._main, self._files, self._checkpointer
 
     @contextmanager

@@ -34,7 +34,6 @@ from contextlib import closing, contextmanager, suppress
 from itertools import islice
 from operator import lt
 from typing import Any, TypeAlias
-from urllib.parse import quote
 from zlib import crc32
 
 from msgspec.msgpack import Decoder
@@ -45,6 +44,7 @@ from bloompy.stores.change_codec import Encoded, add_later, decoded
 from bloompy.stores.disk_space import free_bytes
 from bloompy.stores.main_file_creation import check_not_empty, create_main_file, has_data
 from bloompy.stores.main_file_seal import MainFileChecksum
+from bloompy.stores.ownership import StoreLock
 from bloompy.stores.page_gap_erasure import PageGaps
 from bloompy.stores.write_ahead_log import Mark, new_id
 from bloompy.transports.value_codec import ENCODER
@@ -76,14 +76,6 @@ _ROW_BY_ROW = Decoder(list[tuple[int, bytes, bytes | None]])
 Stored: TypeAlias = list[tuple[bytes, bytes, int]]
 """Rows as they are stored in the file: (encoded key, encoded row, checksum)."""
 
-
-OPEN_HERE: list[str] = []
-"""The real paths of the main files that this process has open, once for each `MainFile`.
-
-Other code must not open these files: closing any descriptor of a file releases the process's POSIX lock on it.
-"""
-_WAIT_S = 0.1
-"""A node waits this long for a locked file, because `is_in_use` in another process locks it for a moment."""
 _WAL_BYTES = 8 * 2**20
 """The WAL shrinks to this size after a large transaction. Usually it is half as large."""
 _REWRITTEN_BYTES = 2**20
@@ -97,7 +89,7 @@ _SPARE_FRACTION = 0.1
 
 
 class MainFile:
-    """An open main file. The constructor creates the file if necessary, and locks it against other processes.
+    """An open main file. The constructor creates the file if necessary, and locks it.
 
     Call `prepare` first. Make all changes inside a `transaction`. End with `close`, or with `leave` if the file must stay unchanged.
 
@@ -106,6 +98,7 @@ class MainFile:
         path: the path as the user gave it, for messages.
 
     Attributes:
+        lock: makes this object the only owner of the file.
         connection: the connection to SQLite.
         seal: the checksums of the file, and the numbers of the log records that recovery must replay. `prepare` loads the seal.
         format: the format that the file had when it was opened.
@@ -127,12 +120,16 @@ class MainFile:
             create_main_file(name, _new_tables())
         # Check this before connecting: SQLite would delete the WAL of an empty file.
         check_not_empty(path, os.path.getsize(name))
-        self._has_inherited_wal = has_data(f"{name}-wal")  # true until `make_wal_durable` has succeeded
-        self.connection = sqlite3.connect(name, timeout=_WAIT_S, isolation_level=None)
-        OPEN_HERE.append(name)
+        self.lock = StoreLock(name, path)
+        try:
+            self._has_inherited_wal = has_data(f"{name}-wal")  # true until `make_wal_durable` has succeeded
+            self.connection = self.lock.connect()
+        except BaseException:
+            self.lock.release()
+            raise
         self.connection.create_function("left_out", 3, self._on_row_removed)
         try:
-            self._lock()
+            self._configure()
         except BaseException:
             self.leave()
             raise
@@ -399,7 +396,7 @@ class MainFile:
         except sqlite3.Error as error:
             raise StoreError(f"{self.path} cannot be closed: {error}") from error
         finally:
-            OPEN_HERE.remove(self.name)
+            self.lock.release()
             if self._gaps is not None:
                 self._gaps.close()
 
@@ -471,10 +468,11 @@ class MainFile:
 
     # -- opening
 
-    def _lock(self) -> None:
-        """Check that the file is a store, configure SQLite, and take the exclusive lock."""
+    def _configure(self) -> None:
+        """Check that the file is a store, and configure SQLite."""
         execute = self.connection.execute
-        execute("PRAGMA locking_mode = EXCLUSIVE")
+        execute("PRAGMA locking_mode = EXCLUSIVE")  # So the WAL needs no shared memory.
+        execute("PRAGMA mmap_size = 0")
         self._check_application()  # this comes first, because the next line can change the file
         execute("PRAGMA journal_mode = WAL")
         # Each commit must survive a power failure, because the store then overwrites the log records that it has copied.
@@ -485,7 +483,7 @@ class MainFile:
         execute("PRAGMA temp_store = MEMORY")
         execute(f"PRAGMA journal_size_limit = {_WAL_BYTES}")
         self._page_bytes = self.number("PRAGMA page_size")
-        # In exclusive locking mode, this lock is held until the file is closed or the process ends. So a crash leaves no stale lock.
+        # This opens the WAL, and fails at once if the file cannot be written.
         execute("BEGIN EXCLUSIVE")
         # A commit could change a damaged file before we have checked it: SQLite corrects a wrong size in the header when a write begins.
         execute("ROLLBACK")
@@ -534,15 +532,3 @@ def is_locked(error: Exception) -> bool:
 def error_code(error: Exception) -> int:
     """Return the primary result code of an error of SQLite, or 0 for any other error."""
     return int(getattr(error, "sqlite_errorcode", 0) or 0) & 0xFF
-
-
-def is_in_use(name: str) -> bool:
-    """Return whether another process has locked this main file. The check does not change the file."""
-    try:
-        with closing(sqlite3.connect(f"file:{quote(os.fsencode(name))}?mode=ro", timeout=0, uri=True)) as connection:
-            connection.execute("PRAGMA locking_mode = EXCLUSIVE")
-            connection.execute("PRAGMA schema_version")
-    except sqlite3.Error as error:
-        # Ignore all other errors here. They are reported when somebody opens the file for writing.
-        return is_locked(error)
-    return False

@@ -5,7 +5,9 @@ They lie in the gap between the page's row pointers and its rows. About one dele
 Only VACUUM would remove these copies, and it rewrites the whole file. So this module overwrites the gaps itself.
 It reads SQLite's write-ahead log (WAL) to learn which pages have changed.
 
-A crash in the middle does no harm: SQLite never reads a gap, and all other bytes stay the same.
+A crash in the middle does no harm: SQLite never reads a gap, and all other bytes stay the same. So any mix of a page's old and new
+bytes is a valid page. We assume that a power cut changes no bytes beside those being written. SQLite assumes that too, and calls it
+"powersafe overwrite".
 
 The layouts are from https://www.sqlite.org/fileformat2.html,
 sections "B-tree Pages", "Pointer Map or Ptrmap Pages" and "WAL File Format".
@@ -43,9 +45,6 @@ class PageGaps:
     At first we must check every page, because we do not know what happened before the last stop or crash.
     After the first pass over the file, we check only the pages that have changed. Call `note_changes` after each commit, and `rewind` after
     each rollback.
-
-    Create this object while SQLite has the file locked, and close it after the connection.
-    Closing it earlier would release SQLite's lock, as closing any descriptor of the file does.
 
     Args:
         name: the real path of the main file.

@@ -18,7 +18,7 @@ from click.testing import CliRunner
 
 from bloompy.engine.tick_types import DurableChanges
 from bloompy.errors import StoreError, UsageError
-from bloompy.stores import embedded, main_file
+from bloompy.stores import embedded, ownership
 from bloompy.stores.backup import back_up, check
 from bloompy.stores.embedded import EmbeddedStore
 from bloompy.tools.commands import main
@@ -151,22 +151,19 @@ def test_what_cannot_be_copied_is_named(path: Path, monkeypatch: pytest.MonkeyPa
     assert os.listdir(path.parent) == ["state.db"]
 
 
-def test_a_process_does_not_copy_its_own_stores(path: Path) -> None:
-    """It would lose its lock by that, and another node could write to the file."""
+def test_a_process_copies_its_own_store_and_keeps_the_lock(path: Path) -> None:
     with closing(opened(path)):
+        assert check(path).rows
         with pytest.raises(StoreError, match="in use by another node"):
             opened(path)
-        with pytest.raises(UsageError, match="in use by this process"):
-            check(path)
-    assert check(path).rows
 
 
 def test_a_node_starts_while_a_backup_looks_whether_one_runs(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(main_file, "_WAIT_S", 60)
+    monkeypatch.setattr(ownership, "WAIT_S", 60)
     with closing(sqlite3.connect(path, check_same_thread=False)) as looking:
         looking.execute("PRAGMA locking_mode = EXCLUSIVE")
         looking.execute("PRAGMA schema_version")
-        assert main_file.is_in_use(str(path))
+        assert ownership.is_in_use(str(path))
         over = Timer(0.05, looking.close)
         over.start()
         assert held_in(path) == rows_after(39)

@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import fcntl
+import os
 import random
 import re
 import sqlite3
 from contextlib import closing
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
 from bloompy import Bloom, table
 from bloompy.interfaces import ERASE_S
-from bloompy.stores import EmbeddedStore, embedded, secure_erase
+from bloompy.stores import EmbeddedStore, embedded, page_gap_erasure, secure_erase
 from bloompy.stores import write_ahead_log as logs
 from tests.runtime.files import commit, left, opened, rows_in
 from tests.runtime.rig import Rig
@@ -155,3 +157,43 @@ def test_an_idle_node_erases_in_time(tmp_path: Path, durable: bool) -> None:
         safe.secret.upsert(("replaced", "<0000003>"))
         rig.run(for_s=ERASE_S + 1)
         assert (marks_in(tmp_path), rig.failures) == ({"<0000003>"}, [])
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=2)
+def test_a_power_cut_while_gaps_are_erased_loses_nothing(tmp_path_factory, seeds) -> None:
+    """Each byte that the erasure writes may be left old, new or random. That covers torn and reordered sectors."""
+    cuts = 0
+    for seed in seeds:
+        folder = tmp_path_factory.mktemp("torn")
+        draws = random.Random(seed)
+        writer = Writer(opened(folder / "state.db"), draws.choice([200, 900, 6_000]) + seed % 100, keys=1_000)
+        writer.store.load()
+        expected = {}  # the rows of each torn copy
+        writes = []  # the offset and the old bytes of each write since the last fsync
+
+        def write_zeros(file, start, end, writes=writes, real=page_gap_erasure.write_zeros):
+            writes.append((start, os.pread(file, end - start, start)))
+            real(file, start, end)
+
+        def cut_power(file, writes=writes, writer=writer, draws=draws, folder=folder, expected=expected):
+            nonlocal cuts
+            cuts += 1
+            with open(left(writer.store, folder / f"{cuts}.torn").path, "r+b") as copy:
+                for start, old in writes:
+                    copy.seek(start)
+                    copy.write(bytes(draws.choice([byte, 0, draws.randrange(256)]) for byte in old))
+            expected[copy.name] = dict(writer.rows)
+            writes.clear()
+
+        with patch.multiple(page_gap_erasure, write_zeros=write_zeros, fdatasync=cut_power):
+            for _ in range(6):
+                for _ in range(4):
+                    writer.change(120)
+                erase(writer.store)
+        writer.store.close()
+        for path, rows in expected.items():
+            assert dict(rows_in(path)) == rows
+            with closing(sqlite3.connect(path)) as file:
+                assert file.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
+    assert cuts >= 6 or not seeds.are_fixed
