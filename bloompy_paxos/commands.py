@@ -17,7 +17,7 @@ from bloompy.tools.command_base import CommandGroup, DefaultListGroup
 from bloompy.tools.credential_options import server_secret_option
 from bloompy.tools.options import settings_option, typed
 from bloompy.tools.output import data_of, json_option, write_json, write_table
-from bloompy.tools.server_options import ServerOptions, notify_systemd, serving_options
+from bloompy.tools.server_options import ServerOptions, address_option, notify_systemd, serving_options
 from bloompy.tools.stop_signals import StopSignal
 from bloompy_paxos.backups.commands import backup, export, import_keys, restore
 from bloompy_paxos.cli_connection_options import connection_options, or_secret, with_client
