@@ -12,9 +12,10 @@ import os
 import secrets
 from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from pathlib import Path
 
-from attrs import frozen
+from attrs import field, frozen
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
@@ -23,7 +24,8 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from bloompy.certificates.tls_directory import create_directory, read_certificates
 from bloompy.errors import CertificateError, UsageError
 from bloompy.transports.certificate_subjects import SERVER_UNIT
-from bloompy.transports.tls import AUTHORITIES, CERTIFICATE, KEY
+from bloompy.transports.revocations import REVOKED, revocation_lines
+from bloompy.transports.tls_files import AUTHORITIES, CERTIFICATE, KEY, TlsFiles
 
 AUTHORITY_KEY = "ca-key.pem"
 """The file with the private key of an authority."""
@@ -54,10 +56,12 @@ class Authority:
     Attributes:
         certificate: the authority's own certificate.
         key: the private key with which the authority signs.
+        directory: where the authority is stored. A new server gets a copy of the list of revoked certificates there.
     """
 
     certificate: x509.Certificate
     key: ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
+    directory: Path | None = field(default=None, eq=False)
 
     @classmethod
     def create(cls, directory: str | os.PathLike[str], days: int = AUTHORITY_DAYS) -> Authority:
@@ -75,7 +79,7 @@ class Authority:
         builder = builder.add_extension(_key_usage(signs_certificates=True), critical=True)
         certificate = builder.sign(key, hashes.SHA256())
         create_directory(Path(directory), {AUTHORITIES: certificate.public_bytes(_PEM), AUTHORITY_KEY: _key_as_pem(key)})
-        return cls(certificate, key)
+        return cls(certificate, key, Path(directory))
 
     @classmethod
     def load(cls, directory: str | os.PathLike[str]) -> Authority:
@@ -97,7 +101,7 @@ class Authority:
         # The file may list several trusted authorities. Ours is the one that matches the key.
         for certificate in read_certificates(path.with_name(AUTHORITIES)):
             if certificate.public_key() == key.public_key():
-                return cls(certificate, key)
+                return cls(certificate, key, Path(directory))
         raise CertificateError(f"{path} is not the key of a certificate in {AUTHORITIES}", hint="restore both from a backup")
 
     def issue_for_server(self, directory: str | os.PathLike[str], hosts: Sequence[str], days: int = CERTIFICATE_DAYS) -> None:
@@ -160,7 +164,7 @@ class Authority:
         builder = builder.add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         builder = builder.add_extension(_key_usage(signs_certificates=False), critical=True)
         builder = builder.add_extension(x509.ExtendedKeyUsage(purposes), critical=False)
-        builder = builder.add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(self.key.public_key()), critical=False)
+        builder = builder.add_extension(self._key_identifier(), critical=False)
         if hosts:
             builder = builder.add_extension(x509.SubjectAlternativeName(hosts), critical=False)
         files = {
@@ -168,7 +172,29 @@ class Authority:
             CERTIFICATE: builder.sign(self.key, hashes.SHA256()).public_bytes(_PEM),
             KEY: _key_as_pem(key),
         }
-        create_directory(directory, files)
+        if hosts and self.directory is not None and (revoked := revocation_lines(self.directory)):
+            files[REVOKED] = "".join(f"{line}\n" for line in revoked).encode()
+        # A certificate that is made to be expired, as for a test, cannot be tried.
+        create_directory(directory, files, partial(_check_usable, shown=directory) if days > 0 else None)
+
+    def _key_identifier(self) -> x509.AuthorityKeyIdentifier:
+        """Return the number by which peers find this authority. Other tools derive it from the key in other ways, so we copy it."""
+        try:
+            own = self.certificate.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
+        except x509.ExtensionNotFound:
+            return x509.AuthorityKeyIdentifier.from_issuer_public_key(self.key.public_key())
+        return x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(own)
+
+
+def _check_usable(draft: Path, shown: Path) -> None:
+    """Raise CertificateError if peers would reject a new directory. A company's authority may be limited to some names or purposes."""
+    try:
+        files = TlsFiles.load(draft)
+        if files.subject.is_server:
+            files.check_serves(None)
+    except CertificateError as error:
+        hint = "use an authority that may sign for these names, for servers and clients; or make one with `bloompy cert authority`"
+        raise CertificateError(f"this authority cannot issue that: {error.message.replace(str(draft), str(shown))}", hint=hint) from None
 
 
 def _new_key() -> ec.EllipticCurvePrivateKey:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import tempfile
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
 
@@ -13,6 +13,7 @@ from cryptography import x509
 
 from bloompy.base.os_compat import fsync
 from bloompy.errors import CertificateError, UsageError
+from bloompy.transports.revocations import REVOKED, Revocations, revocation_lines
 
 
 def read_certificates(path: Path) -> list[x509.Certificate]:
@@ -29,12 +30,13 @@ def read_certificates(path: Path) -> list[x509.Certificate]:
         raise CertificateError(f"{path} does not contain certificates in PEM format", hint="copy it again") from None
 
 
-def create_directory(directory: Path, files: Mapping[str, bytes]) -> None:
+def create_directory(directory: Path, files: Mapping[str, bytes], check: Callable[[Path], None] | None = None) -> None:
     """Create a durable directory with these files, readable only by its owner. It appears with all its files, or not at all.
 
     Args:
         directory: the directory to create. An empty directory is replaced.
         files: the contents of each file, by name.
+        check: gets the directory before it has its name. If it raises an error, no directory appears.
 
     Raises:
         UsageError: the path exists, and is not an empty directory. So a key is never overwritten.
@@ -53,6 +55,8 @@ def create_directory(directory: Path, files: Mapping[str, bytes]) -> None:
                 file.write(data)
                 file.flush()
                 fsync(file.fileno())
+        if check is not None:
+            check(unfinished)
         fsync(unfinished)
         unfinished.rename(directory)
     finally:
@@ -61,3 +65,16 @@ def create_directory(directory: Path, files: Mapping[str, bytes]) -> None:
     for created in (directory, *new_parents):
         with suppress(PermissionError):  # We may be allowed to write to a directory, but not to open it.
             fsync(created.parent)
+
+
+def add_revocation(directory: Path, entry: str, comment: str) -> None:
+    """Add a line to the list of revoked certificates in a directory, unless it is there. Raise CertificateError if the list is damaged."""
+    Revocations.read(directory)
+    lines = revocation_lines(directory)
+    if entry not in lines:
+        # A server must never read half a list.
+        draft = directory / f".{REVOKED}"
+        draft.write_text("".join(f"{line}\n" for line in (*lines, f"# {comment}", entry)), encoding="utf-8")
+        fsync(draft)
+        draft.replace(directory / REVOKED)
+        fsync(directory)

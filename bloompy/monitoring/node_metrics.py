@@ -28,6 +28,9 @@ def node_metrics(node: Node[Any]) -> Iterator[Metric]:
         yield summary("bloompy_store_sync_seconds", about_syncs, counters.syncs, counters.sync_s)
     if isinstance(node.store, EmbeddedStore):
         yield gauge("bloompy_store_bytes", "Size of the store's files.", node.store.size_bytes)
+    if (tls := getattr(node.transport, "tls", None)) is not None and tls.renewal is not None:
+        about_end = "With TLS: when its certificate expires, in seconds since 1970."
+        yield gauge("bloompy_certificate_expiry_time_seconds", about_end, tls.renewal.current().ends)
     tables = [collection.name for collection in machine.program.collections if collection.kind == "table"]
     yield gauge("bloompy_table_rows", "Rows in each table of the program.", {name: machine.count(name) for name in tables}, "table")
     rows_by_rule: Counter[tuple[str, str]] = Counter()

@@ -1,4 +1,4 @@
-"""The commands `bloompy cert …`, which create and inspect TLS certificates."""
+"""The commands `bloompy cert …`, which create, inspect and revoke TLS certificates."""
 
 from __future__ import annotations
 
@@ -63,6 +63,37 @@ def user(name: str, groups: tuple[str, ...], authority_directory: Path, out: Pat
     bloompy cert user ann --group staff --authority ca --out ann
     """
     _authority_class().load(authority_directory).issue_for_user(out, name, groups, days)
+
+
+@cert.command()
+@click.argument("certificate")
+@click.option("--by-name", is_flag=True, help="CERTIFICATE is a user's name: revoke all certificates with it, also later ones.")
+@_authority_option
+def revoke(certificate: str, by_name: bool, authority_directory: Path) -> None:
+    """Withdraw CERTIFICATE, which is a TLS directory or its cert.pem. Then copy the authority's revoked.txt to all servers.
+
+    \b
+    bloompy cert revoke ann --authority ca
+    """
+    _check_extra()
+    from bloompy.certificates.tls_directory import add_revocation, read_certificates
+    from bloompy.transports.revocations import REVOKED
+    from bloompy.transports.tls import AUTHORITIES, CERTIFICATE
+
+    authorities = read_certificates(authority_directory / AUTHORITIES)
+    path = Path(certificate)
+    if by_name:
+        if not (certificate.strip() and certificate.isprintable()) or " #" in certificate:
+            raise click.UsageError(f"the list cannot hold the name {certificate!r}: give the user's certificate, without --by-name")
+        add_revocation(authority_directory, f"user {certificate.strip()}", "all certificates of this user")
+    elif not path.exists():
+        raise click.UsageError(f"there is no file or directory {certificate!r}: if that is the name of a user, add --by-name")
+    else:
+        revoked = read_certificates(path / CERTIFICATE if path.is_dir() else path)[0]
+        if revoked in authorities or revoked.issuer not in [trusted.subject for trusted in authorities]:
+            raise click.UsageError(f"{certificate} is not a user or a server of {authority_directory}: name the authority that signed it")
+        add_revocation(authority_directory, f"serial {revoked.serial_number:X}", f"{revoked.subject.rfc4514_string()!r}")
+    click.echo(printable(f"Now copy {authority_directory / REVOKED} into the TLS directory of each server. They need no restart."))
 
 
 @cert.command()

@@ -8,7 +8,8 @@ A frame is a block of bytes that one node sends to another as a unit. Where to b
 - `tcp.py`, `udp.py` and `memory.py` are the three transports.
 - `client_transport.py` is TCP for a client without a port, and `return_paths.py` is how a server answers it.
 - `authentication_handshake.py` is the handshake of a connection. It checks the secrets of `credentials.py`, and exchanges a `Greeting`.
-- `tls.py` loads certificates, `certificate_subjects.py` reads whom they belong to, and `tls_session.py` encrypts one connection.
+- `tls.py` has the settings, `certificate_subjects.py` reads whom a certificate belongs to, and `tls_session.py` encrypts one connection.
+- `tls_files.py` reads a directory of certificates, `tls_renewal.py` follows its changes, and `revocations.py` lists withdrawn ones.
 - `side_ports.py` plans the further ports of a server.
 - `user_authorization.py` checks the rows that users send.
 - `connection_admission.py` and `descriptor_budget.py` limit the number of connections.

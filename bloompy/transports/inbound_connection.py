@@ -22,6 +22,7 @@ from bloompy.transports.certificate_subjects import Subject
 from bloompy.transports.return_paths import NUMBER_BYTES
 from bloompy.transports.stream_framing import FrameReader, enable_keepalive, limit_reads, with_length_prefix
 from bloompy.transports.tcp_shared_state import TcpTransportBase
+from bloompy.transports.tls import TLS
 from bloompy.transports.tls_session import HANDSHAKE, TlsSession, certificate_error
 
 _TLS_MISMATCH_HINT = "give --tls DIRECTORY (in Python tls=…) to both sides, or to neither"
@@ -79,7 +80,7 @@ class InboundConnection(asyncio.Protocol):
         if self._owner.tls is not None and owner_of(self._owner.address) is not None and not transport.is_closing():
             # This node is a client, and a server is connecting back to it. Although this node accepted the connection, it takes the TLS
             # client role, because its certificate may not be valid for the server role. So this node must start the TLS handshake.
-            self._encryption = TlsSession(self._owner.tls.client, server_side=False)
+            self._encryption = TlsSession(self._owner.tls.current().client, server_side=False)
             self._tls_decided = True
             self.data_received(b"")
 
@@ -132,7 +133,7 @@ class InboundConnection(asyncio.Protocol):
         if tls is not None and not peer_has_tls:
             raise CertificateError("this node requires TLS, but the caller does not use it", hint=_TLS_MISMATCH_HINT)
         if tls is not None:
-            self._encryption = TlsSession(tls.server, server_side=True)
+            self._encryption = TlsSession(tls.current().server, server_side=True)
 
     def _decrypt(self, encryption: TlsSession, data: bytes) -> bytes:
         """Return the plaintext of received bytes.
@@ -281,6 +282,14 @@ class InboundConnection(asyncio.Protocol):
             self._transport.pause_reading()
         else:
             self._transport.resume_reading()
+
+    def end_if_revoked(self, tls: TLS) -> None:
+        """End the connection if the peer's certificate has been revoked since the handshake."""
+        try:
+            if self._encryption is not None and self._encryption.is_ready:
+                tls.user_at(self._encryption.session)
+        except CertificateError as error:
+            self._end("unauthenticated", error)
 
     def close(self) -> None:
         """Close the connection at once."""

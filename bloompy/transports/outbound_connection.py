@@ -37,6 +37,7 @@ from bloompy.transports.greeting import Greeting
 from bloompy.transports.return_paths import NUMBER_BYTES, Invitation
 from bloompy.transports.stream_framing import FrameReader, enable_keepalive, limit_reads, with_length_prefix
 from bloompy.transports.tcp_shared_state import TcpTransportBase
+from bloompy.transports.tls import TLS
 from bloompy.transports.tls_session import TlsSession, certificate_error
 
 _LOG = traceback_logger("bloompy.transports")
@@ -148,10 +149,10 @@ class OutboundConnection(asyncio.Protocol):
         self._reset_handshake()
         if (tls := self._owner.tls) is not None:
             if not self._is_client:
-                self._encryption = TlsSession(tls.client, server_side=False, host=host)
+                self._encryption = TlsSession(tls.current().client, server_side=False, host=host)
             else:
                 # The peer is a client. It keeps the TLS client role even when a server connects back to it.
-                self._encryption = TlsSession(tls.server, server_side=True)
+                self._encryption = TlsSession(tls.current().server, server_side=True)
         self._take_descriptor()
         try:
             async with asyncio.timeout(self._owner.limits.handshake_s):
@@ -357,6 +358,15 @@ class OutboundConnection(asyncio.Protocol):
         if self._transport is not None and not self._transport.is_closing():
             with suppress(OSError):  # The peer has gone.
                 self._transport.write_eof()
+
+    def end_if_revoked(self, tls: TLS) -> None:
+        """End the connection if the peer's certificate has been revoked since the handshake."""
+        try:
+            if self._encryption is not None and self._encryption.is_ready:
+                tls.user_at(self._encryption.session)
+        except CertificateError:
+            if self._transport is not None:
+                self._transport.abort()
 
     def close(self) -> None:
         """Close the connection once the buffered data has been sent."""

@@ -32,7 +32,10 @@ from bloompy.transports.greeting import Greeting
 from bloompy.transports.inbound_connection import InboundConnection
 from bloompy.transports.outbound_connection import OutboundConnection
 from bloompy.transports.return_paths import MAX_HOPS, Invitation
+from bloompy.transports.revocations import Revocations
 from bloompy.transports.tcp_shared_state import TcpTransportBase, ignore
+from bloompy.transports.tls import TLS
+from bloompy.transports.tls_renewal import LOOK_S, TlsRenewal
 
 _FLUSH_S = 1.0
 """How many seconds `close` waits for queued frames to leave."""
@@ -83,7 +86,7 @@ class TcpTransport(TcpTransportBase):
             self.greeting = Greeting(is_client=True)
             self.serves = False
         self._server: asyncio.Server | None = None
-        self._tasks: set[asyncio.Task[None]] = set()  # one for each outgoing connection that is still connecting
+        self._tasks: set[asyncio.Task[None]] = set()  # `close` cancels them; most connect to a peer
 
     # -- the interface
 
@@ -122,6 +125,18 @@ class TcpTransport(TcpTransportBase):
         if self._server is not None:
             await self._server.start_serving()
             lengthen_queue(self._server)
+            if self.tls is not None and self.tls.renewal is not None:
+                self._begin_task(self._follow_certificates(self.tls, self.tls.renewal))
+
+    async def _follow_certificates(self, tls: TLS, renewal: TlsRenewal) -> None:
+        """Look at the TLS directory even while nobody connects, so that the log warns in time, and a revocation ends open connections."""
+        known = Revocations()
+        while True:
+            await asyncio.sleep(LOOK_S)
+            if (revocations := renewal.current().revocations) != known:
+                known = revocations
+                for connection in (*self.incoming, *self.outgoing.values()):
+                    connection.end_if_revoked(tls)
 
     def send(self, address: str, frame: bytes) -> None:
         """Send a frame, or drop it if the queue for its address is full."""

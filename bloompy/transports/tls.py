@@ -1,24 +1,21 @@
-"""`TLS`, the TLS settings that all ports of a process use. It loads and checks a directory of certificates, and builds `ssl` contexts."""
+"""`TLS`, the TLS settings that all ports of a process use."""
 
 from __future__ import annotations
 
 import os
 import ssl
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import Any
 
-from attrs import frozen
+from attrs import field, frozen
 
 from bloompy.errors import CertificateError, UsageError
-from bloompy.transports.certificate_subjects import SERVER_UNIT, Subject, subject_of
-from bloompy.transports.tls_session import TlsSession, reason_of
-
-# The files of a TLS directory.
-AUTHORITIES = "ca.pem"
-CERTIFICATE = "cert.pem"
-KEY = "key.pem"
-
-_MAKE_ONE = "`bloompy cert` makes such a directory"
+from bloompy.transports.certificate_subjects import Subject, subject_of
+from bloompy.transports.tls_files import AUTHORITIES as AUTHORITIES
+from bloompy.transports.tls_files import CERTIFICATE as CERTIFICATE
+from bloompy.transports.tls_files import KEY as KEY
+from bloompy.transports.tls_files import TlsFiles, load_context
+from bloompy.transports.tls_renewal import TlsRenewal
 
 
 @frozen
@@ -35,12 +32,14 @@ class TLS:
         client: the context for connections to peers, with the authorities that this node trusts.
         subject: the owner of this process's certificate. None if you passed your own contexts.
         directory: the directory with the certificates. None if you passed your own contexts.
+        renewal: follows the changes of that directory, or is None.
     """
 
     server: ssl.SSLContext
     client: ssl.SSLContext
     subject: Subject | None = None
     directory: Path | None = None
+    renewal: TlsRenewal | None = field(default=None, repr=False, eq=False)
 
     @classmethod
     def from_directory(cls, directory: str | os.PathLike[str]) -> TLS:
@@ -56,9 +55,13 @@ class TLS:
         if not isinstance(directory, str | os.PathLike):
             raise UsageError(f"tls={directory!r:.80}", hint=f"give the path of a directory with {AUTHORITIES}, {CERTIFICATE} and {KEY}")
         path = Path(directory).absolute()
-        server = _context(path, ssl.PROTOCOL_TLS_SERVER)
-        client = _context(path, ssl.PROTOCOL_TLS_CLIENT)
-        return cls(server, client, _own_subject(path, server), path)
+        renewal = TlsRenewal(path)
+        files = renewal.current()
+        return cls(files.server, files.client, files.subject, path, renewal)
+
+    def current(self) -> TLS | TlsFiles:
+        """Return the contexts `server` and `client` for a new connection. They are from the latest usable files of the directory."""
+        return self if self.renewal is None else self.renewal.current()
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Pickle only the directory, because contexts cannot be pickled. The other process loads the files again."""
@@ -80,7 +83,7 @@ class TLS:
         """Return a new copy of the `server` or `client` context, which you may change. This reads the directory again."""
         if self.directory is None:
             raise UsageError("TLS with contexts of your own cannot be used here", hint="give a directory with certificates")
-        return _context(self.directory, ssl.PROTOCOL_TLS_SERVER if server_side else ssl.PROTOCOL_TLS_CLIENT)
+        return load_context(self.directory, ssl.PROTOCOL_TLS_SERVER if server_side else ssl.PROTOCOL_TLS_CLIENT)
 
     def user_at(self, connection: ssl.SSLObject | ssl.SSLSocket) -> Subject | None:
         """Return the user at the other end of a connection, after its handshake.
@@ -88,12 +91,19 @@ class TLS:
         Return None if the peer has full rights: it is a server, or you passed your own contexts.
 
         Raises:
-            CertificateError: the peer's certificate has no name.
+            CertificateError: the peer's certificate has no name, or is revoked.
         """
         if self.subject is None:
             return None
-        peer = subject_of(connection.getpeercert())
+        peer = self.owner_of(connection.getpeercert())
         return None if peer.is_server else peer
+
+    def owner_of(self, certificate: Any) -> Subject:
+        """Return the subject of a result of `getpeercert`. Raise CertificateError if it has no name, or is revoked."""
+        subject = subject_of(certificate)
+        if self.renewal is not None:
+            self.renewal.current().revocations.check(subject, int(certificate["serialNumber"], 16))
+        return subject
 
     def check_is_server(self, connection: ssl.SSLObject | ssl.SSLSocket, address: str) -> None:
         """Raise CertificateError if the peer should be a server, but has a user's certificate.
@@ -108,74 +118,6 @@ class TLS:
 
         If `host` is given, the certificate must also be valid for that host.
         """
-        if self.directory is None:
-            return
-        file = self.directory / CERTIFICATE
-        remedy = f"make one with `bloompy cert server {host or 'HOST'}`"
-        if self.user is not None:
-            hint = f"{remedy}; with openssl, put OU={SERVER_UNIT} into its subject"
-            raise CertificateError(f"{file} is the certificate of {self.user}, but a server needs one of its own", hint=hint)
-        try:
-            _shake_hands(TlsSession(self.client, server_side=False, host=host), TlsSession(self.server, server_side=True))
-        except ssl.SSLError as error:
-            hint = f"{remedy}, and name all hosts and IP addresses by which others call it"
-            raise CertificateError(f"peers would reject {file}: {reason_of(error)}", hint=hint) from None
-
-
-def _context(directory: Path, protocol: int) -> ssl.SSLContext:
-    """Build a TLS 1.3 context that requires a certificate from the peer. Raise CertificateError if a file is missing or unusable."""
-    if not directory.is_dir():
-        raise CertificateError(f"{directory} is not a directory", hint=f"give one with {AUTHORITIES}, {CERTIFICATE} and {KEY}; {_MAKE_ONE}")
-    for name in (AUTHORITIES, CERTIFICATE, KEY):
-        if not (directory / name).is_file():
-            raise CertificateError(f"{directory} has no file {name}", hint=f"it needs {AUTHORITIES}, {CERTIFICATE} and {KEY}; {_MAKE_ONE}")
-        if not os.access(directory / name, os.R_OK):
-            raise CertificateError(f"this user cannot read {directory / name}", hint="change its owner, or its permissions")
-
-    # Without this callback, OpenSSL would prompt for the passphrase at the terminal.
-    def no_passphrase() -> NoReturn:
-        raise CertificateError(f"{directory / KEY} has a passphrase", hint="remove it with `openssl pkey`, and keep the file private")
-
-    context = ssl.SSLContext(protocol)
-    context.minimum_version = ssl.TLSVersion.TLSv1_3
-    context.verify_mode = ssl.CERT_REQUIRED
-    if protocol == ssl.PROTOCOL_TLS_SERVER:
-        context.num_tickets = 0  # without session resumption, each connection must show a certificate that is valid now
-    try:
-        context.load_verify_locations(directory / AUTHORITIES)
-    except ssl.SSLError as error:
-        message = f"{directory / AUTHORITIES} does not contain certificates in PEM format: {reason_of(error)}"
-        raise CertificateError(message, hint="copy it from the authority again") from None
-    try:
-        context.load_cert_chain(directory / CERTIFICATE, directory / KEY, no_passphrase)
-    except ssl.SSLError as error:
-        message = f"{CERTIFICATE} and {KEY} in {directory} are not a certificate and its key in PEM format: {reason_of(error)}"
-        raise CertificateError(message, hint=f"copy both again; {_MAKE_ONE}") from None
-    return context
-
-
-def _own_subject(directory: Path, server: ssl.SSLContext) -> Subject:
-    """Return the subject of this process's own certificate. Raise CertificateError if peers would reject the certificate.
-
-    `ssl` reveals a certificate only after a handshake, so the process shakes hands with itself in memory.
-    """
-    client = _context(directory, ssl.PROTOCOL_TLS_CLIENT)
-    client.check_hostname = False
-    client.verify_mode = ssl.CERT_NONE  # a user's certificate need not be valid for the server role
-    server_session = TlsSession(server, server_side=True)
-    try:
-        _shake_hands(TlsSession(client, server_side=False), server_session)
-        return subject_of(server_session.session.getpeercert())
-    except ssl.SSLError as error:
-        hint = f"it must be valid now, be from an authority in {AUTHORITIES}, and allow clientAuth; `bloompy cert` makes a new one"
-        raise CertificateError(f"peers would reject {directory / CERTIFICATE}: {reason_of(error)}", hint=hint) from None
-    except CertificateError as error:
-        raise CertificateError(f"{directory / CERTIFICATE}: {error.message}", hint=error.hint) from None
-
-
-def _shake_hands(client: TlsSession, server: TlsSession) -> None:
-    """Run a TLS handshake between two sessions in memory. Raise SSLError if it fails."""
-    client.decrypt(b"")
-    while not (client.is_ready and server.is_ready):
-        server.decrypt(client.take_output())
-        client.decrypt(server.take_output())
+        if self.renewal is not None:
+            self.renewal.current().check_serves(host)
+            self.renewal.hosts.add(host)

@@ -8,7 +8,7 @@ import ssl
 from contextlib import suppress
 
 from bloompy.errors import CertificateError
-from bloompy.transports.certificate_subjects import Subject, subject_of
+from bloompy.transports.certificate_subjects import Subject
 from bloompy.transports.tls import TLS
 from bloompy.transports.tls_session import HANDSHAKE, TlsSession, certificate_error
 
@@ -26,32 +26,29 @@ class HttpsContext:
 
     If the certificates come from a TLS directory, a client certificate is optional. That is because a browser may give a password instead,
     and because some paths are public.
-
-    Attributes:
-        context: the SSL context for the port's connections.
     """
 
     def __init__(self, tls: TLS) -> None:
         self._tls = tls
-        self.context = tls.server
-        if tls.directory is not None:
-            tls.check_serves()
-            # The node's own context requires a certificate from every peer, so this port needs a separate context.
-            self.context = tls.new_context(server_side=True)
-            self.context.verify_mode = ssl.CERT_OPTIONAL
+        tls.check_serves()
+
+    @property
+    def context(self) -> ssl.SSLContext:
+        """The SSL context for a new connection."""
+        return self._tls.server if self._tls.renewal is None else self._tls.renewal.current().web
 
     def subject_at(self, session: ssl.SSLObject) -> Subject | None:
         """Return the user or server that a client's certificate names, or None if the client has shown no certificate.
 
         Raises:
-            CertificateError: if the certificate has no valid subject.
+            CertificateError: if the certificate has no valid subject, or is revoked.
         """
         # With a user-supplied TLS context, we do not read an identity from the certificate. It only matters whether the context has
         # verified the client.
         if self._tls.subject is None:
             return _TRUSTED if self._tls.authenticates else None
         certificate = session.getpeercert()
-        return subject_of(certificate) if certificate else None
+        return self._tls.owner_of(certificate) if certificate else None
 
 
 class HttpsSession:
@@ -72,6 +69,7 @@ class HttpsSession:
         self._client = client
         self._encryption = TlsSession(https.context, server_side=True)
         self._has_begun = False
+        self._checked_with: ssl.SSLContext | None = None  # stands for the files against which `subject` was last checked
         self.subject: Subject | None = None
 
     def decrypt(self, data: bytes) -> bytes:
@@ -83,10 +81,11 @@ class HttpsSession:
         if not self._has_begun and not HANDSHAKE.startswith(data[: len(HANDSHAKE)]):
             raise NotEncrypted
         self._has_begun = True
-        was_ready = self._encryption.is_ready
         try:
             plain = self._encryption.decrypt(data)
-            if self._encryption.is_ready and not was_ready:
+            # A browser keeps its connection open, and its certificate may be revoked meanwhile.
+            if self._encryption.is_ready and (context := self._https.context) is not self._checked_with:
+                self._checked_with = context
                 self.subject = self._https.subject_at(self._encryption.session)
         except (ssl.SSLError, CertificateError) as error:
             _LOG.info("%s", certificate_error(error, f"the client at {self._client}") if isinstance(error, ssl.SSLError) else error)

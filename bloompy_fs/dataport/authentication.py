@@ -73,7 +73,7 @@ class AuthenticatedStream(TlsStream):
         """Connect to the data port at `address`, and run the handshake. Raise one of the errors in `LOST` on failure."""
         self.open(address)
         if (tls := credentials_of(secret).tls) is not None:
-            encryption = TlsSession(tls.client, server_side=False, host=split_address(address)[0])
+            encryption = TlsSession(tls.current().client, server_side=False, host=split_address(address)[0])
             self.shake_hands(encryption, f"the DataNode at {address}")
             tls.check_is_server(encryption.session, address)
         handshake = ClientHandshake(secret, _PROTOCOL)
@@ -123,7 +123,7 @@ class AuthenticatedStream(TlsStream):
         if tls is None and not client_has_tls:
             return None
         if tls is not None and client_has_tls:
-            encryption = TlsSession(tls.server, server_side=True)
+            encryption = TlsSession(tls.current().server, server_side=True)
             self.shake_hands(encryption, "the client")
             return tls.user_at(encryption.session)
         # Drain the input first. Closing a socket with unread bytes resets the connection, and the client would miss the refusal.

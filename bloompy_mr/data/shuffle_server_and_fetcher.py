@@ -115,7 +115,7 @@ class ShuffleServer:
             return
         from bloompy_mr.data.tls_socket import BlockingTlsSocket
 
-        encrypted = BlockingTlsSocket(connection, self._tls.server, "the caller", server_side=True)
+        encrypted = BlockingTlsSocket(connection, self._tls.current().server, "the caller", server_side=True)
         with io.BufferedWriter(encrypted) as out:
             self._answer_requests(encrypted, out, admission, self._tls.user_at(encrypted.session))
 
@@ -308,7 +308,7 @@ class ShuffleFetcher:
             return connection
         from bloompy_mr.data.tls_socket import BlockingTlsSocket
 
-        encrypted = BlockingTlsSocket(connection, self._tls.client, "the TaskTracker", server_side=False, host=host)
+        encrypted = BlockingTlsSocket(connection, self._tls.current().client, "the TaskTracker", server_side=False, host=host)
         self._tls.check_is_server(encrypted.session, address)
         return encrypted
 

@@ -145,7 +145,7 @@ def _tls_to_worker(connection: socket.socket, tls: TLS) -> BlockingTlsSocket:
     The executor takes the role of the TLS client, although the worker opens the connection. The reason is that the executor may have a
     user's certificate, which may be valid only for TLS clients.
     """
-    encrypted = BlockingTlsSocket(connection, tls.client, "the worker", server_side=False)
+    encrypted = BlockingTlsSocket(connection, tls.current().client, "the worker", server_side=False)
     tls.check_is_server(encrypted.session, "the worker")
     return encrypted
 
@@ -155,7 +155,7 @@ def _tls_to_executor(connection: socket.socket, tls: TLS, owner: str) -> Blockin
 
     A worker runs the code that it receives. So the peer must be the job's submitter, and not another user who has taken over the port.
     """
-    encrypted = BlockingTlsSocket(connection, tls.server, "the executor", server_side=True)
+    encrypted = BlockingTlsSocket(connection, tls.current().server, "the executor", server_side=True)
     user = tls.user_at(encrypted.session)
     if (user.name if user else "") != owner:
         raise CertificateError(f"the executor has the certificate of {user or 'a server'}, who has not submitted this job")
