@@ -13,6 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from bloompy.incidents.incident import SUFFIX, Incident, write_privately
+from bloompy.recording.crash_copies import trim_crash_copies
 from bloompy.recording.disk_quota import room_bytes
 from bloompy.recording.file_ring import NoRoom
 from bloompy.recording.reader import RecordingReader
@@ -74,11 +75,12 @@ def save_incident(reader: RecordingReader, kind: str, reason: str, since: float,
 
 
 def trim(directory: Path) -> None:
-    """Delete abandoned temporary files and expired incidents. Then delete the oldest incidents until the rest fit into the disk quota.
+    """Delete abandoned temporary files, and expired incidents and crashes. Then delete the oldest until the rest fit into the disk quota.
 
     Raises:
         OSError: a file cannot be listed or deleted.
     """
+    trim_crash_copies(directory, KEPT_S)
     # `write_privately` names a temporary file like its target, with a leading dot and a random suffix.
     for path in directory.glob(f".*{SUFFIX}-*"):
         if _FILE_NAME.match(path.name[1:]):

@@ -8,6 +8,7 @@ Without requests the monitor does nothing, and costs the node nothing.
 from __future__ import annotations
 
 import json
+import logging
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
@@ -15,6 +16,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from anyio import move_on_after, to_thread
 
+from bloompy.base.throttled_failure_log import ThrottledFailureLog
 from bloompy.monitoring.hang_diagnosis import diagnose_hang
 from bloompy.monitoring.health import Health
 from bloompy.monitoring.metrics import TYPE, Metric, exposition, gauge
@@ -38,6 +40,7 @@ T = TypeVar("T")
 PATIENCE_S = 5.0
 """A node that stays busy for this many seconds without a break counts as hanging. It may also just be overloaded."""
 _RUNNING = "running"
+_ERRORS = "bloompy_metric_errors"
 
 
 class MonitorHandler:
@@ -65,6 +68,7 @@ class MonitorHandler:
         self._secret = secret
         self._metrics = metrics
         self._check = health
+        self._log_failure = ThrottledFailureLog("/metrics leaves a metric out", logging.getLogger("bloompy.web"))
         self._page: ClusterSite | None = None  # created by the first request for the page
         self.trusts: Callable[[HttpRequest], bool] = lambda request: False
         if health is not None:
@@ -80,8 +84,8 @@ class MonitorHandler:
     async def __call__(self, request: HttpRequest) -> HttpResponse:
         """Answer `/metrics` and `/health`. Pass all other requests to the page of the cluster."""
         if request.path == "/metrics":
-            metrics = await _run_with_timeout(self._collect_metrics)
-            return text("the node hangs", 503) if metrics is None else HttpResponse(exposition(metrics).encode(), type=TYPE)
+            scrape = await _run_with_timeout(self._scrape)
+            return text("the node hangs", 503) if scrape is None else HttpResponse(scrape.encode(), type=TYPE)
         if request.path == "/health":
             return health_response(await _run_with_timeout(self._health) or self._diagnose_hang(), self.trusts(request))
         if self._page is None:
@@ -132,19 +136,27 @@ class MonitorHandler:
             if is_free:
                 lock.release()
 
-    def _collect_metrics(self) -> list[Metric] | None:
-        """Return all metrics, or None if the node hangs in a tick.
+    def _scrape(self) -> str | None:
+        """Return all metrics as text, or None if the node hangs in a tick.
 
         No tick runs while we read the program's metrics, so they are consistent.
         """
+        errors: list[Exception] = []
         health = self._health()
         metrics = [gauge("bloompy_healthy", "1 if /health returns 200, otherwise 0.", int(health.healthy)), *process_metrics()]
         if self._node.state == _RUNNING:
             with self._between_ticks() as is_free:
                 if not is_free:
                     return None
-                metrics += [*node_metrics(self._node), *self._metrics()]
-        return metrics
+                metrics += node_metrics(self._node)
+                try:
+                    metrics += (metric for metric in self._metrics() if getattr(metric, "name", "") != _ERRORS)
+                except Exception as error:  # A user's function must not hide the node's own metrics.
+                    errors.append(error)
+        scrape = exposition(metrics, errors.append)
+        if errors:
+            self._log_failure(errors[0])
+        return scrape + exposition([gauge(_ERRORS, "Errors that have kept metrics out of this scrape. The log says why.", len(errors))])
 
 
 class Monitor(BackgroundServer):

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import math
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from numbers import Integral
 from typing import Any, Literal, TypeAlias
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from bloompy.errors import UsageError
 
@@ -17,6 +19,7 @@ Values: TypeAlias = float | Mapping[Any, float]
 """The values of a metric: one number, or a number for each value of its label. With several labels, the keys are tuples."""
 
 _NAME = re.compile(r"[a-zA-Z_][a-zA-Z0-9_]*")
+_KINDS = ("counter", "gauge", "summary", "histogram", "untyped")
 _LABEL_ESCAPES = str.maketrans({"\\": r"\\", "\n": r"\n", '"': r"\""})
 _HELP_ESCAPES = str.maketrans({"\\": r"\\", "\n": r"\n"})
 
@@ -38,12 +41,25 @@ class Metric:
     samples: tuple[tuple[str, Mapping[str, str], float], ...]
 
     def lines(self) -> Iterator[str]:
-        """Yield the lines of text that Prometheus reads for this metric."""
-        yield f"# HELP {self.name} {self.about.translate(_HELP_ESCAPES)}"
+        """Yield the lines of text that Prometheus reads for this metric. Raise UsageError if it could not read them."""
+        _check_name(self.name)
+        if self.kind not in _KINDS:
+            raise UsageError(f"the metric {self.name} has the kind {self.kind!r}", hint="make it with gauge, counter or summary")
+        yield f"# HELP {self.name} {_encodable(self.about).translate(_HELP_ESCAPES)}"
         yield f"# TYPE {self.name} {self.kind}"
+        seen = set()
         for suffix, labels, value in self.samples:
-            label_text = ",".join(f'{name}="{text.translate(_LABEL_ESCAPES)}"' for name, text in labels.items())
-            yield f"{self.name}{suffix}{{{label_text}}} {value}" if label_text else f"{self.name}{suffix} {value}"
+            _check_name(self.name + suffix)
+            _check_labels(self.name, tuple(labels))
+            texts = {name: _encodable(text).translate(_LABEL_ESCAPES) for name, text in labels.items()}
+            label_text = ",".join(f'{name}="{text}"' for name, text in texts.items())
+            series = f"{self.name}{suffix}{{{label_text}}}" if label_text else f"{self.name}{suffix}"
+            # For Prometheus, the order of labels means nothing, and an empty label is the same as none.
+            identity = suffix, frozenset((name, text) for name, text in texts.items() if text)
+            if identity in seen:
+                raise UsageError(f"{series!r:.200} has two values", hint="give each value other labels, or another name")
+            seen.add(identity)
+            yield f"{series} {_number_text(self.name, value)}"
 
 
 def gauge(name: str, about: str, values: Values, *labels: str) -> Metric:
@@ -59,7 +75,7 @@ def gauge(name: str, about: str, values: Values, *labels: str) -> Metric:
         labels: the names of the labels.
 
     Raises:
-        UsageError: for a name that Prometheus does not accept.
+        UsageError: for a name that Prometheus does not accept, a value that is not a number, or a key that does not fit the labels.
     """
     return Metric(name, "gauge", about, _samples(name, values, labels))
 
@@ -76,22 +92,91 @@ def counter(name: str, about: str, values: Values, *labels: str) -> Metric:
 
 def summary(name: str, about: str, count: int, total: float) -> Metric:
     """Return a metric with two values: how often something happened (`count`), and the sum of its durations or sizes (`total`)."""
+    _check_name(name)
     return Metric(name, "summary", about, (("_count", {}, count), ("_sum", {}, total)))
 
 
 def _samples(name: str, values: Values, labels: tuple[str, ...]) -> tuple[tuple[str, Mapping[str, str], float], ...]:
-    """Convert the arguments of `gauge` or `counter` to `Metric.samples`. Raise UsageError if the name or a label is invalid."""
-    for identifier in (name, *labels):
-        if not _NAME.fullmatch(identifier):
-            raise UsageError(
-                f"{identifier!r} is not a valid name in Prometheus", hint="use letters, digits and _, and do not begin with a digit"
-            )
+    """Convert the arguments of `gauge` or `counter` to `Metric.samples`. Raise UsageError if a name or a key is invalid."""
+    _check_name(name)
+    _check_labels(name, labels)
     if not isinstance(values, Mapping):
+        _number_text(name, values)
         return (("", {}, values),)
-    keyed_by_tuple = (((key,) if isinstance(key, str) else key, value) for key, value in values.items())
-    return tuple(("", dict(zip(labels, label_values, strict=True)), value) for label_values, value in keyed_by_tuple)
+    samples = []
+    for key, value in values.items():
+        label_values = key if isinstance(key, tuple) else (key,)
+        if len(label_values) != len(labels):
+            raise UsageError(
+                f"the key {key!r:.80} of {name} does not fit its labels {labels}", hint="name one label for each part of a key"
+            )
+        _number_text(name, value)
+        samples.append(("", dict(zip(labels, map(_encodable, label_values), strict=True)), value))
+    return tuple(samples)
 
 
-def exposition(metrics: Iterable[Metric]) -> str:
-    """Return the metrics as the body of a response to `/metrics`."""
-    return "".join(f"{line}\n" for metric in metrics for line in metric.lines())
+def _check_name(name: object) -> None:
+    if not (isinstance(name, str) and _NAME.fullmatch(name)):
+        raise UsageError(f"{name!r} is not a valid name in Prometheus", hint="use letters, digits and _, and do not begin with a digit")
+
+
+def _check_labels(name: str, labels: tuple[str, ...]) -> None:
+    for label in labels:
+        _check_name(label)
+        if label == "__name__" or labels.count(label) > 1:
+            raise UsageError(f"the metric {name} already has a label {label}", hint="choose another name for that label")
+
+
+def _encodable(value: object) -> str:
+    """Return a value as text that UTF-8 can encode. The name of a file may have surrogates."""
+    return (value if isinstance(value, str) else str(value)).encode(errors="backslashreplace").decode()
+
+
+def _number_text(name: str, value: Any) -> str:
+    """Return a number of any type as Prometheus writes it. Raise UsageError for anything else."""
+    try:
+        number = float(value)
+    except OverflowError:
+        number = math.inf if value > 0 else -math.inf
+    except (TypeError, ValueError):
+        raise UsageError(f"the metric {name} has the value {value!r:.80}", hint="give a number, or leave the value out") from None
+    if not math.isfinite(number):
+        return {math.inf: "+Inf", -math.inf: "-Inf"}.get(number, "NaN")
+    return str(int(value)) if isinstance(value, Integral) else repr(number)
+
+
+def exposition(metrics: Iterable[Metric], on_error: Callable[[Exception], object] | None = None) -> str:
+    """Return the metrics as the body of a response to `/metrics`. Metrics of the same name become one.
+
+    Prometheus drops a whole scrape for one bad line. So a metric that it could not read is left out, and `on_error` gets the error.
+    Without that function, the error is raised.
+    """
+    families: dict[str, list[Metric]] = {}
+    for metric in metrics:
+        families.setdefault(str(getattr(metric, "name", "")), []).append(metric)
+    lines: list[str] = []
+    taken: set[str] = set()
+    for family in families.values():
+        # If metrics of one name contradict each other, the first one stays. So a user's metric cannot displace one of the node.
+        for parts in [family, family[:1]][: len(family)]:
+            try:
+                lines += _family_lines(parts, taken)
+                break
+            except Exception as error:  # A user's function has made the metric, from any values.
+                if on_error is None:
+                    raise
+                on_error(error)
+    return "".join(f"{line}\n" for line in lines)
+
+
+def _family_lines(parts: list[Metric], taken: set[str]) -> list[str]:
+    """Return the lines for metrics of one name, and add the names of their series to `taken`."""
+    first = parts[0]
+    if not isinstance(first, Metric):
+        raise UsageError(f"{first!r:.80} is not a metric", hint="make it with gauge, counter or summary")
+    names = {first.name, *(first.name + suffix for suffix, _, _ in first.samples)}
+    if names & taken or any(part.kind != first.kind for part in parts):
+        raise UsageError(f"the metric {first.name} has the name of another one", hint="choose another name")
+    lines = list(evolve(first, samples=tuple(sample for part in parts for sample in part.samples)).lines())
+    taken |= names
+    return lines

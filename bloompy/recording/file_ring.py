@@ -13,6 +13,7 @@ import os
 import shutil
 import tempfile
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -91,10 +92,11 @@ class FileRing:
         self._closed_files: list[_ClosedRingFile] = []  # oldest first
         self._closed_bytes = 0
 
-    def take_over(self) -> None:
-        """Lock the directory if it exists. Delete files from earlier runs if they exceed the limits."""
+    def take_over(self, rescue: Callable[[Path], object] = lambda directory: None) -> None:
+        """Lock the directory if it exists, and call `rescue` with it. Then delete files from earlier runs if they exceed the limits."""
         if self.directory is not None and self.directory.is_dir():
             self._lock_directory(self.directory)
+            rescue(self.directory)
             self._scan_closed_files(self.directory)
         self.trim()
 

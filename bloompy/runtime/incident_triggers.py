@@ -28,6 +28,7 @@ from bloompy.errors import InvariantViolation
 from bloompy.explainer.child_process import start_interpreter
 from bloompy.incidents.autosave import APART_S, is_due, save_incident, trim
 from bloompy.interfaces import Clock, Timer
+from bloompy.recording.crash_copies import keep_if_crashed
 from bloompy.recording.file_ring import FileRing
 from bloompy.recording.reader import RecordingReader
 from bloompy.recording.recorder import Recorder
@@ -70,13 +71,14 @@ def make_room(directory: str | os.PathLike[str], limits: Limits) -> None:
     """Delete recordings and incidents from earlier runs of the node, if they are too old or take too much disk space.
 
     A server calls this before it writes anything, because these files may be the reason why its disk is full.
+    If the last run was killed, its recording is kept as long as an incident.
     """
     if not limits.recorded_bytes:
         return
     ring = FileRing(directory, limits.recorded_bytes, limits.recorded_s)
     try:
         with suppress(OSError):  # the recorder will get the same error, and log it
-            ring.take_over()
+            ring.take_over(only_watches(keep_if_crashed))
             trim(Path(directory))
     finally:
         ring.close()

@@ -106,10 +106,26 @@ class HttpConnection(asyncio.Protocol):
         self._client_host = str((transport.get_extra_info("peername") or ("",))[0])
         self._tls = None if self._server.https is None else HttpsSession(self._server.https, transport, self._client_host)
         self._write: Callable[[bytes], None] = transport.write if self._tls is None else self._tls.write
+        self._make_room()
         # Admission control may drop this connection to make room for another one. The callback for that may run in another thread.
         self._slot = self._server.door.enter(lambda: self._loop.call_soon_threadsafe(transport.abort))
         self._server.connections.add(self)
         self._check_idle()
+
+    def _make_room(self) -> None:
+        """If the port is full, close the connection that has been idle longest. HTTP allows that, and its client connects again."""
+        if self._server.door.lack():
+            idle = [other for other in self._server.connections if other._is_idle]
+            if idle:
+                oldest = min(idle, key=lambda other: other._last_progress)
+                oldest._slot.left()
+                oldest._transport.close()
+
+    @property
+    def _is_idle(self) -> bool:
+        """Whether the connection has been admitted, has had all its responses, and has not begun another request."""
+        is_busy = self._answering is not None or self._target or self._transport.is_closing() or self._transport.get_write_buffer_size()
+        return not (self._is_stranger or is_busy)
 
     def connection_lost(self, error: Exception | None) -> None:
         """Clean up after either side has closed the connection, and wake a task that waits to read or write."""
@@ -296,7 +312,8 @@ class HttpConnection(asyncio.Protocol):
         keep_alive = queued.stays
         try:
             response = await self._server.respond(queued.request)
-            if self._is_stranger and response.status < 400:
+            # Anybody may ask for the health, so that proves nothing. Such connections must not use up the descriptors of clients.
+            if self._is_stranger and response.status < 400 and queued.request.path != "/health":
                 self._is_stranger = False
                 self._slot.proved()
             # If we never sent "100 Continue", the client may or may not send its body. We would not be able to tell that body from the next
