@@ -934,7 +934,7 @@ class Codegen:
         # The `Tick` computes its changes only when somebody reads them.
         positions = self._prepared.collection_positions
         changes = partial(row_changes, deltas, emptied, previous_rows, self._variable_rows, self._relations, positions)
-        return Tick(batch.step, batch.now, sent, changes, applied_moves, deltas, changes)
+        return Tick(batch.step, batch.now, sent, changes, applied_moves, deltas, changes, self._variable_rows)
 
     def _finish_silently(self) -> None:
         """Keep all changes that have been made, and discard their deltas instead of reporting them."""

@@ -6,7 +6,7 @@ returns a `Tick`.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import Any, TypeAlias
 
@@ -226,6 +226,8 @@ class Tick:
     relations: Sequence[Any] = field(default=(), repr=False, eq=False)
     # computes the changes of some collections only; None if that would be no faster than `_tell`
     _tell_some: Callable[[Container[str]], RowChanges] | None = field(default=None, repr=False, eq=False)
+    # all rows of some collections that have only transient rows, by key
+    _transient: Mapping[str, Mapping[Key, PlainRow]] | None = field(default=None, repr=False, eq=False)
 
     @cached_property
     def inserted(self) -> Mapping[str, list[PlainRow]]:
@@ -241,6 +243,12 @@ class Tick:
     def touched(self) -> int:
         """How many rows were inserted or deleted, in all collections together."""
         return sum(map(len, [*self.inserted.values(), *self.deleted.values()]))
+
+    def inserted_into(self, collection: str) -> Iterable[PlainRow]:
+        """Return the new rows of one collection. This is faster than reading `inserted`."""
+        if self._transient and collection in self._transient:
+            return self._transient[collection].values()
+        return self.changes_of((collection,))[0].get(collection, ())
 
     def changes_of(self, collections: Container[str]) -> RowChanges:
         """Return the inserted and the deleted rows of some collections. The result may have the rows of other collections too.

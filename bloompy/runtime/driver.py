@@ -135,6 +135,7 @@ class Driver:
             rows are sent.
         stopped: whether the driver has stopped for good.
         gate: handles what only the member of a group must do; None for any other node.
+        hurries_calls: whether a lone call leaves without a turn. In a simulation, that would change the runs of saved seeds.
         follower: code that follows the ticks, or None.
         run_callback: gets an `on_insert` callback and a row, and makes the call.
     """
@@ -161,6 +162,7 @@ class Driver:
         self.watch: SelfMonitor | None = None
         self.replies: dict[str, Callable[[list[PlainRow], int], None]] = {}
         self.outbox = Outbox(machine.program, machine.member, transport, codec, counters, self.mailbox.put, self.set_aside, recorder, clock)
+        self.hurries_calls = False
         self.follower: TickFollower | None = None
         self.run_callback: Callable[[Callable[[Any], object], Any], None] = run_callback
         self.gate: MemberGate | None = None
@@ -293,6 +295,11 @@ class Driver:
         """Send or insert the request of a call."""
         if self.machine.program.by_name[call.request].kind == "channel":
             self.outbox.add_call(call)
+            # A lone call has nothing to share a frame with. The outbox has no other rows unless a turn or an fsync is outstanding.
+            if self.hurries_calls and self.calls.is_lone and not (self._turn_scheduled or self._unreleased_ticks or self._stall_error):
+                self.outbox.flush()
+                if not self.mailbox.size:
+                    return
             self.wake()
         else:
             self.machine.stage(call.request, "insert", (call.row,))

@@ -43,6 +43,7 @@ from bloompy.runtime.introspection_rpc import PROGRAM as QUESTIONS
 from bloompy.runtime.introspection_rpc import IntrospectionReceiver
 from bloompy.runtime.node_lifecycle import NodeLifecycle
 from bloompy.runtime.node_requests import ask_node, call_node, checked_messages, send_from_node
+from bloompy.runtime.reply_matching import IDLE_TIMERS
 from bloompy.runtime.self_monitor import SelfMonitor
 from bloompy.runtime.server_info import ServerInfo
 from bloompy.runtime.stdin_reader import start_reading, stdio_inputs
@@ -400,6 +401,8 @@ class Node(NodeLifecycle, Generic[P]):
             group.describe(self.about, self.counters, self._driver)
         if isinstance(self._transport, SenderTransport):
             self._driver.outbox.call_itself(_UNNAMED, self._address)
+        self._driver.calls.idle_timers = IDLE_TIMERS
+        self._driver.hurries_calls = group is None
         self._driver.run_callback = self._callbacks.run
         machine.on_stage = self._on_staged
         introspection = Introspection(self.program, self.counters, self._begin_monitor(self._driver), self._recorder, self._explainer)

@@ -16,7 +16,7 @@ from bloompy.runtime.counters import Counters
 from bloompy.runtime.introspection_rpc import ANSWER, IntrospectionReceiver, client_answer
 from bloompy.runtime.introspection_rpc import PROGRAM as QUESTIONS
 from bloompy.runtime.outgoing_row_batching import Outbox
-from bloompy.runtime.reply_matching import PendingCall, PendingCalls
+from bloompy.runtime.reply_matching import IDLE_TIMERS, PendingCall, PendingCalls
 from bloompy.schema import parse_schema
 from bloompy.transports.frame_codec import FrameCodec
 
@@ -67,6 +67,7 @@ class ProtocolPeer:
         self._program, self._codec = _protocol(tuple(messages.items()))
         self._transport = transport
         self._calls = PendingCalls(self._program)
+        self._calls.idle_timers = IDLE_TIMERS
         self._outbox: Outbox | None = None  # None unless the peer is running
         self._flush_scheduled = False
         self._listeners: dict[str, Callable[[Any], object]] = {}  # by channel
@@ -234,7 +235,11 @@ class _ReceivedRows:
     """Received rows by channel, in the form that `PendingCalls.resolve` expects from a tick."""
 
     def __init__(self, inserted: Mapping[str, list[PlainRow]]) -> None:
-        self.inserted = inserted
+        self._inserted = inserted
+
+    def inserted_into(self, collection: str) -> list[PlainRow]:
+        """Return the rows of a channel."""
+        return self._inserted.get(collection, [])
 
 
 @lru_cache

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable
 from typing import Any, Protocol, TypeAlias
 
 from attrs import define
@@ -22,6 +22,10 @@ _Columns: TypeAlias = tuple[str, tuple[int, ...]]
 
 NO_MAJORITY_HINT = "`bloompy group status` shows which members run; a request that was sent may still take effect"
 
+IDLE_TIMERS = 8
+"""The value of `PendingCalls.idle_timers` on a real network."""
+_EARLY_S = 1e-9
+"""Rounding can make a timer fire this much too early."""
 _MAX_UNMATCHED_ROWS = 3
 """How many of the latest unmatched reply rows are kept. A timeout error shows them, to help find a wrong key."""
 
@@ -42,9 +46,8 @@ class ReplyFuture(Protocol):
 class HasInsertedRows(Protocol):
     """A source of possible replies: a tick of a node, or the rows that a client has received."""
 
-    @property
-    def inserted(self) -> Mapping[str, list[PlainRow]]:
-        """The new rows, by collection."""
+    def inserted_into(self, collection: str) -> Iterable[PlainRow]:
+        """Return the new rows of a collection."""
 
 
 class CallCarrier(Protocol):
@@ -84,20 +87,40 @@ class PendingCall:
     carrier: CallCarrier | None = None
 
 
+@define
+class _Deadlines:
+    """The deadlines of all calls with one timeout, earliest first, and a timer that fires no later than the first.
+
+    A call usually ends long before its deadline, and leaves the timer to the next call. That is much cheaper than a timer for each call.
+    """
+
+    by_call: dict[PendingCall, float]
+    timer: asyncio.TimerHandle
+
+
 class PendingCalls:
     """All requests of a node or client that are in flight.
 
     In asyncio, use `reply_to`. Elsewhere, call `expect` before sending the request, and `forget` when the wait is over.
     The node or client passes all new rows to `resolve`.
+
+    Attributes:
+        idle_timers: how many timers may outlast their calls. A simulation allows none, because it would wait for them.
+        is_lone: whether the latest calls of `reply_to` came one at a time.
     """
 
     def __init__(self, program: Program) -> None:
         self._program = program
+        self.idle_timers = 0
+        self.is_lone = False
+        self._open_calls = 0
+        self._lone_calls = 0  # how many calls in a row have begun while no other was open
         # The calls in flight, by their correlation columns and then by the values in these columns.
         self._waiting: dict[_Columns, dict[tuple[Any, ...], list[PendingCall]]] = {}
         # The latest reply rows that matched no call. Each has a serial number, taken from `_unmatched_count`.
         self._unmatched_rows: dict[_Columns, deque[tuple[int, PlainRow]]] = {}
         self._unmatched_count = 0
+        self._deadlines: dict[float, _Deadlines] = {}  # by timeout
         # The cache of `correlation`, by (request, reply).
         self._correlations: dict[tuple[str, str], tuple[_Columns, tuple[int, ...]]] = {}
 
@@ -114,17 +137,35 @@ class PendingCalls:
         """
         loop = asyncio.get_running_loop()
         call = self.expect(request, row, reply, loop.create_future())
-        timer = loop.call_later(timeout_s, self._expire, call, timeout_s)
+        deadline = loop.time() + timeout_s
+        deadlines = self._deadlines.get(timeout_s)
+        if deadlines is None:
+            deadlines = self._deadlines[timeout_s] = _Deadlines({}, loop.call_later(timeout_s, self._expire, timeout_s))
+        deadlines.by_call[call] = deadline
+        self._lone_calls = 0 if self._open_calls else self._lone_calls + 1
+        self._open_calls += 1
+        self.is_lone = self._lone_calls > 2
         try:
             send(call)
             return await call.answer  # type: ignore[misc]  # this is the asyncio future created above
         finally:
-            timer.cancel()
+            self._open_calls -= 1
+            del deadlines.by_call[call]
+            if len(self._deadlines) > self.idle_timers and not deadlines.by_call and self._deadlines.get(timeout_s) is deadlines:
+                self._deadlines.pop(timeout_s).timer.cancel()
             self.forget(call)
 
-    def _expire(self, call: PendingCall, timeout_s: float) -> None:
-        if not call.answer.done():
-            call.answer.set_exception(self.late(call, timeout_s))
+    def _expire(self, timeout_s: float) -> None:
+        """Fail the overdue calls with this timeout, and set the timer for the next one."""
+        loop = asyncio.get_running_loop()
+        deadlines = self._deadlines[timeout_s]
+        for call, deadline in deadlines.by_call.items():
+            if deadline > loop.time() + _EARLY_S:
+                deadlines.timer = loop.call_at(deadline, self._expire, timeout_s)
+                return
+            if not call.answer.done():
+                call.answer.set_exception(self.late(call, timeout_s))
+        del self._deadlines[timeout_s]
 
     def expect(self, request: str, row: PlainRow, reply: str, answer: ReplyFuture) -> PendingCall:
         """Register a call. The future `answer` will get the first row of `reply` that has the key values of the request `row`.
@@ -156,7 +197,7 @@ class PendingCalls:
             if waiting:
                 reply, indexes = columns
                 make_row = self._program.by_name[reply].schema.row.make
-                for row in tick.inserted.get(reply, ()):
+                for row in tick.inserted_into(reply):
                     calls = waiting.pop(tuple([row[i] for i in indexes]), None)
                     if calls is None:
                         self._unmatched_count += 1
@@ -206,6 +247,8 @@ class PendingCalls:
             if not call.answer.done():
                 call.answer.set_exception(error)
         self._waiting.clear()
+        while self._deadlines:
+            self._deadlines.popitem()[1].timer.cancel()
 
     def _all(self) -> list[PendingCall]:
         return [call for waiting in self._waiting.values() for calls in waiting.values() for call in calls]

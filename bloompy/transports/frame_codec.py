@@ -62,6 +62,8 @@ class FrameCodec:
         self._count_names = count_names
         # Maps each channel to the line that names its columns in a frame.
         self._names = {name: column_names.text_of(name, codec.schema) for name, codec in self._codecs.items()}
+        # Most frames have one channel, with our own names. This has the last pair of such a frame, by channel. Peers cannot add to it.
+        self._own_names = {name: (NAMES, msgspec.Raw(ENCODER.encode(text))) for name, text in self._names.items() if text}
 
     def encode(self, letters: Letters, frame_bytes: int, unsendable: Unsendable) -> Iterator[bytes]:
         """Encode the rows, in order, into frames of at most `frame_bytes` each.
@@ -84,6 +86,8 @@ class FrameCodec:
 
     def _frame(self, pairs: list[tuple[str, Any]]) -> bytes:
         """Return a frame with these (channel, rows) pairs and the names of their columns."""
+        if len(pairs) == 1 and (own_names := self._own_names.get(pairs[0][0])):
+            return ENCODER.encode((pairs[0], own_names))
         names = BETWEEN_CHANNELS.join([self._names[channel] for channel, _ in pairs])
         return ENCODER.encode([*pairs, (NAMES, names)] if names else pairs)
 
@@ -168,10 +172,15 @@ class FrameCodec:
             return []
         try:
             pairs = PAIRS.decode(frame)
-            texts = column_names.pop_texts(pairs)
+            is_usual = len(pairs) == 2 and pairs[1] == self._own_names.get(pairs[0][0]) and len(frame) <= self._max_rows
+            texts = [] if is_usual else column_names.pop_texts(pairs)
         except (WireError, *MALFORMED) as error:
             refuse("malformed", WireError(f"malformed frame: {_message_of(error)}"))
             return []
+        if is_usual:
+            channel, body = pairs[0]
+            rows = self._fitting_rows(channel, body, self._names[channel], refuse)
+            return [(channel, rows)] if rows and (len(rows) <= _MANY_ROWS or self._has_good_keys(channel, rows, refuse)) else []
         # Each row takes at least a byte, so a short frame needs no counting.
         if len(frame) > self._max_rows and sum(_array_length(body) for _, body in pairs) > self._max_rows:
             refuse("oversized", WireError(f"a frame of more than {self._max_rows:,} rows"))

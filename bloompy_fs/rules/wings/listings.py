@@ -17,6 +17,8 @@ def by_name(entries: list[tuple[str, int]]) -> tuple[tuple[str, int], ...]:
 @aggregate
 def by_signed_bytes(entries: list[tuple[str, int]]) -> tuple[tuple[str, int], ...]:
     """Return the (name, fid) pairs of a directory, sorted as HDFS sorts names: by their UTF-8 as signed bytes."""
+    if "".join([name for name, _ in entries]).isascii():
+        return tuple(sorted(entries))
     return tuple(sorted(entries, key=lambda entry: signed_key(entry[0])))
 
 
@@ -45,6 +47,10 @@ class Listings(Permissions, Times):
     # The page that an `ls` request gets: for each entry its name, followed by its status.
     listing = scratch("session, reqid -> entries", default=())
 
+    def is_extended(self) -> bool:
+        """Return whether this is a user's subclass, and not one of our own NameNodes."""
+        return not type(self).__module__.startswith("bloompy_fs.")
+
     @rule
     def count_children(self) -> None:
         # The counts are updated incrementally, so `stat` does not scan a large directory.
@@ -64,13 +70,14 @@ class Listings(Permissions, Times):
         # Build the status from all tables that describe the inode. A missing modification or access time defaults to the creation time.
         # Unfinished files do not count as children.
         self.about <= ((i.fid, (i.fid, i.is_dir, self.fsize[i].size + self.uncommitted[i].size, i.replication, i.time,
-                                r.owner or self.superuser.user, group_of(r.group), permission_of(r.permission, i.is_dir),
+                                self.rights[i].owner or self.superuser.user, group_of(self.rights[i].group),
+                                permission_of(self.rights[i].permission, i.is_dir),
                                 self.modified[i].time if i in self.modified else i.time,
                                 self.accessed[i].time if i in self.accessed else i.time,
                                 0 if i.is_dir else self.chunk_bytes[i].size,
                                 self.children[i].n - len([u for u in self.unfinished if self.by_id[u].parent == i.fid]),
                                 i in self.open_file))
-                       for x in self.asked_about for i in self.by_id(x) for r in [self.rights[i]])
+                       for x in self.asked_about for i in self.by_id(x))
 
     @rule
     def look(self) -> None:
@@ -82,8 +89,9 @@ class Listings(Permissions, Times):
         self.sorted_names <= (row(a, parent=i.parent, entries=by_signed_bytes(i.name, i.fid)) for a in self.to_ls if a in self.signed_order
                               for i in self.inode(parent=self.found[a].fid)
                               if (not a.after or signed_key(i.name) > signed_key(a.after)) and i not in self.unfinished)
-        # No rule here reads `page`. It is for subclasses that want the entries as single rows.
-        self.page <= (row(s, name=name, turn=turn) for s in self.sorted_names for turn, (name, fid) in enumerate(s.entries[: s.limit]))
+        # No rule here reads `page`. It is for subclasses that want the entries as single rows, so only they pay for it.
+        self.page <= (row(s, name=name, turn=turn) for s in self.sorted_names if self.is_extended()
+                      for turn, (name, fid) in enumerate(s.entries[: s.limit]))
         # Compute the status only for the entries of the page, and for the paths of `stat` requests.
         self.asked_about <= (fid for s in self.sorted_names for name, fid in s.entries[: s.limit])
         self.asked_about <= (row(self.found[a]) for a in self.allowed(op="stat"))
