@@ -15,6 +15,7 @@ import msgspec
 
 from benchmarks.measure import Figure, WrongResult, command
 from bloompy import Bloom, Node, channel, interface, row, rule, table
+from bloompy.transports.stream_framing import limit_reads
 
 PAYLOAD = "x" * 100
 WINDOW = 1000
@@ -61,6 +62,7 @@ async def serve_by_hand() -> None:
     encode, decode = msgspec.msgpack.Encoder().encode, msgspec.msgpack.Decoder(list[tuple[int, str]]).decode
 
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        limit_reads(writer.transport)
         try:
             while True:
                 frame = await reader.readexactly(int.from_bytes(await reader.readexactly(4), "big"))
@@ -93,7 +95,7 @@ def other_process(kind: str) -> Iterator[str]:
 
 
 async def bloompy_one_at_a_time(address: str, requests: int) -> float:
-    async with Node(Client(), listen="127.0.0.1:0") as node:
+    async with Node(Client()) as node:
         for number in range(100):
             await node.call("request", (address, node.address, -1 - number, PAYLOAD), reply="response", timeout_s=10)
         start = time.perf_counter()
@@ -138,6 +140,7 @@ async def by_hand(address: str, requests: int, window: int) -> float:
     encode, decode = msgspec.msgpack.Encoder().encode, msgspec.msgpack.Decoder(list[tuple[int, str]]).decode
     host, _, port = address.rpartition(":")
     reader, writer = await asyncio.open_connection(host, int(port))
+    limit_reads(writer.transport)
     frames = [encode([(number, PAYLOAD) for number in range(first, first + window)]) for first in range(0, requests, window)]
 
     async def write() -> None:

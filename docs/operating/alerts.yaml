@@ -16,6 +16,13 @@ groups:
       - alert: WrongSecret
         expr: increase(bloompy_refused_total{reason="unauthenticated"}[15m]) > 0
         annotations: {summary: "somebody with a wrong secret sends messages to {{ $labels.instance }}"}
+      - alert: CertificateEnds
+        expr: bloompy_certificate_expiry_time_seconds - time() < 14 * 86400
+        annotations: {summary: "the certificate of {{ $labels.instance }} ends within two weeks: renew it"}
+      - alert: MetricsMissing
+        expr: bloompy_metric_errors > 0
+        for: 10m
+        annotations: {summary: "{{ $labels.instance }} leaves metrics out; see its log"}
       - alert: SlowDisk
         expr: rate(bloompy_store_sync_seconds_sum[5m]) / rate(bloompy_store_sync_seconds_count[5m]) > 0.1
         for: 10m

@@ -1,4 +1,4 @@
-"""Servers of the real earlier release are replaced one at a time, while clients of both versions write.
+"""Servers of real earlier releases are replaced one at a time, while clients of both versions write.
 
 Run it with `-m slow -s --seeds 0:3` to see how many writes were acknowledged, and the longest pause.
 """
@@ -37,9 +37,13 @@ SHORT_LOG = ["--set", "keep=50"]
 """A replica that restarts then needs a snapshot, so snapshots go from each version to the other."""
 
 
-@pytest.fixture(scope="module")
-def old(tmp_path_factory):
-    return sources_of("681e0285", tmp_path_factory.mktemp("old"))
+@pytest.fixture(scope="module", params=["681e0285", "b20e3aaa"])
+def old(request, tmp_path_factory):
+    return sources_of(request.param, tmp_path_factory.mktemp(request.param))
+
+
+def version_of(old):
+    return "0.1.0" if "681e0285" in str(old) else "0.2.0"
 
 
 class Servers:
@@ -141,7 +145,7 @@ class Group:
             if sources == ROOT:
                 for leading in (ROOT, old, ROOT):
                     self.let_lead(leading)
-        assert sorted(one.version for one in self.statuses()) == ["0.1.0", version(), version()]
+        assert sorted(one.version for one in self.statuses()) == [version_of(old), version(), version()]
         self.restart(third, ROOT)
         self.work()
 
@@ -212,12 +216,14 @@ def check_upgrade_of_a_file_system(servers, old, first):
             if first == "NameNodes":
                 upgrade_datanodes()
 
-        # There is no way back: the others refuse the earlier version, and say why.
-        servers.restart(members[0], old)
-        refusal = f"the replica at {members[0]} has bloompy 0.1.0, and does not understand {PIPELINES}, which its group uses with bloompy {version()}"
-        wait_for(lambda: any(refusal in servers.log_of(address).read_text() for address in members[1:]), "a refusal", PATIENCE_S)
-        files.mkdir("/without-it")
-        group.restart(members[0], ROOT)
+        if version_of(old) == "0.1.0":
+            # There is no way back: the others refuse the earlier version, and say why.
+            servers.restart(members[0], old)
+            refusal = f"the replica at {members[0]} has bloompy 0.1.0, and does not understand {PIPELINES}, "
+            refusal += f"which its group uses with bloompy {version()}"
+            wait_for(lambda: any(refusal in servers.log_of(address).read_text() for address in members[1:]), "a refusal", PATIENCE_S)
+            files.mkdir("/without-it")
+            group.restart(members[0], ROOT)
         for address in datanodes:
             servers.stop(address)
         group.settle()

@@ -27,6 +27,7 @@ from bloompy.runtime.introspection_rpc import ANSWER, ASK, MESSAGES
 from bloompy.runtime.peer import ProtocolPeer
 from bloompy.tools.server_launchers import free_addresses, wait_for
 from bloompy.transports.addresses import split_address
+from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.descriptor_budget import BUDGET
 from bloompy.transports.greeting import FIRST_VERSION, Greeting
 from bloompy.transports.tcp import TcpTransport
@@ -298,3 +299,18 @@ async def outlive(limited: Limited, crowd: Crowd) -> None:
     async with AsyncClient(members, SECRET, timeout_s=120) as late:
         assert await late.get("meanwhile") == crowd.clients
     assert [process.poll() for process in running.values()] == [None] * 3
+
+
+@pytest.mark.slow
+@pytest.mark.anyio
+@pytest.mark.parametrize(("server", "command"), [("replica", "paxos status --replicas"), ("namenode", "fs namenodes --namenode")])
+async def test_a_client_needs_one_descriptor_and_a_full_server_tells_its_status(limited: Limited, server: str, command: str) -> None:
+    [address] = free_addresses(1)
+    limited.start([address if word == "AT" else word for word in COMMANDS[server]], address, 256)
+    words = [sys.executable, "-m", "bloompy", *command.split(), address]
+    async with AsyncExitStack() as stack:
+        clients = 0
+        while not await trouble_of(stack, address, ClientTransport(secret=SECRET)):
+            clients += 1
+        assert clients > 128
+        wait_for(lambda: subprocess.run(words, capture_output=True, check=False).returncode == 0, "the status", 120)

@@ -100,7 +100,8 @@ def test_metrics_are_on_the_page(servers: Servers) -> None:
 
 @pytest.mark.slow
 def test_the_page_has_the_metrics_of_all_servers_and_no_others(all_servers: Servers) -> None:
-    assert served(all_servers) == shown()
+    # These servers have no certificates. `test_certificate_life.py` reads that metric.
+    assert served(all_servers) == {name: row for name, row in shown().items() if name != "bloompy_certificate_expiry_time_seconds"}
 
 
 @pytest.mark.slow

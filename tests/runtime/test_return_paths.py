@@ -160,3 +160,17 @@ def test_only_whole_values_are_translated():
     encode = msgspec.msgpack.encode
     data = encode(["old", [1, ["old"]], "an old one", encode("old")])
     assert _with_value_replaced(data, encode("old"), encode("longer")) == encode(["longer", [1, ["longer"]], "an old one", encode("old")])
+
+
+async def test_calls_that_share_a_timer_each_get_their_whole_time():
+    loop = asyncio.get_running_loop()
+
+    async def waited_s(number):
+        await asyncio.sleep(number * 0.02)
+        began = loop.time()
+        with pytest.raises(TimeoutError):
+            await node.call("ask", (node.address, node.address, number, ""), reply="told", timeout_s=0.05)
+        return loop.time() - began
+
+    async with Node(Messages()) as node:
+        assert min(await asyncio.gather(*map(waited_s, range(6)))) >= 0.049

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks import etcd, files, results
+from benchmarks import commit_bytecodes, etcd, files, results
 from benchmarks.__main__ import NAMES
 from benchmarks.asked import TEN, answers
 from benchmarks.bulk import in_children
@@ -21,7 +21,7 @@ from tests.campaigns.seeds import Seeds
 QUICK = {"apsp", "chain", "exploration", "fqpath", "incremental", "lineage", "schedules", "sg", "tick_cost", "triangles"}
 """These benchmarks take less than a second. The others are marked as slow."""
 PEERS = {name: ["numpy", "duckdb"] for name in ("tc", "sg", "apsp", "triangles")} | {"points_to": ["numpy"], "flows": ["duckdb", "dask.dataframe"]}
-PEERS["hdfs_fixture"] = ["hdfs_native"]
+PEERS["hdfs_fixture"] = PEERS["servers"] = ["hdfs_native"]
 PEERS["joins"] = ["duckdb", "pyarrow"]
 
 FOREIGN_PEERS = {
@@ -49,6 +49,7 @@ DEAR = [
     "replicated_log",
     "groups",
     "deploys",
+    "servers",
     "tls",
     "explaining",
     "replicated_namenode",
@@ -76,7 +77,7 @@ def skip_if_something_is_missing(name: str) -> None:
     """Skip the test if this machine lacks what a benchmark needs."""
     for package in PEERS.get(name, []):
         pytest.importorskip(package)
-    if name in ("campaign_speed", "deploys") and not has_earlier_commit():
+    if name in ("campaign_speed", "deploys", "servers") and not has_earlier_commit():
         pytest.skip("it takes the history of the project")
     if name == "playground" and not has_node():
         pytest.skip("it takes Node.js")
@@ -166,3 +167,8 @@ def test_a_goal_is_a_bound_from_below_for_rates_and_from_above_for_costs() -> No
     assert not Figure("", 3, "rows/s", 4, rate=True).reached
     assert Figure("", 3, "s", 4).reached
     assert not Figure("", 5, "s", 4).reached
+
+
+@pytest.mark.slow
+def test_a_commit_keeps_to_its_bytecodes() -> None:
+    assert commit_bytecodes.LIMIT / 4 < commit_bytecodes.measured() <= commit_bytecodes.LIMIT

@@ -1,0 +1,77 @@
+"""Prints the bytecodes of one commit, in three replicas and their client. It replaces the clocks, so it needs a process of its own.
+
+The clocks advance only with the turns of the event loop. So the count does not depend on how busy the machine is.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import selectors
+import subprocess
+import sys
+import tempfile
+import time
+from contextlib import AsyncExitStack
+from pathlib import Path
+from types import FrameType
+from typing import Any
+
+LIMIT = 52_000
+"""A commit may take this many bytecodes of Python 3.11."""
+_COMMITS = 40
+
+
+class _CountingSelector(selectors.DefaultSelector):
+    """Lets a busy turn take 0.1 ms, and an idle one up to 10 ms."""
+
+    now = 1_000.0
+
+    def select(self, timeout: float | None = None) -> Any:
+        events = super().select(0 if timeout == 0 else 0.001)
+        self.now += 1e-4 if events or timeout == 0 else min(timeout or 0.01, 0.01)
+        return events
+
+
+async def _count(directory: Path) -> float:
+    # These modules bind the clocks when they are imported.
+    from bloompy.tools.server_launchers import free_addresses
+    from bloompy_paxos import AsyncClient
+    from bloompy_paxos.server import replica_server
+
+    bytecodes = 0
+
+    def trace(frame: FrameType, event: str, argument: object) -> Any:
+        nonlocal bytecodes
+        frame.f_trace_opcodes = True
+        bytecodes += event == "opcode"
+        return trace
+
+    addresses = free_addresses(3)
+    async with AsyncExitStack() as stack:
+        for number, address in enumerate(addresses):
+            await stack.enter_async_context(replica_server(directory / str(number), address, addresses, "a secret"))
+        client = await stack.enter_async_context(AsyncClient(addresses, "a secret"))
+        for tracer in (None, None, None, trace):
+            sys.settrace(tracer)
+            for number in range(_COMMITS):
+                await client.put(f"key {number}", f"{time.time():0100}")
+        sys.settrace(None)
+    return bytecodes / _COMMITS
+
+
+def measured() -> float:
+    """Return the bytecodes of a commit."""
+    return float(subprocess.check_output([sys.executable, "-m", "benchmarks.commit_bytecodes"], cwd=Path(__file__).parents[1]))
+
+
+def _main() -> None:
+    selector = _CountingSelector()
+    offset_s = round(time.time()) - selector.now
+    time.monotonic = lambda: selector.now
+    time.time = lambda: selector.now + offset_s
+    with tempfile.TemporaryDirectory() as directory, asyncio.Runner(loop_factory=lambda: asyncio.SelectorEventLoop(selector)) as runner:
+        print(runner.run(_count(Path(directory))))
+
+
+if __name__ == "__main__":
+    _main()
