@@ -1,12 +1,14 @@
 """Prints the bytecodes of one commit, in three replicas and their client. It replaces the clocks, so it needs a process of its own.
 
 The clocks advance only with the turns of the event loop. So the count does not depend on how busy the machine is.
+It is the median of some commits. The mean is about 5 % higher, and varies with the timers that happen to fire meanwhile.
 """
 
 from __future__ import annotations
 
 import asyncio
 import selectors
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -39,6 +41,7 @@ async def _count(directory: Path) -> float:
     from bloompy_paxos.server import replica_server
 
     bytecodes = 0
+    counts = []
 
     def trace(frame: FrameType, event: str, argument: object) -> Any:
         nonlocal bytecodes
@@ -54,9 +57,11 @@ async def _count(directory: Path) -> float:
         for tracer in (None, None, None, trace):
             sys.settrace(tracer)
             for number in range(_COMMITS):
+                bytecodes = 0
                 await client.put(f"key {number}", f"{time.time():0100}")
+                counts.append(bytecodes)
         sys.settrace(None)
-    return bytecodes / _COMMITS
+    return statistics.median(counts[-_COMMITS:])
 
 
 def measured() -> float:

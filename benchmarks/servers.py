@@ -90,7 +90,7 @@ def renewal(count: int) -> list[Figure]:
                     outcomes.append(False)
                     with suppress(BloomError):
                         files.put(b"words", f"/{len(outcomes)}")
-                        outcomes[-1] = files.read_bytes(f"/{len(outcomes)}") == b"words"
+                        outcomes[-1] = files.cat(f"/{len(outcomes)}") == b"words"
         shown = {ssl.get_server_certificate(split_address(address)) for address in addresses}
         stale = shown - {path.read_text() for path in directory.glob("new/*/cert.pem")}
     return [
@@ -143,7 +143,7 @@ def figures(small: bool = False) -> list[Figure]:
             "request": lambda: cpu(earlier, "request", "a request with its client", 0.85, rounds, 300),
             "commit": lambda: cpu(earlier, "commit", "a commit with its client", 1.0, rounds, 50),
             "listing": lambda: cpu(earlier, "listing", "a listing of 100 files at the NameNode", 0.8, rounds, 30),
-            "bytecodes": lambda: [Figure("a commit with its client", commit_bytecodes.measured(), "bytecodes", commit_bytecodes.LIMIT)],
+            "bytecodes": lambda: [Figure("a median commit, with client", commit_bytecodes.measured(), "bytecodes", commit_bytecodes.LIMIT)],
         }
         return finished(parts)
 

@@ -125,7 +125,7 @@ def test_a_node_calls_a_group_through_the_loss_of_its_leader(machines):
     for port in (4001, 4002, 4003):
         machines.serve(f"run tests.groups.test_recorded_members:ForgetfulShop --store {port}.db --group {THREE}", port)
     assert machines.python("-c", BUYER) == "None\n"
-    machines.kill_leader(f"group status {THREE}")
+    machines.kill_leader(f"group status --group {THREE}")
     assert machines.python("-c", BUYER) == "7\n"
 
 
