@@ -16,6 +16,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import AsyncExitStack, ExitStack, contextmanager, suppress
 from functools import partial
+from io import BytesIO
 from pathlib import Path
 
 from benchmarks import commit_bytecodes
@@ -90,7 +91,8 @@ def renewal(count: int) -> list[Figure]:
                     outcomes.append(False)
                     with suppress(BloomError):
                         files.put(b"words", f"/{len(outcomes)}")
-                        outcomes[-1] = files.cat(f"/{len(outcomes)}") == b"words"
+                        files.cat(f"/{len(outcomes)}", copy := BytesIO())
+                        outcomes[-1] = copy.getvalue() == b"words"
         shown = {ssl.get_server_certificate(split_address(address)) for address in addresses}
         stale = shown - {path.read_text() for path in directory.glob("new/*/cert.pem")}
     return [

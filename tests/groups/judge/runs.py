@@ -205,14 +205,17 @@ class Run:
             elif fault == "rot":
                 victim.disk.rot(random.randrange(10**6))
 
-    def state_on_disk(self, member, program, with_votes=True):
-        """Return the state that `restore --unsealed` finds on a member's disk."""
-        rows = member._host.on_disk() | ({} if with_votes else {"replica_log.vote": []})
+    def state_on_disk(self, member, program, only_applied=False):
+        """Return the state that `restore --unsealed` finds on a member's disk, or only the part that a restart would find."""
+        rows = member._host.on_disk()
+        if only_applied:
+            applied = max((slot for slot, _ in rows["replica_log.applied"]), default=0)
+            rows |= {"replica_log.vote": [], "replica_log.decided": [row for row in rows["replica_log.decided"] if row[0] <= applied]}
         return stopped_stores._last_state(program, Path(member.address), rows, None, {})
 
     def remembers(self, member):
         """Return whether a replica knows the stores of all members for good. Otherwise it could not tell that one has lost its own."""
-        return len(self.state_on_disk(member, self.versions[-1], with_votes=False).progress.sessions) == len(self.members)
+        return len(self.state_on_disk(member, self.versions[-1], only_applied=True).progress.sessions) == len(self.members)
 
     def play(self, steps):
         random = self.random
