@@ -15,7 +15,7 @@ from typing import Any
 
 import bloompy.engine.incremental_evaluator  # noqa: F401 - the JobTracker needs this module; loading it now shortens the start of a cluster
 from bloompy.base.os_compat import cores
-from bloompy.errors import BloomError
+from bloompy.errors import BloomError, CallTimeout
 from bloompy.runtime.deferred_signals import let_interrupts_through
 from bloompy.runtime.not_running import ended_by, set_at_start
 from bloompy.tools.local_cluster import LocalServers
@@ -54,7 +54,11 @@ class _InProcessClient(Client):
         Raises:
             ClusterError: the job can never finish, because the cluster has lost its TaskTrackers and cannot start new ones.
         """
-        status = super().status(jobid)
+        try:
+            status = super().status(jobid)
+        except CallTimeout:
+            self.check_running()  # The JobTracker may have ended while the request was in flight.
+            raise
         # Both `wait` and executors poll this method, so neither waits for ever.
         if not status.over:
             self._cluster._check_can_run_jobs()

@@ -88,7 +88,8 @@ def replica_server(
     path = Path(directory)
     identity = identify(path, address or listen, members)
     listen = listen or identity.address
-    told_host(listen, address)
+    if address:
+        told_host(listen, address)
     program = ReplicatedKeyValueStore(address or "local", members=identity.members, **parameters)
 
     def check() -> None:

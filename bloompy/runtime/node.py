@@ -33,7 +33,6 @@ from bloompy.recording.recorder import Recorder
 from bloompy.recording.redaction import redactor_for
 from bloompy.runtime.asyncio_clock import LoopClock
 from bloompy.runtime.batch_option import Batching, limits_for_batching
-from bloompy.runtime.certificate_health import certificate_health
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.health_status import Health
@@ -460,7 +459,7 @@ class Node(NodeLifecycle, Generic[P]):
         self._checks_of_start = self.about.checks[earlier_checks:]
         if (tls := getattr(self._transport, "tls", None)) is not None and tls.renewal is not None:
             # It comes first, because an expired certificate makes the other checks fail too.
-            self.about.checks.insert(0, partial(certificate_health, tls.renewal))
+            self.about.checks.insert(0, lambda: Health(not tls.current().has_expired, tls.renewal.remarks()))
             self._checks_of_start.append(self.about.checks[0])
         return monitor
 

@@ -106,7 +106,7 @@ def check_listen_address(listen: str, proved: bool, address: str) -> tuple[str, 
     if is_unspecified(host) and not address:
         raise TransportError(
             f"{listen} means all interfaces, so peers do not know where to send",
-            hint='name the address of this node for its peers: Program(me="host:port")',
+            hint='name the address of this node for its peers: --address HOST:PORT, or Program(me="host:port")',
         )
     return host, port
 

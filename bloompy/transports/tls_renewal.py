@@ -46,6 +46,11 @@ class TlsRenewal:
             self._warn_of_expiry()
         return self._files
 
+    def remarks(self) -> str:
+        """Return what an operator should know, for `/health`, or ""."""
+        remarks = [self.current().expiry_warning(), self.trouble and "it cannot use the new files in its TLS directory; see its log"]
+        return "; ".join(filter(None, remarks))
+
     def _stamp(self) -> dict[str, tuple[int, ...]]:
         stamp: dict[str, tuple[int, ...]] = {}
         for name in (AUTHORITIES, CERTIFICATE, KEY, REVOKED):

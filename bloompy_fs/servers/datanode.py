@@ -267,7 +267,7 @@ class DataNodeServer:
         """Create the DataNode's program, fill its tables from the disk, register the callbacks, and start its node."""
         rules = DataNode if self._secret.tls is None else DataNodeWithKey
         self.program = rules(
-            self._address or "local",
+            me=self._address or "local",
             namenodes=self._namenodes,
             node=self.identity.node,
             incarnation=time.time_ns(),

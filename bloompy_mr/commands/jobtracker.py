@@ -74,7 +74,7 @@ def jobtracker_command(
         # An address in the configuration may belong to another server. Only a JobTracker that listens on all interfaces must have one.
         if address and (typed("address") or is_unspecified(split_address(listen)[0])):
             parameters["me"] = address
-        told_host(listen, parameters.get("me"))
+            told_host(listen, address)
         # Derive the first job id from the clock, so that a restart does not reuse ids. TaskTrackers may still know the jobs of the previous
         # JobTracker.
         program = make_jobtracker(**parameters, first_job=int(time.time()) * 20)

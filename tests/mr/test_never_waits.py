@@ -188,3 +188,15 @@ def test_a_tracker_that_stops_amid_events_inserts_none_into_its_stopped_node(mon
         close = tracker.pool._close
         monkeypatch.setattr(tracker.pool, "_close", lambda: (tracker.pool._events.put([]), close()))
     assert [warning for warning in caught if "has stopped" in str(warning.message)] == []
+
+
+@pytest.mark.slow
+def test_a_request_in_flight_learns_why_the_jobtracker_has_ended(monkeypatch):
+    def die(*request):
+        cluster._jobtracker_node.abort(Planted())
+        until(lambda: cluster._jobtracker_node.error)
+        raise CallTimeout("no answer")
+
+    with pytest.raises(Planted), LocalCluster(0) as cluster:  # noqa: PT012 - the end of the block raises the cause again
+        monkeypatch.setattr(cluster.client._connection, "ask", die)
+        assert_clear(in_thread(lambda: cluster.client.status(1)), ClusterError, cause=Planted)

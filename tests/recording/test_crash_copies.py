@@ -35,6 +35,7 @@ async def test_a_crash_can_be_explained_after_later_runs(tmp_path, caplog):
     await run(tmp_path)
     await run(tmp_path)
     [copy] = crash_copies(tmp_path)
+    assert not any(path.stat().st_mode & 0o077 for path in (copy, *files_of(copy)))
     assert str(copy) in caplog.text
     result = CliRunner().invoke(main, ["explain", str(copy), "--program", "tests.groups.shop:Shop", "--why", "stock", "tea"])
     assert "Shop.serving" in result.output

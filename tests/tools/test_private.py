@@ -27,6 +27,7 @@ def test_a_new_directory_is_for_its_owner_alone_and_an_old_one_stays(tmp_path: P
 ELSEWHERE = {
     "bloompy/engine/rule_codegen/disk_cache.py": "beside bytecode",
     "bloompy/recording/file_ring.py": "below the commands; tests/recording/test_files.py checks its mode",
+    "bloompy/recording/crash_copies.py": "below the commands; tests/recording/test_crash_copies.py checks its mode",
     "bloompy/sim/search/archive_file.py": "the plans of simulated runs, without any row",
     "bloompy/tools/tour/editable_protocol_copier.py": "files to edit",
     "bloompy/notebook/example_notebooks.py": "files to edit",
