@@ -160,12 +160,18 @@ class AsyncClient:
         if isinstance(only, str):
             raise UsageError(f"only={only!r}", hint='give a list of addresses, for example ["127.0.0.1:4001"]')
         self._requests.check_running()
+        asked: list[str] = []
         statuses: dict[str, Status] = {}
-        while missing := [address for address in (only or self._requests.replicas) if address not in statuses]:
+        while missing := [address for address in (only or self._requests.replicas) if address not in (*statuses, *asked)]:
+            asked += missing
             # A replica that turns clients away still admits an operator. That connection ends at once, since it takes a server's place.
             async with ReplicaSession(self._requests.replicas, self._credentials, self._requests.timeout_s, is_operator=True) as operator:
-                for address, row in (await operator.ask_each(missing, "status_request", "status", timeout_s)).items():
-                    statuses[address] = status_of(address, row, operator.greeting_of(address), operator.trouble(address))
+                for address, row in (await operator.statuses(missing, timeout_s)).items():
+                    # Behind a forwarded port, a replica has another address. It does not count as the replica that `only` names.
+                    name = row.replica if row and only is None else address
+                    own_row = row if row and row.replica == name else None
+                    if own_row or name not in statuses:
+                        statuses[name] = status_of(name, own_row, operator.greeting_of(address), operator.trouble(address))
             # A replica named in `only` may belong to another group, so the client must not adopt that replica's members.
             if only is None:
                 self._set_replicas([*self._requests.replicas, *(member for status in statuses.values() for member in status.members)])

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import random
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Any, Literal, TypeAlias
 
 from bloompy.errors import UsageError
@@ -80,6 +81,22 @@ class ReplicaSession(ClientSession):
                 return None
 
         return dict(zip(replicas, await asyncio.gather(*map(ask, replicas)), strict=True))
+
+    async def statuses(self, replicas: Sequence[str], timeout_s: float) -> dict[str, Any]:
+        """Ask for the status as `ask_each` does, but also accept a replica that has another name for itself. Call this only once."""
+        answers: dict[str, Any] = dict.fromkeys(replicas)
+        is_complete = asyncio.Event()
+
+        def take(row: Any) -> None:
+            answers[replicas[row.no]] = row
+            if all(answers.values()):
+                is_complete.set()
+
+        self._peer.listen("status", take)
+        self._peer.send("status_request", *((replica, self._peer.address, number) for number, replica in enumerate(replicas)))
+        with suppress(TimeoutError):
+            await asyncio.wait_for(is_complete.wait(), timeout_s)
+        return answers
 
     # -- hooks that `ClientSession` calls
 

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from bloompy.errors import ClientClosed
+from bloompy.errors import CallTimeout, ClientClosed
 from bloompy_mr import Client, Job, JobStatus, LocalCluster, TaskTracker
 from bloompy_mr.errors import CallFailed, ClusterError, JobFailed
 from bloompy_mr.executor import call_state
@@ -199,4 +199,6 @@ def test_a_request_in_flight_learns_why_the_jobtracker_has_ended(monkeypatch):
 
     with pytest.raises(Planted), LocalCluster(0) as cluster:  # noqa: PT012 - the end of the block raises the cause again
         monkeypatch.setattr(cluster.client._connection, "ask", die)
-        assert_clear(in_thread(lambda: cluster.client.status(1)), ClusterError, cause=Planted)
+        asked = in_thread(lambda: cluster.client.status(1))
+        asked.exception(HANG_S)
+    assert_clear(asked, ClusterError, cause=Planted)

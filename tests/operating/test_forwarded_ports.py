@@ -12,8 +12,10 @@ from pathlib import Path
 import pytest
 
 from bloompy.errors import AuthenticationError, UsageError
-from bloompy.tools.server_launchers import wait_for
+from bloompy.tools.server_launchers import free_addresses, wait_for
 from bloompy.transports.side_ports import SidePort
+from bloompy_paxos import Client
+from bloompy_paxos.server import replica_server
 from tests.operating import forwarding
 
 PORTS = list(range(4001, 4020))
@@ -154,3 +156,12 @@ def test_an_address_that_cannot_work_names_its_option(side):
 def test_a_side_port_is_not_open_to_other_machines_without_a_secret():
     with pytest.raises(AuthenticationError):
         SidePort.planned("0.0.0.0:9", None, "--data-address", "127.0.0.1:1", None).check_guarded(authenticates=False)
+
+
+@pytest.mark.slow
+def test_a_replica_answers_under_another_name(tmp_path):
+    inner, outer = free_addresses(2)
+    with replica_server(tmp_path, inner, [outer], address=outer), Client([inner], timeout_s=120) as keys:
+        keys.put("key", 1)
+        assert keys._client._requests.target == inner
+        assert [(status.address, status.role) for status in keys.status(60)] == [(outer, "leader")]
