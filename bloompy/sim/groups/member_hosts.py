@@ -61,6 +61,7 @@ class ReplicaSet(ReplicaSetView, Protocol):
     members: list[ReplicaHost]
     proposed: dict[Hashable, list[LeaderTick]]
     versions: list[tuple[Make, ...]]
+    started_versions: list[tuple[Make, ...]]
 
     def member_started(self) -> None:
         """Take note that a replica has started."""
@@ -145,6 +146,8 @@ class ReplicaHost(SimHost):
         self.replica: Replica = shape.create_replica(self.membership, limits_for_batching(self.sim.limits, self.batch))
         self.replica.observer = self
         self._running_version = self.version
+        if self.version not in self.replica_set.started_versions:
+            self.replica_set.started_versions.append(self.version)
         self._unproposed = []
         machine = machine_of(program)
         if self.sim.pool is not None:
@@ -171,8 +174,10 @@ class ReplicaHost(SimHost):
 
     @property
     def _is_outdated(self) -> bool:
-        """Whether the replica runs a version that has led before, and that another one has replaced."""
-        return self._running_version != self.replica_set.versions[-1] and self._running_version in self.replica_set.versions
+        """Whether another version has replaced that of the replica. One that has never led is replaced by any that started after it."""
+        *replaced, leading = self.replica_set.versions
+        started = self.replica_set.started_versions
+        return self._running_version != leading and self._running_version in (*replaced, *started[: started.index(leading)])
 
     def _channels(self) -> tuple[type[Bloom], Program]:
         return type(self.served), self.replica.channels

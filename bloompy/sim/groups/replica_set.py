@@ -64,6 +64,7 @@ class ReplicaSetHost(SimHost):
         self._setup_member: ReplicaHost | None = None  # the replica that has taken `_undecided_setup`
         self.proposed: dict[Hashable, list[LeaderTick]] = {}
         self.versions = [self.version]
+        self.started_versions = [self.version]  # also those that have never led, in the order of their first start
         self._unrepeated: deque[LeaderTick] = deque()  # the committed ticks that this node has not run yet
         self._traced_step = 0
         self._is_held = False  # the condition of `run_until` was true between two ticks

@@ -33,7 +33,7 @@ FIRST_SEEDS = {
 """The first seed that shows each mistake, unless that is 0. This only saves time: if the runs change, the search goes on from there."""
 
 
-@pytest.mark.campaign(size=18, regressions=[1053, 1297, 3395, 20069, 20102, 40805])
+@pytest.mark.campaign(size=18, regressions=[1053, 1297, 3395, 20069, 20102, 40805, 41124])
 def test_random_programs(seeds):
     counts = compare(seeds)
     print(dict(counts))
