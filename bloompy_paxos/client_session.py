@@ -67,23 +67,11 @@ class ReplicaSession(ClientSession):
             raise RequestRefused(row.code, _describe_request(kind, command))
         return row.result
 
-    async def ask_each(self, replicas: Sequence[str], request: str, reply: str, timeout_s: float) -> dict[str, Any]:
-        """Send the same question to several replicas at once. `request` and `reply` name the channels.
-
-        Return the replies by address, with None for each replica that did not answer in time.
-        """
-        number, self._next = self._next, self._next + 1
-
-        async def ask(replica: str) -> Any:
-            try:
-                return await self._peer.call(request, (replica, self._peer.address, number), reply=reply, timeout_s=timeout_s)
-            except TimeoutError:
-                return None
-
-        return dict(zip(replicas, await asyncio.gather(*map(ask, replicas)), strict=True))
-
     async def statuses(self, replicas: Sequence[str], timeout_s: float) -> dict[str, Any]:
-        """Ask for the status as `ask_each` does, but also accept a replica that has another name for itself. Call this only once."""
+        """Ask several replicas for their status at once. Call this only once.
+
+        Return the replies by address, with None for each replica that did not answer in time. A replica may have another name for itself.
+        """
         answers: dict[str, Any] = dict.fromkeys(replicas)
         is_complete = asyncio.Event()
 

@@ -64,7 +64,10 @@ class Memtable:
             for name, rows in change.upserted.items():
                 if len(rows) > _SORT_THRESHOLD:
                     rows = sorted(rows, key=partial(_encoded_key, name, self.schemas[name]))
-                younger[name].update(zip(map(self.schemas[name].key_of, rows), rows, strict=True))
+                latest = younger[name]
+                key_of = self.schemas[name].key_of
+                for row in rows:
+                    latest[key_of(row)] = row
                 count += len(rows)
         return count
 

@@ -127,6 +127,7 @@ class FrameAuthenticator:
     def __init__(self, key: bytes | None) -> None:
         self._key = key
         self._number = 0
+        self._keyed_digest = blake2b(key=key or b"", digest_size=TAG_BYTES)  # Copying it is faster than making a new one.
 
     def for_way_back(self) -> FrameAuthenticator:
         """Return the authenticator for the other direction. It has another key, so that no frame can be reflected to its sender."""
@@ -153,7 +154,8 @@ class FrameAuthenticator:
         if self._key is None:
             return b""
         self._number += 1
-        digest = blake2b(self._number.to_bytes(8, "big"), key=self._key, digest_size=TAG_BYTES)
+        digest = self._keyed_digest.copy()
+        digest.update(self._number.to_bytes(8, "big"))
         for part in parts:
             digest.update(part)
         return digest.digest()

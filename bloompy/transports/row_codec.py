@@ -120,8 +120,10 @@ class RowCodec:
         Raises:
             WireError: if a value cannot be sent.
         """
-        # Usually the dynamic columns hold only scalars, and the rows need no copy.
-        if all(SCALARS.issuperset(map(type, map(column, rows))) for column in self._dynamic_getters):
+        if not self._dynamic_indexes:
+            return rows
+        # Usually the dynamic columns hold only scalars, and the rows need no copy. For one row, the loop below finds that out sooner.
+        if len(rows) > 1 and all(SCALARS.issuperset(map(type, map(column, rows))) for column in self._dynamic_getters):
             return rows
         packed = []
         for row in rows:

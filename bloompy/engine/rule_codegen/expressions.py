@@ -38,7 +38,7 @@ from bloompy.engine.rule_codegen.instance_value_getters import (
     row_of,
 )
 from bloompy.engine.rule_codegen.shared_closure_factories import Given
-from bloompy.ir.nodes import Clause, Exists, Expression, Field, Get, Lookup, Member, Method, Parameter, RowVariable, TickValue
+from bloompy.ir.nodes import Clause, Exists, Expression, Field, Get, Lookup, Member, Method, Parameter, RowVariable, TickValue, Variable
 from bloompy.ir.walk import walk
 from bloompy.schema import Schema
 
@@ -125,6 +125,8 @@ class ExpressionWriter:
                 return load_name(f"_{name}_{index}")
             case Field(RowVariable(name), _, index):
                 return ast.Subscript(user_name(name), ast.Constant(index), ast.Load())
+            case Field(Get() as row, _, index):
+                return ast.Subscript(_with_constant_default(self._plain_row(row), index), ast.Constant(index), ast.Load())
             case Field(row, _, index):
                 return ast.Subscript(self._plain_row(row), ast.Constant(index), ast.Load())
             case Lookup(collection) | Get(collection):
@@ -149,7 +151,11 @@ class ExpressionWriter:
         match node:
             case Lookup(collection, key):
                 self.outer["_find"] = (constant, runtime_support.find)
-                return ast.Call(load_name("_find"), [load_name(self._rows(collection)), self._key_of(key)], [])
+                find = ast.Call(load_name("_find"), [load_name(self._rows(collection)), self._key_of(key)], [])
+                if not isinstance(key, Variable):
+                    return find
+                # A variable costs nothing to read twice, so only a miss pays for the call.
+                return ast.BoolOp(ast.Or(), [ast.Call(attribute(self._rows(collection), "get"), [self._key_of(key)], []), find])
             case Get(collection, key, default):
                 get = attribute(self._rows(collection), "get")
                 return ast.Call(get, [self._key_of(key), self._expression(default)], [])
@@ -252,3 +258,18 @@ def has_lazy_lookup(expression: Expression) -> bool:
 def identifier(name: str) -> str:
     """Escape a name for use within a variable name. Each character other than a letter or digit becomes its hex code: "." is "_2e_"."""
     return "".join(character if character.isalnum() else f"_{ord(character):x}_" for character in name)
+
+
+def _with_constant_default(lookup: ast.expr, index: int) -> ast.expr:
+    """Take the key out of the default row of `rows.get(key, default)`, given that only the column `index` of the result is read.
+
+    The default is then usually a constant, which Python need not build for each lookup. The key is still evaluated, as the first argument,
+    so no error is lost.
+    """
+    match lookup:
+        case ast.Call(args=[key, ast.Tuple(columns)]) if not any(isinstance(column, ast.Starred) for column in columns):
+            key_parts = {ast.dump(part) for part in (key.elts if isinstance(key, ast.Tuple) else [key])}
+            for position, column in enumerate(columns):
+                if position != index and ast.dump(column) in key_parts:
+                    columns[position] = ast.Constant(None)
+    return lookup

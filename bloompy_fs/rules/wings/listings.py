@@ -1,24 +1,28 @@
 """`ls` and `stat` return the status of one path, or of all entries of a directory. A status has the fields of `bloompy_fs.files.Status`."""
 
+from operator import itemgetter
+
 from bloompy import agg, aggregate, row, rule, scratch, table
 from bloompy_fs.common.operations import CHUNK_BYTES, argument
 from bloompy_fs.common.paths import signed_key
-from bloompy_fs.common.permissions import group_of, permission_of
+from bloompy_fs.common.permissions import SUPERGROUP, permission_of
 from bloompy_fs.rules.wings.permissions import Permissions
 from bloompy_fs.rules.wings.times import Times
+
+_name_of = itemgetter(0)
 
 
 @aggregate
 def by_name(entries: list[tuple[str, int]]) -> tuple[tuple[str, int], ...]:
     """Return the (name, fid) pairs of a directory, sorted by name."""
-    return tuple(sorted(entries))
+    return tuple(sorted(entries, key=_name_of))
 
 
 @aggregate
 def by_signed_bytes(entries: list[tuple[str, int]]) -> tuple[tuple[str, int], ...]:
     """Return the (name, fid) pairs of a directory, sorted as HDFS sorts names: by their UTF-8 as signed bytes."""
-    if "".join([name for name, _ in entries]).isascii():
-        return tuple(sorted(entries))
+    if "".join(map(_name_of, entries)).isascii():
+        return tuple(sorted(entries, key=_name_of))
     return tuple(sorted(entries, key=lambda entry: signed_key(entry[0])))
 
 
@@ -70,12 +74,12 @@ class Listings(Permissions, Times):
         # Build the status from all tables that describe the inode. A missing modification or access time defaults to the creation time.
         # Unfinished files do not count as children.
         self.about <= ((i.fid, (i.fid, i.is_dir, self.fsize[i].size + self.uncommitted[i].size, i.replication, i.time,
-                                self.rights[i].owner or self.superuser.user, group_of(self.rights[i].group),
+                                self.rights[i].owner or self.superuser.user, self.rights[i].group or SUPERGROUP,
                                 permission_of(self.rights[i].permission, i.is_dir),
                                 self.modified[i].time if i in self.modified else i.time,
                                 self.accessed[i].time if i in self.accessed else i.time,
                                 0 if i.is_dir else self.chunk_bytes[i].size,
-                                self.children[i].n - len([u for u in self.unfinished if self.by_id[u].parent == i.fid]),
+                                self.children[i].n - len([u for u in self.unfinished if self.by_id[u].parent == i.fid]) if i.is_dir else 0,
                                 i in self.open_file))
                        for x in self.asked_about for i in self.by_id(x))
 
@@ -95,7 +99,8 @@ class Listings(Permissions, Times):
         # Compute the status only for the entries of the page, and for the paths of `stat` requests.
         self.asked_about <= (fid for s in self.sorted_names for name, fid in s.entries[: s.limit])
         self.asked_about <= (row(self.found[a]) for a in self.allowed(op="stat"))
-        self.listing <= (row(s, entries=tuple([(name, *self.about[fid].told) for name, fid in s.entries[: s.limit]]))
+        self.listing <= (row(s, entries=tuple([(name,) + self.about[fid].told  # noqa: RUF005 - this needs no list
+                                               for name, fid in s.entries[: s.limit]]))
                          for s in self.sorted_names)
         # `ls` returns the id of the directory with the page, and `stat` returns one status.
         self.result <= (row(a, value=(self.found[a].fid, self.listing[a].entries)) for a in self.allowed(op="ls"))
