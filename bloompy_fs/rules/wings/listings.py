@@ -5,7 +5,8 @@ from operator import itemgetter
 from bloompy import agg, aggregate, row, rule, scratch, table
 from bloompy_fs.common.operations import CHUNK_BYTES, argument
 from bloompy_fs.common.paths import signed_key
-from bloompy_fs.common.permissions import SUPERGROUP, permission_of
+from bloompy_fs.common.permissions import permission_of
+from bloompy_fs.common.session_names import SUPERGROUP
 from bloompy_fs.rules.wings.permissions import Permissions
 from bloompy_fs.rules.wings.times import Times
 
