@@ -12,9 +12,19 @@ import pyarrow as pa
 
 from bloompy.schema import Column, PlainRow
 from bloompy_mr.columns import arrow_compute_import as pc
-from bloompy_mr.columns.array_conversion import ARROW_TYPES, Array, RowFallback, dictionary_decoded, from_numpy, from_python
+from bloompy_mr.columns.array_conversion import (
+    ARROW_TYPES,
+    MAX_EXACT_INTEGER,
+    Array,
+    RowFallback,
+    as_numpy,
+    dictionary_decoded,
+    from_numpy,
+    from_python,
+    is_dictionary,
+)
 from bloompy_mr.columns.date_epoch_conversion import check_years
-from bloompy_mr.columns.decimals import decimal_type
+from bloompy_mr.columns.decimals import MAX_DIGITS, decimal_type
 from bloompy_mr.columns.earlier_step_rows_reader import UNTYPED, declared_or_sampled_types
 from bloompy_mr.columns.tables import ColumnTable, table_of
 from bloompy_mr.flows.formats.parquet import ParquetBatch, ParquetReader
@@ -50,17 +60,19 @@ def tables(
     piece_count = len(split.pieces)
     for number, piece in enumerate(split.pieces):
         path = from_python([shape.name(piece.path)])
-        for batch in reader.batches(files, piece, frozenset(wanted), BATCH_ROWS):
-            row_count = batch.rows.num_rows
+        for batch in reader.batches(files, piece, frozenset(wanted), BATCH_ROWS, keeps_codes=True):
+            row_count = batch.count
             try:
                 columns = {i: _convert_column(batch, i, shape.columns[i], wanted.get(i)) for i in shape.needed(frozenset(wanted))}
                 # The extra columns `file` and `at` follow the declared columns.
-                columns[len(shape.columns)] = pa.DictionaryArray.from_arrays(from_numpy(np.zeros(row_count, np.int32)), path)
-                columns[len(shape.columns) + 1] = from_numpy(np.arange(batch.at, batch.at + row_count))
+                if len(shape.columns) in wanted:
+                    columns[len(shape.columns)] = pa.DictionaryArray.from_arrays(from_numpy(np.zeros(row_count, np.int32)), path)
+                if len(shape.columns) + 1 in wanted:
+                    columns[len(shape.columns) + 1] = from_numpy(np.arange(batch.at, batch.at + row_count))
                 table = ColumnTable(columns, row_count)
                 bad.good += row_count
             except RowFallback:
-                table = table_of(shape.rows(batch.records(), piece.path, frozenset(wanted), bad), wanted)
+                table = table_of(shape.rows(batch.records(shape.columns), piece.path, frozenset(wanted), bad), wanted)
             yield (number + batch.done) / piece_count, table
 
 
@@ -74,35 +86,47 @@ def _convert_column(batch: ParquetBatch, i: int, column: Column, kind: Any) -> A
     Raises:
         RowFallback: the values do not fit the declared type, or no array can hold that type.
     """
-    array = batch.column(i)
     declared, optional = without_none(column.type)
     untyped = declared in UNTYPED
     kind = kind if untyped else declared
     if kind not in ARROW_TYPES:
         raise RowFallback("another type")
-    if array is None:  # The file lacks this optional column.
-        return pa.nulls(batch.rows.num_rows, ARROW_TYPES[kind])
+    array = batch.arrays[i] if i in batch.arrays else pa.repeat(from_python([batch.constants[i]], kind)[0], batch.count)
+    if is_dictionary(array) and kind is str and not array.null_count and not array.dictionary.null_count:
+        return pa.DictionaryArray.from_arrays(pc.cast(array.indices, pa.int32()), _as_kind(array.dictionary, str))
     array = dictionary_decoded(array)
     if array.null_count and not (optional or untyped):
         raise RowFallback("another type")
-    is_int_as_float = kind is float and not untyped and pa.types.is_integer(array.type)
-    if not (is_int_as_float or any(has_type(array.type) for has_type in _TYPE_TESTS[kind])):
+    if declared is float and pa.types.is_decimal(array.type):
+        # Both numbers are exact as floats, so the division rounds once, as `float(decimal)` does.
+        unscaled = as_numpy(_as_kind(array, Decimal))
+        if np.abs(unscaled).max(initial=0) > MAX_EXACT_INTEGER:
+            raise RowFallback("decimals of many digits")
+        return from_numpy(unscaled / 10.0**array.type.scale)
+    return _as_kind(array, kind, takes_integers=declared is float)
+
+
+def _as_kind(array: Array, kind: Any, takes_integers: bool = False) -> Array:
+    """Cast an array to the pyarrow type for `kind`. Raises `RowFallback` if it has other values."""
+    if not ((takes_integers and pa.types.is_integer(array.type)) or any(has_type(array.type) for has_type in _TYPE_TESTS[kind])):
         raise RowFallback("another type")
     type_ = ARROW_TYPES[kind]
     if kind is datetime:
         type_ = pa.timestamp("us", array.type.tz)
     elif kind is Decimal:
+        if not 0 <= array.type.scale <= MAX_DIGITS:
+            raise RowFallback("decimals of many digits")
         type_ = decimal_type(array.type.scale)
+        if array.type.id == type_.id and array.type.precision <= MAX_DIGITS:
+            return array.view(type_)
     try:
         if array.type != type_:
-            # Python's datetimes have only microseconds, so cut off nanoseconds, as the row-by-row reader does. That needs an unsafe cast.
-            cast = pc.cast_unsafe if getattr(array.type, "unit", "") == "ns" else pc.cast
-            array = cast(array, type_)
+            array = pc.cast(array, type_)
         if kind is str:
             array.validate(full=True)  # This checks that the strings are valid UTF-8.
         elif kind in (date, datetime):
             check_years(array)
-    except (pa.ArrowInvalid, ValueError) as error:
+    except (pa.ArrowInvalid, pa.ArrowNotImplementedError, ValueError) as error:
         raise RowFallback(str(error)) from None
     return array
 
@@ -110,7 +134,7 @@ def _convert_column(batch: ParquetBatch, i: int, column: Column, kind: Any) -> A
 _TYPE_TESTS: dict[Any, tuple[Callable[[Any], bool], ...]] = {
     int: (pa.types.is_integer,),
     float: (pa.types.is_floating,),
-    str: (pa.types.is_string, pa.types.is_large_string),
+    str: (pa.types.is_string, pa.types.is_large_string, pa.types.is_string_view),
     bool: (pa.types.is_boolean,),
     date: (pa.types.is_date,),
     datetime: (pa.types.is_timestamp,),

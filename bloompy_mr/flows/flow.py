@@ -25,6 +25,7 @@ from bloompy.analysis.lint import counted_once
 from bloompy.analysis.null_joins import find_null_joins
 from bloompy.base.human_readable_text import closest
 from bloompy.base.notebook_cells import file_for_warnings
+from bloompy.construction.instance_setup import rule_scopes
 from bloompy.declarations import Collection, ModuleDeclaration, Param
 from bloompy.engine.per_split_rule_evaluation import unique
 from bloompy.engine.tick_types import Tick
@@ -37,8 +38,11 @@ from bloompy_mr.data.default_sizes import SMALL_BYTES, SPLIT_BYTES
 from bloompy_mr.data.named_zones import as_instant
 from bloompy_mr.errors import FlowRefused
 from bloompy_mr.flows.collection_data import CollectionData, WorkDirectory
+from bloompy_mr.flows.formats.options import format_of
 from bloompy_mr.flows.input_file_collections import DataSet, check_read_only, found, with_places
+from bloompy_mr.flows.mismatched_comparisons import find_mismatches
 from bloompy_mr.flows.output_files import OutputTarget, check_all
+from bloompy_mr.flows.read_sets import columns_read_by
 from bloompy_mr.flows.records.hidden_uniqueness_keys import numbered
 from bloompy_mr.flows.records.merged_duplicates_report import COUNT, counts_of, with_duplicate_counts
 from bloompy_mr.flows.records.origin_key_hiding import RecordsEvaluator
@@ -47,6 +51,7 @@ from bloompy_mr.flows.report import Run
 from bloompy_mr.flows.zoned_time_rewrite import with_instants
 from bloompy_mr.io.file_systems import FS_SCHEME
 from bloompy_mr.io.temp_directories import own, remove_orphans
+from bloompy_mr.text.input_warnings import LOG
 from bloompy_mr.tracker.crash_reports import faulthandler_enabled
 
 if TYPE_CHECKING:
@@ -110,6 +115,10 @@ def _checked(cls: type[Flow], program: nodes.Program) -> nodes.Program:
     # Warn where a join can match None with None. Users of SQL would expect fewer rows, because NULL matches nothing there.
     for join in find_null_joins(program):
         warnings.warn_explicit(f"{join.message}; {join.hint}", SyntaxWarning, file_for_warnings(join.span.file), join.span.line)
+    texts = {name for name, data_set in cls._data_sets.items() if (data_set.options.format or format_of(data_set.path)) in ("csv", "tsv")}
+    defaults = {name: declaration.default for name, declaration in cls._declared.items() if isinstance(declaration, Param)}
+    for span, message in find_mismatches(program, texts, rule_scopes(cls), defaults):
+        warnings.warn_explicit(message, SyntaxWarning, file_for_warnings(span.file), span.line)
     return with_instants(cls, program)
 
 
@@ -299,7 +308,9 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
             )
             tick_loop = self._ticking(context)
             outputs = frozenset(name for name in tick_loop.wanted if COUNT not in name)
-            held = tick_loop.run(self._held(place, split_bytes, _slots(on, workers)), ticks)
+            data_sets = self._held(place, split_bytes, _slots(on, workers))
+            self._log_mismatches(data_sets)
+            held = tick_loop.run(data_sets, ticks)
             report.merged = counts_of(held, place)
             for target in self._targets:
                 evolve(target, escape_formulas=escape_formulas).write(held[target.name], place)
@@ -314,6 +325,13 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
         report.seconds = time.monotonic() - began
         self._ran = report
         return report
+
+    def _log_mismatches(self, data_sets: Mapping[str, CollectionData]) -> None:
+        """Check the comparisons again, since this instance may have other files and params than its class."""
+        machine = machine_of(self)
+        texts = {name for name, data in data_sets.items() if data.found is not None and data.found.has_only_texts}
+        for span, message in find_mismatches(machine.program, texts, machine.environment.scopes, machine.environment.parameters):
+            LOG.warning("%s, line %d: %s", span.file, span.line, message)
 
     def _repr_html_(self) -> str:
         """Return the HTML for notebooks. After `run()`, it shows each non-empty collection that the run has kept."""
@@ -418,6 +436,8 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
         source = self._given.get(collection.name, data_set.path)
         if isinstance(source, str | os.PathLike):
             files = found(data_set, os.fspath(source), place.secret, split_bytes, slots)
+            if (read := columns_read_by(machine_of(self).program.rules, collection.name, collection.schema)) is not None:
+                files = files.for_columns(read.union(collection.schema.key_indexes))
             if slots and split_bytes == SPLIT_BYTES:
                 files = files.for_slots(slots)
             return CollectionData(collection, files.size, files, share=data_set.options.bad)

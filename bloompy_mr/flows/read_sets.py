@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from functools import partial
 from typing import TypeVar
 
 from attrs import evolve
@@ -10,6 +11,7 @@ from attrs import evolve
 from bloompy.ir import nodes
 from bloompy.ir.rewrite import rebuild
 from bloompy.ir.walk import walk
+from bloompy.schema import Schema
 
 T = TypeVar("T")
 
@@ -88,6 +90,31 @@ def columns_read(rule: nodes.Rule, driver: nodes.Scan, width: int) -> frozenset[
 
     rebuild(rule.query, look)
     return frozenset(range(width)) if whole_row_uses else frozenset(positions)
+
+
+def columns_read_by(rules: Iterable[nodes.Rule], name: str, schema: Schema) -> frozenset[int] | None:
+    """Return the positions of the columns that some rules may read from the collection `name`, or None if none reads that collection."""
+    found: list[Iterable[int]] = []
+    whole_lookups = 0
+
+    def look(rule: nodes.Rule, node: T) -> T:
+        nonlocal whole_lookups
+        match node:
+            case nodes.Scan(_, collection) if collection == name:
+                found.append(columns_read(rule, node, schema.width))
+            case nodes.Member(collection) | nodes.Lookup(collection) | nodes.Get(collection) if collection == name:
+                found.append(schema.key_indexes)
+                whole_lookups += not isinstance(node, nodes.Member)
+            case nodes.Field(nodes.Lookup(collection) | nodes.Get(collection), _, index) if collection == name:
+                found.append([index])
+                whole_lookups -= 1
+        return node
+
+    for rule in rules:
+        rebuild(rule.query, partial(look, rule))
+    if whole_lookups:
+        return frozenset(range(schema.width))
+    return frozenset[int]().union(*found) if found else None
 
 
 def only_splits(rule: nodes.Rule, driver: nodes.Scan) -> bool:

@@ -22,7 +22,7 @@ from attrs import frozen
 from bloompy.base.human_readable_text import closest, counted
 from bloompy.schema import Column
 from bloompy_mr.errors import InputError
-from bloompy_mr.flows.formats.csv_quotes import ESCAPE_HINT, escapes_quotes, ignores_quotes, is_well_quoted, quote_of
+from bloompy_mr.flows.formats.csv_quotes import BACKSLASH, ESCAPE_HINT, escapes_quotes, ignores_quotes, is_well_quoted, quote_of
 from bloompy_mr.flows.formats.type_conversion import RecordProblem, without_none
 from bloompy_mr.flows.formats.value_notation import as_source
 
@@ -45,6 +45,7 @@ class CsvLayout:
         width: the number of fields in a record.
         begin: the byte offset of the first record, which follows the header.
         header: the text of the header line; "" if the file has no header.
+        unread: the positions of the declared columns that no rule reads.
     """
 
     dialect: dict[str, Any]
@@ -52,6 +53,7 @@ class CsvLayout:
     width: int
     begin: int = 0
     header: str = ""
+    unread: frozenset[int] = frozenset()
 
     def is_none(self, line: str) -> bool:
         """Return whether a line is not a record, and must be skipped.
@@ -101,12 +103,20 @@ class CsvLayout:
         Args:
             line: the text of the record.
         """
-        if escapes_quotes(line, self.dialect):
+        if escapes_quotes(line, self.dialect) and self._is_misread(line, fields):
             problems.setdefault(i, RecordProblem("has a backslash before a quote", ESCAPE_HINT))
         if len(fields) != self.width:
             why = f"has {counted(len(fields), 'field')}, not {self.width}"
             problems.setdefault(i, RecordProblem(why, partial(self._width_hint, line, len(fields))))
             fields[:] = [*fields, *[""] * self.width][: self.width]
+
+    def _is_misread(self, line: str, fields: Sequence[str]) -> bool:
+        """Return whether the rules would get other values from a record if a backslash escaped its quotes."""
+        with long_fields():
+            meant = fields_of(line, {**self.dialect, "escapechar": BACKSLASH})
+        if not len(meant) == len(fields) == self.width:
+            return True
+        return any(meant[place] != fields[place] for i, place in enumerate(self.places) if place is not None and i not in self.unread)
 
     def _width_hint(self, line: str, field_count: int) -> str:
         """Return the hint for a record that has `field_count` fields, which is the wrong number."""

@@ -15,7 +15,7 @@ from itertools import chain, dropwhile
 from operator import itemgetter
 from typing import Any
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 from msgspec.structs import replace
 
 from bloompy_mr.flows.formats.csv_layout import (
@@ -48,6 +48,8 @@ class CsvReader(Reader):
         delimiters: the delimiters to try in order, unless the user has declared one.
         header: whether the files begin with a header.
         multiline: whether quoted fields may contain line breaks. Each file must then be a single split.
+        unread: the positions of the declared columns that no rule of the flow reads.
+        _unchecked: the same, if bad records are skipped. Only then can they change a result, and with it the fingerprint of a job.
     """
 
     shape: RowShape
@@ -55,6 +57,12 @@ class CsvReader(Reader):
     delimiters: tuple[str, ...] = DELIMITERS
     header: bool = True
     multiline: bool = False
+    unread: frozenset[int] = field(default=frozenset(), eq=False)
+    _unchecked: frozenset[int] = field(init=False)
+
+    @_unchecked.default
+    def _unread_if_skipping(self) -> frozenset[int]:
+        return self.unread if self.shape.skips else frozenset()
 
     def read_piece(self, files: TaskFileSystem, split: Split, wanted: frozenset[int], bad: Bad) -> Iterator[RowBatch]:
         """Yield the rows of the records that begin in the split."""
@@ -105,7 +113,7 @@ class CsvReader(Reader):
         if has_swallowed_lines or has_open_quote(layout.header, layout.dialect):
             why = "a quote is still open at the end of the header"
             raise open_quote_error(path, 0, why, layout.header.split("\n"), layout, self.multiline)
-        return layout
+        return evolve(layout, unread=self.unread)
 
 
 def _first_lines(files: TaskFileSystem, split: Split) -> Iterable[tuple[str, int]]:

@@ -54,6 +54,17 @@ class DataSetFiles:
         """Whether any of the files is compressed, so that its data is larger than `size` suggests."""
         return self.reader.packed or any(piece.form.packing for placed in self.splits for piece in placed.split.pieces)
 
+    @property
+    def has_only_texts(self) -> bool:
+        """Whether a column without a declared type holds texts."""
+        return isinstance(self.reader, CsvReader | LineReader)
+
+    def for_columns(self, read: frozenset[int]) -> DataSetFiles:
+        """Return the same files, for a flow whose rules read only the columns at these positions."""
+        if not isinstance(self.reader, CsvReader):
+            return self
+        return evolve(self, reader=evolve(self.reader, unread=frozenset(range(len(self.reader.shape.columns))) - read))
+
     def for_slots(self, slots: int) -> DataSetFiles:
         """Return the same files, combined into fewer and longer splits for `slots` tasks that run at once.
 

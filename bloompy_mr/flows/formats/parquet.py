@@ -1,29 +1,38 @@
-"""Reads and writes Parquet files with pyarrow. Columns are matched by name, and a split consists of whole row groups."""
+"""Reads Parquet files with pyarrow. Columns are matched by name, and a split consists of whole row groups."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import contextmanager
-from typing import Any, BinaryIO, ClassVar
+import json
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from datetime import date
+from decimal import Decimal
+from functools import partial
+from itertools import accumulate, groupby
+from typing import Any, ClassVar
 
-from attrs import frozen
+from attrs import evolve, frozen
 
-from bloompy.collections.arrow import needed, settled, table_of
-from bloompy.errors import UsageError
-from bloompy.schema import Column, PlainRow, Schema
+from bloompy.collections.arrow import needed
+from bloompy.schema import Column
 from bloompy_mr.credentials import FsSecret
-from bloompy_mr.data.named_zones import as_instant
-from bloompy_mr.errors import DataError, InputError
-from bloompy_mr.flows.formats.csv_layout import column_positions, missing_column_error, missing_required_columns
-from bloompy_mr.flows.formats.reader import Bad, RawRecords, Reader, RowBatch, RowShape
-from bloompy_mr.flows.formats.type_conversion import from_values
-from bloompy_mr.flows.formats.writer import FormatWriter, check_round_trip, columns_of
+from bloompy_mr.errors import InputError
+from bloompy_mr.flows.formats.csv_layout import column_positions, identifier, missing_column_error, missing_required_columns
+from bloompy_mr.flows.formats.parquet_values import PLACES_KEY, counts_nanoseconds, in_microseconds, python_values, with_places
+from bloompy_mr.flows.formats.partition_folders import folder_columns, folder_value
+from bloompy_mr.flows.formats.reader import Bad, Ranges, RawRecords, Reader, RowBatch, RowShape
+from bloompy_mr.flows.formats.type_conversion import RecordProblem, from_values, without_none
 from bloompy_mr.io.file_systems import TaskFileSystem, files_of
 from bloompy_mr.io.line_reader import opened
 from bloompy_mr.io.splits import PlacedSplit, Split
+from bloompy_mr.text.input_warnings import LOG
 
 _READ_BATCH_ROWS = 4096
-_WRITE_BATCH_ROWS = 1 << 16
+_FIRST_BATCH_ROWS = 256
+"""A run tries its rules on the first batch, so that one is short."""
+_MAX_CODE_BYTES = 2
+"""If a column of texts takes at most so many bytes for each row, the file has codes for a few texts. The reader keeps these codes."""
+_UNREADABLE_HINT = "Python has only the years 1 to 9999, and texts must be UTF-8; write a null in the place of such a value"
 
 
 @frozen
@@ -32,69 +41,117 @@ class ParquetBatch:
 
     Attributes:
         done: the fraction of the split that has been read after this batch, from 0 to 1.
-        rows: pyarrow's `RecordBatch`.
-        _names: the name that this file uses for each declared column; None for a column that the file lacks.
+        count: the number of rows.
+        arrays: the columns that were read from the file, by their position in the declaration.
+        constants: the value of each other column. It comes from the name of a folder, or is None.
         at: the number of the batch's first row in the file, from 0.
     """
 
     done: float
-    rows: Any
-    _names: Sequence[str | None]
+    count: int
+    arrays: Mapping[int, Any]
+    constants: Mapping[int, Any]
     at: int
 
-    def column(self, i: int) -> Any:
-        """Return the pyarrow array for the declared column at position `i`, or None if the file lacks that column."""
-        name = self._names[i]
-        return None if name is None else self.rows.column(self.rows.schema.names.index(name))
+    def part(self, begin: int, end: int) -> ParquetBatch:
+        """Return some rows of this batch."""
+        return evolve(self, count=end - begin, arrays={i: array[begin:end] for i, array in self.arrays.items()}, at=self.at + begin)
 
-    def records(self) -> RawRecords:
-        """Return the batch as `RawRecords`, which `RowShape.rows` can convert into rows."""
-        count = self.rows.num_rows
+    def records(self, columns: Sequence[Column]) -> RawRecords:
+        """Return the batch as `RawRecords`, which `RowShape.rows` can convert into rows. `columns` are the declared ones."""
+        problems: dict[int, RecordProblem] = {}
 
-        def column(i: int) -> Sequence[Any]:
-            array = self.column(i)
-            return [None] * count if array is None else _python_values(array)
+        def note(i: int, row: int, error: Exception) -> None:
+            problems[row] = RecordProblem(f"{columns[i].name} has a value that Python cannot hold ({error})", _UNREADABLE_HINT)
 
-        def text(i: int) -> str:
-            return str(self.rows.slice(i, 1).to_pylist()[0])
+        values = {i: python_values(array, partial(note, i)) for i, array in self.arrays.items()}
+        values |= {i: [value] * self.count for i, value in self.constants.items()}
 
-        row_numbers = range(self.at, self.at + count)
-        return RawRecords(count, column, from_values, places=lambda: row_numbers, text=text, line=lambda i: row_numbers[i] + 1)
+        def text(row: int) -> str:
+            return str({columns[i].name: values[i][row] for i in sorted(values)})
+
+        numbers = range(self.at, self.at + self.count)
+        return RawRecords(self.count, values.__getitem__, from_values, lambda: numbers, text, lambda row: numbers[row] + 1, problems)
 
 
 @frozen
 class ParquetReader(Reader):
-    """The reader for Parquet. It reads the row groups that begin in a split."""
+    """The reader for Parquet. It reads the row groups that begin in a split, except those whose statistics `may_match` rejects."""
 
     packed: ClassVar[bool] = True
 
     shape: RowShape
+    may_match: Callable[[Ranges], bool] | None = None
 
     def read_piece(self, files: TaskFileSystem, split: Split, wanted: frozenset[int], bad: Bad) -> Iterator[RowBatch]:
         """Yield the rows of a piece of one file. The column `at` holds the number of the row in its file, instead of a byte offset."""
+        # The first batch also shows the types of untyped columns, which needs many rows.
+        is_short = all(column.text for column in self.shape.columns)
         for batch in self.batches(files, split, wanted, _READ_BATCH_ROWS):
-            yield RowBatch(batch.done, self.shape.rows(batch.records(), split.path, wanted, bad))
+            parts = [batch]
+            if is_short and batch.count > _FIRST_BATCH_ROWS:
+                parts = [batch.part(0, _FIRST_BATCH_ROWS), batch.part(_FIRST_BATCH_ROWS, batch.count)]
+            is_short = False
+            for part in parts:
+                yield RowBatch(part.done, self.shape.rows(part.records(self.shape.columns), split.path, wanted, bad))
 
-    def batches(self, files: TaskFileSystem, split: Split, wanted: frozenset[int], size: int) -> Iterator[ParquetBatch]:
-        """Yield the rows of a piece of one file in pyarrow's form, in batches of at most `size` rows."""
-        with _open_parquet(files, split.path) as file:
-            names = _names_in_file(self.shape.name(split.path), file, self.shape.columns)
-            needed_names = [name for i in self.shape.needed(wanted) if (name := names[i]) is not None]
+    def batches(
+        self, files: TaskFileSystem, split: Split, wanted: frozenset[int], size: int, *, keeps_codes: bool = False
+    ) -> Iterator[ParquetBatch]:
+        """Yield the rows of a piece of one file in pyarrow's form, in batches of at most `size` rows.
+
+        Args:
+            keeps_codes: whether columns with few different texts are dictionary-encoded.
+        """
+        path = self.shape.name(split.path)
+        columns = self.shape.columns
+        with _open_parquet(files, split.path, keeps_codes=keeps_codes) as file:
+            folders = _folder_columns(split.path, file)
+            declared_names = _names_in_file(path, [*file.schema_arrow.names, *folders], columns)
+            names = {i: declared_names[i] for i in self.shape.needed(wanted)}
+            stored = {i: name for i, name in names.items() if name is not None and name not in folders}
+            constants = {i: name and folder_value(path, columns[i], folders[name]) for i, name in names.items() if i not in stored}
+            places = _decimal_places(file)
+            row_counts = [file.metadata.row_group(group).num_rows for group in range(file.num_row_groups)]
+            first_rows = [0, *accumulate(row_counts)]
             offsets = _row_group_offsets(file.metadata)
-            row_counts = [file.metadata.row_group(i).num_rows for i in range(file.num_row_groups)]
-            groups = [i for i, offset in enumerate(offsets) if split.start <= offset < split.start + split.length]
-            first_row = sum(row_counts[: groups[0]]) if groups else 0
-            total_rows = sum(row_counts[i] for i in groups)
-            next_row = first_row
-            for batch in file.iter_batches(size, row_groups=groups, columns=needed_names, use_threads=False):
-                done = (next_row + batch.num_rows - first_row) / total_rows
-                yield ParquetBatch(done, batch, names, next_row)
-                next_row += batch.num_rows
+            groups = [group for group, offset in enumerate(offsets) if split.start <= offset < split.start + split.length]
+            total_rows = sum(row_counts[group] for group in groups)
+            needed_groups = [group for group in groups if self._is_needed(file.metadata.row_group(group), stored)]
+            # Neighbouring groups are read together, so that small groups still give large batches.
+            for _, numbered in groupby(enumerate(needed_groups), lambda pair: pair[1] - pair[0]):
+                neighbours = [group for _, group in numbered]
+                next_row = first_rows[neighbours[0]]
+                for batch in file.iter_batches(size, row_groups=neighbours, columns=[*stored.values()], use_threads=False):
+                    arrays = {i: in_microseconds(batch.column(name)) for i, name in stored.items()}
+                    arrays |= {i: with_places(arrays[i], places[name]) for i, name in stored.items() if name in places}
+                    done = (next_row + batch.num_rows - first_rows[groups[0]]) / total_rows
+                    yield ParquetBatch(done, batch.num_rows, arrays, constants, next_row)
+                    next_row += batch.num_rows
+
+    def within(self, may_match: Callable[[Ranges], bool]) -> Reader:
+        """Return a reader that uses the statistics of row groups. If bad records may be skipped, all must be counted, so it cannot."""
+        return self if self.shape.skips else evolve(self, may_match=may_match)
+
+    def _is_needed(self, row_group: Any, names: Mapping[int, str]) -> bool:
+        if self.may_match is None:
+            return True
+        chunks = {chunk.path_in_schema: chunk for chunk in map(row_group.column, range(row_group.num_columns))}
+        ranges = {}
+        for i, name in names.items():
+            statistics = chunks[name].statistics if name in chunks else None
+            kind, _ = without_none(self.shape.columns[i].type)
+            # A null may be an error that the user must see. The statistics of floats leave NaN out.
+            if statistics is not None and statistics.has_min_max and statistics.null_count == 0 and kind in (int, str, date, Decimal):
+                with suppress(OverflowError, ValueError):
+                    if type(statistics.min) is kind:
+                        ranges[i] = statistics.min, statistics.max
+        return self.may_match(ranges)
 
     def names(self, files: TaskFileSystem, split: Split) -> Sequence[str]:
         """Return the column names of the split's file."""
         with _open_parquet(files, split.path) as file:
-            return list(file.schema_arrow.names)
+            return [*file.schema_arrow.names, *_folder_columns(split.path, file)]
 
     def types(self, files: TaskFileSystem, split: Split) -> dict[str, str | None]:
         """Map each column name of the split's file to the name that a declaration would use for its type.
@@ -102,7 +159,9 @@ class ParquetReader(Reader):
         The type name is "" for an untyped column, and None for a column that cannot be declared.
         """
         with _open_parquet(files, split.path) as file:
-            return {field.name: _type_name(field.type) for field in file.schema_arrow}
+            return {field.name: _type_name(field.type) for field in file.schema_arrow} | dict.fromkeys(
+                _folder_columns(split.path, file), "str"
+            )
 
 
 def _type_name(arrow_type: Any) -> str | None:
@@ -114,6 +173,8 @@ def _type_name(arrow_type: Any) -> str | None:
     base_name = str(arrow_type).partition("[")[0].partition("<")[0].partition("(")[0].rstrip("0123456789_")
     if base_name in ("struct", "map"):
         return None
+    if base_name == "dictionary":
+        return _type_name(arrow_type.value_type)
     return _TYPE_NAMES.get(base_name, "")
 
 
@@ -125,6 +186,9 @@ _TYPE_NAMES = {
     "double": "float",
     "string": "str",
     "large_string": "str",
+    "string_view": "str",
+    "large_binary": "bytes",
+    "decimal": "Decimal",
 }
 _TYPE_NAMES |= {"bool": "bool", "binary": "bytes", "date": "date", "timestamp": "datetime", "list": "tuple", "large_list": "tuple"}
 
@@ -138,10 +202,19 @@ def row_groups(path: str, columns: Sequence[Column], secret: FsSecret, split_byt
         InputError: a file is not Parquet, or lacks a required column.
     """
     files = files_of(path, secret)
+    too_fine: set[str] = set()  # the columns of which we have warned
     for file_path in files.expand(path):
-        with _open_parquet(files, file_path) as file:
-            _names_in_file(file_path, file, columns)  # This raises an error if a required column is missing.
-            offsets = _row_group_offsets(file.metadata)
+        with _open_parquet(files, file_path, int96_unit="ns") as file:
+            names = _names_in_file(file_path, [*file.schema_arrow.names, *_folder_columns(file_path, file)], columns)
+            offsets = sorted(_row_group_offsets(file.metadata))
+            for name in [field.name for field in file.schema_arrow if field.name in names and counts_nanoseconds(field.type)]:
+                if name not in too_fine and _has_nanoseconds(files, file_path, file, name):
+                    too_fine.add(name)
+                    LOG.warning(
+                        "%s: the column %r has nanoseconds, which Python's times lack, so times within one microsecond are equal; "
+                        "if they must differ, store them as integers",
+                        *(file_path, name),
+                    )
         blocks = files.blocks(file_path)
         file_size = sum(block.length for block in blocks)
         while offsets:
@@ -152,20 +225,65 @@ def row_groups(path: str, columns: Sequence[Column], secret: FsSecret, split_byt
             yield PlacedSplit(Split(file_path, start, end - start), hosts)
 
 
+def _has_nanoseconds(files: TaskFileSystem, path: str, exact_file: Any, name: str) -> bool:
+    """Return whether the reader cuts something off any time in a column. `exact_file` reads INT96 in nanoseconds."""
+    from bloompy_mr.columns import arrow_compute_import as pc
+
+    with _open_parquet(files, path) as file:
+        for exact, read in zip(*(source.iter_batches(columns=[name], use_threads=False) for source in (exact_file, file)), strict=True):
+            # Outside the years 1677 to 2262, nanoseconds overflow. They do so in the same way on both sides.
+            if not pc.cast_unsafe(in_microseconds(read.column(0)), exact.column(0).type).equals(exact.column(0)):
+                return True
+    return False
+
+
 @contextmanager
-def _open_parquet(files: TaskFileSystem, path: str) -> Iterator[Any]:
-    """Open a file as pyarrow's `ParquetFile`. Raises InputError if it is not Parquet, and UsageError if pyarrow is not installed."""
+def _open_parquet(files: TaskFileSystem, path: str, *, int96_unit: str = "us", keeps_codes: bool = False) -> Iterator[Any]:
+    """Open a file as pyarrow's `ParquetFile`.
+
+    Args:
+        int96_unit: the unit for the times of Spark and Hive. In nanoseconds, the year 9999 would overflow.
+        keeps_codes: as for `ParquetReader.batches`.
+
+    Raises:
+        InputError: the file is not Parquet, or the caller reads a damaged part of it.
+        UsageError: pyarrow is not installed.
+    """
     pyarrow = needed()
     from pyarrow.parquet import ParquetFile
 
     with opened(files, path) as source:
+        open_file = partial(ParquetFile, source, coerce_int96_timestamp_unit=int96_unit, page_checksum_verification=True, pre_buffer=False)
         try:
-            file = ParquetFile(source)
-        except pyarrow.ArrowException as error:
-            raise InputError(
-                f"{path} is not a Parquet file: {error}", hint="copy it again, or name its real format with format=…"
-            ) from None
-        yield file
+            file = open_file()
+        except (pyarrow.ArrowException, OSError, UnicodeDecodeError) as error:
+            if not _comes_from_pyarrow(error):
+                raise
+            hint = "copy it again, or name its real format with format=…"
+            raise InputError(f"{path} is not a Parquet file: {error}", hint=hint) from None
+        try:
+            yield open_file(metadata=file.metadata, read_dictionary=_coded_texts(file)) if keeps_codes else file
+        except (pyarrow.ArrowException, OSError) as error:
+            if not _comes_from_pyarrow(error):
+                raise
+            raise InputError(f"{path} is damaged: {error}", hint="copy it again, or write it again") from None
+
+
+def _comes_from_pyarrow(error: Exception) -> bool:
+    """Return whether an error is about the contents of a file. One of the disk or the network may pass, so tasks must try again."""
+    if isinstance(error, OSError):
+        return type(error) is OSError and error.errno is None
+    return not isinstance(error, MemoryError)
+
+
+def _coded_texts(file: Any) -> list[str]:
+    """Return the names of the columns that have few different texts in the first row group."""
+    if not file.num_row_groups:
+        return []
+    texts = {field.name for field in file.schema_arrow if _type_name(field.type) == "str"}
+    chunks = map(file.metadata.row_group(0).column, range(file.metadata.num_columns))
+    coded = (chunk.path_in_schema for chunk in chunks if chunk.total_uncompressed_size <= _MAX_CODE_BYTES * chunk.num_values)
+    return [name for name in coded if name in texts]
 
 
 def _row_group_offsets(metadata: Any) -> list[int]:
@@ -174,81 +292,26 @@ def _row_group_offsets(metadata: Any) -> list[int]:
     return [column.dictionary_page_offset or column.data_page_offset for column in first_columns]
 
 
-def _names_in_file(path: str, file: Any, columns: Sequence[Column]) -> list[str | None]:
+def _folder_columns(path: str, file: Any) -> dict[str, str]:
+    """Return the columns in the names of a file's folders, except those that the file has itself."""
+    own_names = set(map(identifier, file.schema_arrow.names))
+    return {name: text for name, text in folder_columns(path).items() if identifier(name) not in own_names}
+
+
+def _decimal_places(file: Any) -> dict[str, int]:
+    """Return how many places the decimals of each column had, if we have written the file."""
+    with suppress(ValueError, AttributeError):
+        noted = json.loads((file.metadata.metadata or {}).get(PLACES_KEY, b"{}"))
+        return {name: places for name, places in noted.items() if type(places) is int and 0 <= places <= 18}
+    return {}
+
+
+def _names_in_file(path: str, names: Sequence[str], columns: Sequence[Column]) -> list[str | None]:
     """Return the name that this file uses for each declared column; None for an optional column that the file lacks.
 
     Raises:
         InputError: the file lacks a required column, or has a column more than once.
     """
-    names = file.schema_arrow.names
     if missing_required_columns(names, columns):
         raise missing_column_error(path, names, columns, "its columns are")
     return [None if position is None else names[position] for position in column_positions(names, columns)]
-
-
-def _python_values(array: Any) -> Sequence[Any]:
-    """Return the values of a pyarrow array as Python values. Nanoseconds are cut off, because Python's times have only microseconds."""
-    import pyarrow
-
-    arrow_type = array.type
-    if getattr(arrow_type, "unit", "") == "ns":
-        zone = (arrow_type.tz,) if pyarrow.types.is_timestamp(arrow_type) else ()
-        make_type = {"timestamp": pyarrow.timestamp, "duration": pyarrow.duration, "time64": pyarrow.time64}[
-            str(arrow_type).partition("[")[0]
-        ]
-        array = array.cast(make_type("us", *zone), safe=False)
-    values: list[Any] = array.to_pylist()
-    # The name of the type shows a time zone at any depth, as in "list<element: timestamp[us, tz=Europe/Berlin]>".
-    return list(map(as_instant, values)) if "tz=" in str(arrow_type) else values
-
-
-class ParquetWriter(FormatWriter):
-    """Writes a Parquet file with typed columns. None is written as null."""
-
-    def check(self, schema: Schema) -> None:
-        needed()  # This raises UsageError if pyarrow is not installed.
-
-    def write(self, out: BinaryIO, schema: Schema, rows: Iterable[PlainRow]) -> None:
-        """Write a complete Parquet file. Raises DataError if Parquet cannot store the rows unchanged."""
-        pyarrow = needed()
-        from pyarrow import parquet
-
-        # All rows are collected before any is written, because the type of an untyped column is known only at the end.
-        try:
-            tables = [_checked_table(schema, columns) for columns in columns_of(schema, rows, _WRITE_BATCH_ROWS)]
-            tables = tables or [table_of(schema.columns, [()] * schema.width)]
-            table = settled(pyarrow.concat_tables(_in_first_zones(tables), promote_options="permissive"))
-        except (UsageError, pyarrow.ArrowException) as error:
-            why = error.message if isinstance(error, UsageError) else str(error)
-            hint = "declare the type of the column, or use .jsonl instead"
-            raise DataError(f"Parquet cannot store these rows: {why}", hint=hint) from None
-        parquet.write_table(table, out, row_group_size=_ROW_GROUP_ROWS)
-
-
-_ROW_GROUP_ROWS = 1 << 20
-
-
-def _in_first_zones(tables: Sequence[Any]) -> Iterator[Any]:
-    """Yield the tables, with the times of each column converted to the zone of the column's first time.
-
-    A column of Parquet has one zone. Within a table, pyarrow chooses that of the first time, but it refuses to join tables that differ.
-    """
-    first_types = dict[int, Any]()
-    for table in tables:
-        schema = table.schema
-        for i, field in enumerate(table.schema):
-            if "tz=" in str(field.type):
-                schema = schema.set(i, field.with_type(first_types.setdefault(i, field.type)))
-        yield table if schema == table.schema else table.cast(schema)
-
-
-def _checked_table(schema: Schema, columns: Sequence[Sequence[Any]]) -> Any:
-    """Convert columns of Python values into a pyarrow table.
-
-    Raises DataError if a tuple or set would not survive a round trip through Parquet.
-    """
-    table = table_of(schema.columns, columns)
-    for i, column in enumerate(schema.columns):
-        if column.type in (tuple, frozenset):
-            check_round_trip(column, columns[i], from_values(column.type), _python_values(table.column(i)))
-    return table

@@ -7,11 +7,11 @@ declared types. A record that does not fit is *bad*: it either stops the run wit
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from decimal import Decimal
 from functools import cached_property
 from itertools import repeat
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar, TypeAlias
 
 from attrs import define, field, frozen
 
@@ -28,6 +28,9 @@ if TYPE_CHECKING:
 MAX_BAD_EXAMPLES = 10
 """`Bad` keeps this many skipped records as examples."""
 _MAX_CHARACTERS_SHOWN = 200
+
+Ranges: TypeAlias = Mapping[int, tuple[Any, Any]]
+"""The least and the greatest value of some columns in a part of a file, by the position of the column."""
 
 
 @frozen
@@ -134,6 +137,10 @@ class Reader(ABC):
 
         That reader may return many lines as one row, whose text includes the line breaks. By default, it is this reader.
         """
+        return self
+
+    def within(self, may_match: Callable[[Ranges], bool]) -> Reader:
+        """Return a reader that may leave out the parts of files for which `may_match` is false. By default, it is this reader."""
         return self
 
     @abstractmethod

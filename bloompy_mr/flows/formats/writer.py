@@ -31,6 +31,9 @@ from bloompy_mr.flows.formats.type_conversion import CONVERSION_ERRORS, Parse, f
 from bloompy_mr.text.encodings import MARK
 
 _BATCH_ROWS = 4096
+_FOREIGN_SUFFIXES = {".xlsx", ".xls", ".ods", ".orc", ".avro", ".arrow", ".feather", ".pq", ".parq", ".sqlite", ".duckdb"}
+_FOREIGN_SUFFIXES |= {".zip", ".tar", ".tgz", ".7z", ".gzip", ".zstd", ".lz4", ".snappy"}
+"""These names promise a binary format, so such a file must not get plain lines."""
 
 
 class FormatWriter(ABC):
@@ -55,23 +58,26 @@ class FormatWriter(ABC):
 def writer_of(path: str, escape_formulas: bool = False) -> FormatWriter:
     """Return the writer for a file name that ends in .csv, .tsv, .jsonl, .parquet or .rows. Any other name gets plain lines.
 
-    If the name also ends in .gz, .bz2 or .xz, the file is compressed. This does not apply to Parquet.
+    If the name also ends in .gz, .bz2 or .xz, the file is compressed. Parquet compresses its pages instead.
 
     Args:
         escape_formulas: whether CSV and TSV files mark the texts that a spreadsheet would take for formulas.
 
     Raises:
-        JobError: the name ends in .zst, which bloompy cannot write.
+        JobError: the name is that of a format or compression that bloompy cannot write.
     """
     file_format = format_of(path) or "lines"
     if file_format == "parquet":
-        from bloompy_mr.flows.formats.parquet import ParquetWriter
+        from bloompy_mr.flows.formats.parquet_writer import ParquetWriter, codec_of
 
-        return ParquetWriter()
+        return ParquetWriter(codec_of(path))
     writer = _WRITERS[file_format]
     if isinstance(writer, CsvWriter):
         writer = evolve(writer, escape_formulas=escape_formulas)
     suffix = PurePosixPath(path).suffix.lower()
+    inner_suffix = PurePosixPath(PurePosixPath(path).stem).suffix.lower() if suffix in _COMPRESSORS else suffix
+    if inner_suffix in _FOREIGN_SUFFIXES:
+        raise JobError(f"bloompy cannot write {path}, because it has no format {inner_suffix}", hint="use .parquet, .csv, .jsonl or .txt")
     if suffix == ".zst":
         raise JobError(f"bloompy cannot write {path}, because it cannot compress with zstd", hint="use .gz, .bz2 or .xz, or no compression")
     return CompressedWriter(writer, suffix) if suffix in _COMPRESSORS else writer

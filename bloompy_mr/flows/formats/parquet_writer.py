@@ -1,0 +1,133 @@
+"""Writes Parquet files. The declaration decides the type of a column, so that other programs can read several outputs together."""
+
+from __future__ import annotations
+
+import json
+import typing
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import datetime
+from decimal import Decimal
+from pathlib import PurePosixPath
+from typing import Any, BinaryIO
+
+from attrs import frozen
+
+from bloompy.collections.arrow import needed, settled, table_of
+from bloompy.errors import UsageError
+from bloompy.schema import PlainRow, Schema
+from bloompy_mr.errors import DataError, JobError
+from bloompy_mr.flows.formats.parquet_values import PLACES_KEY, python_values, with_leaf_types
+from bloompy_mr.flows.formats.type_conversion import from_values, without_none
+from bloompy_mr.flows.formats.writer import FormatWriter, check_round_trip, columns_of
+from bloompy_mr.text.input_warnings import LOG
+
+_WRITE_BATCH_ROWS = 1 << 16
+_DECIMAL_DIGITS = 38
+_DECIMAL_PLACES = 18
+"""With `_DECIMAL_DIGITS`, this is the type that Spark gives to Python's decimals."""
+_CODECS = {".gz": "gzip", ".gzip": "gzip", ".zst": "zstd", ".zstd": "zstd", ".lz4": "lz4", ".br": "brotli"}
+
+
+def codec_of(path: str) -> str:
+    """Return the compression that a name such as `a.parquet.gz` or `a.zstd.parquet` asks for. Raise JobError if Parquet lacks it."""
+    for suffix in PurePosixPath(path.lower()).suffixes[-2:]:
+        if suffix in (".bz2", ".xz"):
+            raise JobError(f"bloompy cannot write {path}, because Parquet has no compression {suffix}", hint="use .gz or .zst, or neither")
+        if suffix in _CODECS:
+            return _CODECS[suffix]
+    return "snappy"
+
+
+@frozen
+class ParquetWriter(FormatWriter):
+    """Writes a Parquet file with typed columns. None is written as null. `codec` is the compression of its pages."""
+
+    codec: str = "snappy"
+
+    def check(self, schema: Schema) -> None:
+        needed()  # This raises UsageError if pyarrow is not installed.
+
+    def write(self, out: BinaryIO, schema: Schema, rows: Iterable[PlainRow]) -> None:
+        """Write a complete Parquet file. Raises DataError if Parquet cannot store the rows unchanged."""
+        pyarrow = needed()
+        from pyarrow import parquet
+
+        # All rows are collected before any is written, because the type of an untyped column is known only at the end.
+        try:
+            tables = [_checked_table(schema, columns) for columns in columns_of(schema, rows, _WRITE_BATCH_ROWS)]
+            tables = tables or [table_of(schema.columns, [()] * schema.width)]
+            table = _with_fixed_types(schema, pyarrow.concat_tables(_in_first_zones(tables), promote_options="permissive"))
+        except (UsageError, pyarrow.ArrowException) as error:
+            why = error.message if isinstance(error, UsageError) else str(error)
+            hint = "declare the type of the column, or use .jsonl instead"
+            raise DataError(f"Parquet cannot store these rows: {why}", hint=hint) from None
+        parquet.write_table(table, out, row_group_size=_ROW_GROUP_ROWS, compression=self.codec, write_page_checksum=True)
+
+
+_ROW_GROUP_ROWS = 1 << 20
+
+
+def _in_first_zones(tables: Sequence[Any]) -> Iterator[Any]:
+    """Yield the tables, with the times of each column converted to the zone of the column's first time.
+
+    A column of Parquet has one zone. Within a table, pyarrow chooses that of the first time, but it refuses to join tables that differ.
+    """
+    first_types = dict[int, Any]()
+    for table in tables:
+        schema = table.schema
+        for i, field in enumerate(table.schema):
+            if "tz=" in str(field.type):
+                schema = schema.set(i, field.with_type(first_types.setdefault(i, field.type)))
+        yield table if schema == table.schema else table.cast(schema)
+
+
+def _checked_table(schema: Schema, columns: Sequence[Sequence[Any]]) -> Any:
+    """Convert columns of Python values into a pyarrow table.
+
+    Raises DataError if a tuple or set would not survive a round trip through Parquet.
+    """
+    table = table_of(schema.columns, columns)
+    for i, column in enumerate(schema.columns):
+        if column.type in (tuple, frozenset):
+            check_round_trip(column, columns[i], from_values(column.type), python_values(table.column(i), lambda *_: None))
+    return table
+
+
+def _with_fixed_types(schema: Schema, table: Any) -> Any:
+    """Replace the types that pyarrow has inferred from the values of decimals, and of columns that have only None."""
+    pyarrow = needed()
+    places: dict[str, int] = {}
+    for i, column in enumerate(schema.columns):
+        values = table.column(i)
+        if "null" in str(values.type) and (declared := _type_without_values(column.type)):
+            values = pyarrow.array(values.to_pylist(), declared)
+        scales: set[int] = set()
+
+        def fixed(leaf: Any, scales: set[int] = scales) -> Any:
+            if not pyarrow.types.is_decimal(leaf):
+                return leaf
+            scales.add(leaf.scale)
+            return pyarrow.decimal128(_DECIMAL_DIGITS, _DECIMAL_PLACES)
+
+        try:
+            values = values.cast(with_leaf_types(values.type, fixed))
+        except pyarrow.ArrowInvalid:
+            LOG.warning(
+                "the column %s has decimals with more than %d places or %d whole digits, so it gets the Parquet type %s; "
+                "round them if other programs must read several such files together",
+                *(column.name, _DECIMAL_PLACES, _DECIMAL_DIGITS - _DECIMAL_PLACES, values.type),
+            )
+        else:
+            places |= {column.name: max(scales)} if scales else {}
+        table = table.set_column(i, column.name, values)
+    return settled(table).replace_schema_metadata({PLACES_KEY: json.dumps(places)} if places else None)
+
+
+def _type_without_values(annotation: Any) -> Any:
+    """Return the Arrow type for a declaration with times or decimals, or None for any other."""
+    pyarrow = needed()
+    kind, _ = without_none(annotation)
+    if typing.get_origin(kind) in (tuple, frozenset) and typing.get_args(kind):
+        item = _type_without_values(typing.get_args(kind)[0])
+        return item and pyarrow.list_(item)
+    return {datetime: pyarrow.timestamp("us"), Decimal: pyarrow.decimal128(1, 0)}.get(kind)
