@@ -9,7 +9,7 @@ by raising one of two exceptions:
 
 Where to begin:
 
-- `rule_plans` compiles a rule, and `rule_expression_compiler` compiles the expressions in it.
+- `rule_planner` compiles a rule into a plan, and `rule_expression_compiler` compiles the expressions in it.
 - `reader_dispatch` reads files into columnar tables, which `tables` defines.
 - `group_accumulator` applies compiled rules to these tables.
 - `join_steps` joins with small collections, and `partitioned_joins` with large ones.

@@ -10,6 +10,7 @@ import warnings
 from collections.abc import Sequence
 from datetime import date, datetime
 from decimal import Decimal
+from functools import cache
 from typing import Any, TypeAlias
 
 import numpy as np
@@ -59,7 +60,10 @@ def as_numpy(array: Array) -> NumpyArray:
     """Return the values of a pyarrow array as a numpy array, with bools as 0 and 1. Raises `RowFallback` if a value is None."""
     if array.null_count:
         raise RowFallback("None among numbers")
-    return _raw_numbers(pc.cast(array, pa.uint8()) if array.type == pa.bool_() else array)
+    if array.type == pa.bool_():
+        bits = np.frombuffer(array.buffers()[1] or b"", np.uint8)
+        return np.unpackbits(bits, count=array.offset + len(array), bitorder="little")[array.offset :]
+    return _raw_numbers(array)
 
 
 def _raw_numbers(array: Array) -> NumpyArray:
@@ -73,6 +77,7 @@ def _raw_numbers(array: Array) -> NumpyArray:
     return np.frombuffer(array.buffers()[1], dtype, len(array), array.offset * dtype.itemsize) if len(array) else np.empty(0, dtype)
 
 
+@cache
 def _numpy_dtype(type_: Any) -> Any:
     """Return the numpy dtype of the numbers that an array of this pyarrow type stores."""
     return np.dtype(_DATE_DTYPES.get(type_.id) or str(type_).replace("double", "float64"))
@@ -85,6 +90,11 @@ def from_numpy(values: NumpyArray) -> Array:
     """Return a numpy array as a pyarrow array."""
     values = np.ascontiguousarray(values)
     return pa.Array.from_buffers(pa.from_numpy_dtype(values.dtype), len(values), [None, pa.py_buffer(values)])
+
+
+def from_mask(mask: NumpyArray) -> Array:
+    """Return a numpy array of bools as a pyarrow array."""
+    return pa.Array.from_buffers(pa.bool_(), len(mask), [None, pa.py_buffer(np.packbits(mask, bitorder="little"))])
 
 
 def python_type_of(type_: Any) -> Any:
@@ -154,6 +164,8 @@ def null_scalar(type_: Any) -> Any:
 
 def to_python(array: Array) -> list[Any]:
     """Return the values of an array as a Python list. For numbers this is faster than `to_pylist`, which creates a scalar for each."""
+    if is_dictionary(array) and len(array.dictionary) > len(array):
+        return to_python(dictionary_decoded(array))
     if is_dictionary(array):
         return list(map(to_python(array.dictionary).__getitem__, as_numpy(array.indices).tolist()))
     if array.type.id in date_epoch_conversion.NUMPY_DTYPES:

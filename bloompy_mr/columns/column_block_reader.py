@@ -16,7 +16,7 @@ from bloompy_mr.io.splits import Split
 
 def kinds_of(reader: ColumnBlockReader, _: object) -> Mapping[int, Any]:
     """Return the Python type of each column by position."""
-    return dict(enumerate(reader.kinds))
+    return reader.kinds_by_position
 
 
 def tables(
@@ -25,5 +25,6 @@ def tables(
     """Yield each block of a split as a table, with the fraction of the split that has been read."""
     with files.open(split.path) as source:
         for payload in read_blocks(source, split.path):
-            columns = columns_in(payload)
-            yield source.tell() / split.length, ColumnTable({position: columns[position] for position in wanted}, len(columns[0]))
+            *arrays, serial_numbers = columns_in(payload)
+            columns = dict(zip(reader.kinds_by_position, arrays, strict=True))
+            yield source.tell() / split.length, ColumnTable({position: columns[position] for position in wanted}, len(serial_numbers))

@@ -57,4 +57,7 @@ def date_part(array: Array, name: str) -> Array:
         days = microseconds // _MICROSECONDS_PER_DAY
     if name == "date":
         return from_numpy(days.astype(np.int32)).view(pa.date32())
+    # The calendar is slow, and a batch usually spans far fewer days than it has rows.
+    if len(days) and (last := int(days.max())) - (first := int(days.min())) < len(days):
+        return from_numpy(_DATE_PARTS[name](np.arange(first, last + 1)).take(days - first))
     return from_numpy(_DATE_PARTS[name](days.astype(np.int64)))

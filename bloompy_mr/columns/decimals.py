@@ -32,7 +32,7 @@ def decimal_type(places: int) -> Any:
 def to_unscaled(array: _Array) -> _NumpyArray:
     """Return the unscaled integers of a decimal array. A null appears as an arbitrary number."""
     # Take every second word, which is the low word of each value.
-    return np.frombuffer(array.buffers()[1], np.int64)[array.offset * 2 : (array.offset + len(array)) * 2 : 2].copy()
+    return np.frombuffer(array.buffers()[1] or b"", np.int64, len(array) * 2, array.offset * 16)[::2].copy()
 
 
 def from_unscaled(unscaled: _NumpyArray, type_: Any) -> _Array:

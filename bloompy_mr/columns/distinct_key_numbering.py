@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from bloompy_mr.columns import arrow_compute_import as pc
-from bloompy_mr.columns.array_conversion import Array, NumpyArray, RowFallback, as_numpy, dictionary_encoded, from_numpy
+from bloompy_mr.columns.array_conversion import Array, NumpyArray, as_numpy, dictionary_decoded, dictionary_encoded, from_numpy
 
 
 def encode_keys(columns: Sequence[Array], count: int) -> tuple[tuple[Array, ...], NumpyArray, int]:
@@ -16,27 +16,24 @@ def encode_keys(columns: Sequence[Array], count: int) -> tuple[tuple[Array, ...]
     Args:
         columns: the key columns, dictionary-encoded. Without any column, all rows have the same key.
         count: the number of rows.
-
-    Raises:
-        RowFallback: the columns allow too many combinations of values to number them in 64 bits.
     """
     if not columns:
         return (), np.zeros(count, np.int64), min(count, 1)
     # Combine the dictionary indices of each row into one code, as if they were the digits of a number.
-    sizes = [len(column.dictionary) for column in columns]
     codes = as_numpy(columns[0].indices)
-    for column, size in zip(columns[1:], sizes[1:], strict=True):
-        codes = codes.astype(np.int64) * size + as_numpy(column.indices)
-    possible_codes = np.prod([float(size) for size in sizes])  # Floats keep this product from wrapping around.
-    if possible_codes >= 2.0**62:
-        raise RowFallback("too many combinations of keys")
-    distinct_codes, codes = compact_codes(codes, int(possible_codes))
-    # Take the distinct codes apart again, beginning with the last digit.
-    key_columns = list[Array]()
-    for column, size in zip(reversed(columns), reversed(sizes), strict=True):
-        key_columns.append(pc.take(column.dictionary, from_numpy(distinct_codes % size)))
-        distinct_codes = distinct_codes // size
-    return tuple(reversed(key_columns)), codes, len(key_columns[0])
+    limit = len(columns[0].dictionary)
+    for column in columns[1:]:
+        if limit * len(column.dictionary) >= 2**62:
+            distinct_codes, codes = compact_codes(codes, limit)
+            limit = len(distinct_codes)
+        codes = codes.astype(np.int64) * len(column.dictionary) + as_numpy(column.indices)
+        limit *= len(column.dictionary)
+    distinct_codes, codes = compact_codes(codes, limit)
+    if len(columns) == 1:
+        return (pc.take(columns[0].dictionary, from_numpy(distinct_codes)),), codes, len(distinct_codes)
+    examples = np.empty(len(distinct_codes), np.int64)  # one row for each key
+    examples[codes] = np.arange(count)
+    return tuple(dictionary_decoded(pc.take(column, from_numpy(examples))) for column in columns), codes, len(examples)
 
 
 def has_nan_or_negative_zero(floats: NumpyArray) -> bool:

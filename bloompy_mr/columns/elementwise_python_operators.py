@@ -23,7 +23,7 @@ from bloompy_mr.columns import arrow_compute_import as pc
 from bloompy_mr.columns.array_conversion import MAX_EXACT_INTEGER, Array, RowFallback, as_numpy, from_numpy, from_python, to_scalar
 from bloompy_mr.data.named_zones import depends_on_fold
 
-_PYTHON_OPERATORS: dict[type[ast.AST], Callable[[Any, Any], Any]] = {
+PYTHON_OPERATORS: dict[type[ast.AST], Callable[[Any, Any], Any]] = {
     ast.Add: operator.add,
     ast.Sub: operator.sub,
     ast.Mult: operator.mul,
@@ -49,7 +49,7 @@ def is_array(value: Any) -> bool:
 
 def apply_to_constants(op: type[ast.AST], left: Any, right: Any) -> Any:
     """Apply an operator to two single values, in plain Python."""
-    return _PYTHON_OPERATORS[op](left, right)
+    return PYTHON_OPERATORS[op](left, right)
 
 
 def require_no_nulls(value: Any) -> Any:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Protocol
 
 from bloompy_mr.columns.group_by import GroupArrays, grouped, merged
@@ -10,7 +10,7 @@ from bloompy_mr.columns.reader_dispatch import tables
 from bloompy_mr.columns.rule_plans import ColumnPlan
 from bloompy_mr.columns.table_cache import TableCache
 from bloompy_mr.columns.tables import ColumnBindings, ColumnTable
-from bloompy_mr.flows.formats.reader import Bad, Reader
+from bloompy_mr.flows.formats.reader import Bad, Ranges, Reader
 from bloompy_mr.io.file_systems import TaskFileSystem
 from bloompy_mr.io.splits import Split
 
@@ -22,6 +22,10 @@ class TableConsumer(Protocol):
     """Takes the tables of a split. `used` has the types of the input columns that it needs, by position."""
 
     used: Mapping[int, Any]
+
+    @property
+    def may_match(self) -> Callable[[Ranges], bool]:
+        """Says whether it can have any use for rows whose values are in some ranges."""
 
     def add(self, table: ColumnTable) -> None:
         """Take the next table."""
@@ -38,6 +42,7 @@ class GroupAccumulator:
 
     def __init__(self, plan: ColumnPlan) -> None:
         self.used = plan.used
+        self.may_match = plan.may_match
         self.groups = list[GroupArrays]()
         self.size_bytes = 0
         self._plan = plan
@@ -86,6 +91,8 @@ def gather(
         InputError: the split has a bad record that may not be skipped. Other errors of the reader propagate, too.
     """
     wanted = {index: kind for rule in rules.values() for index, kind in rule.used.items()}
+    if cache is None:  # Other rules may need all rows of a cached split.
+        reader = reader.within(lambda ranges: any(rule.may_match(ranges) for rule in rules.values()))
 
     def read(bad: Bad) -> Iterator[tuple[float, ColumnTable]]:
         return tables(reader, files, split, wanted, bad)

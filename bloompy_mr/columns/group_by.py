@@ -7,6 +7,8 @@ Each aggregate is computed from one or two *reductions*, which shrink the values
 from __future__ import annotations
 
 from collections.abc import Sequence
+from copy import copy
+from functools import cache
 
 import numpy as np
 import pyarrow as pa
@@ -15,10 +17,12 @@ from attrs import frozen
 from bloompy_mr.columns import arrow_compute_import as pc
 from bloompy_mr.columns import top_and_sample_aggregates
 from bloompy_mr.columns.array_conversion import Array, NumpyArray, RowFallback, as_numpy, concatenated, dictionary_encoded, from_numpy
+from bloompy_mr.columns.decimal_operators import NegativeZero
 from bloompy_mr.columns.distinct_key_numbering import encode_keys, has_nan_or_negative_zero
-from bloompy_mr.columns.partial_aggregates import PartialAggregate, concatenate
+from bloompy_mr.columns.expressions import ColumnExpression, condition_mask
+from bloompy_mr.columns.partial_aggregates import PartialAggregate, concatenate, reduce_sum
 from bloompy_mr.columns.rule_plans import ColumnPlan
-from bloompy_mr.columns.supported_aggregates import REDUCTIONS, REDUCTIONS_BY_AGGREGATE
+from bloompy_mr.columns.supported_aggregates import REDUCTIONS, SUM_OF_BRANCHES, reductions_for
 from bloompy_mr.columns.tables import ColumnBindings
 
 
@@ -43,9 +47,9 @@ class GroupArrays:
         return sum(column.nbytes for column in (*self.keys, *value_columns))
 
 
-def reductions_of(plan: ColumnPlan) -> list[tuple[str, int]]:
-    """Return the reductions that a rule needs. Each is a pair of the reduction's name and the index of its aggregate in the plan."""
-    return [(name, i) for i, (function, _) in enumerate(plan.aggregates) for name in REDUCTIONS_BY_AGGREGATE[function]]
+def reductions_of(plan: ColumnPlan) -> list[str]:
+    """Return the names of the reductions that a rule needs."""
+    return [name for function, _ in plan.aggregates for name in reductions_for(function)]
 
 
 def grouped(plan: ColumnPlan, bindings: ColumnBindings) -> GroupArrays:
@@ -56,21 +60,45 @@ def grouped(plan: ColumnPlan, bindings: ColumnBindings) -> GroupArrays:
     keys, group_of_row, size = encode_keys([expression.codes(bindings) for expression in plan.groups], bindings.count)
     if any(column.type == pa.float64() and has_nan_or_negative_zero(as_numpy(pc.drop_null(column))) for column in keys):
         raise RowFallback("NaN cannot be a key, and -0.0 is the same as 0.0")
+    group_of_row = group_of_row.astype(np.int64, copy=False)  # numpy would convert it for each aggregate.
+    counts = cache(lambda: _counts(group_of_row, size))
     parts = list[PartialAggregate]()
-    for name, aggregate_index in reductions_of(plan):
-        if name == "count":
-            parts.append(PartialAggregate(np.arange(size), (from_numpy(np.bincount(group_of_row, minlength=size)),)))
+    for function, arguments in plan.aggregates:
+        if function == SUM_OF_BRANCHES:
+            mask = condition_mask(arguments[0], bindings)
+            for branch, rows in zip(arguments[1:], (np.flatnonzero(mask), np.flatnonzero(~mask)), strict=True):
+                parts += [_counts(group_of_row[rows], size), _sums(branch, bindings.only(rows), group_of_row[rows], size)]
             continue
-        function, arguments = plan.aggregates[aggregate_index]
-        if name == "leading":  # This is the reduction of `top` and `sample`.
-            unreduced = top_and_sample_aggregates.candidates(function, group_of_row, arguments, bindings)
-        else:
-            # An argument that is a tuple contributes one column for each of its elements.
-            expressions = [element for argument in arguments for element in argument.parts or (argument,)]
-            columns = tuple(value.codes(bindings) if value.kind is str else value.array(bindings) for value in expressions)
-            unreduced = PartialAggregate(group_of_row, columns)
-        parts.append(REDUCTIONS[name](unreduced, size))
+        for name in reductions_for(function):
+            if name == "count":
+                parts.append(counts())
+            elif name == "sum":
+                parts.append(_sums(arguments[0], bindings, group_of_row, size))
+            elif name == "leading":  # This is the reduction of `top` and `sample`.
+                parts.append(REDUCTIONS[name](top_and_sample_aggregates.candidates(function, group_of_row, arguments, bindings), size))
+            else:
+                # An argument that is a tuple contributes one column for each of its elements.
+                expressions = [element for argument in arguments for element in argument.parts or (argument,)]
+                columns = tuple(value.codes(bindings) if value.kind is str else value.array(bindings) for value in expressions)
+                parts.append(REDUCTIONS[name](PartialAggregate(group_of_row, columns), size))
     return GroupArrays(keys, size, tuple(parts))
+
+
+def _counts(group_of_row: NumpyArray, size: int) -> PartialAggregate:
+    return PartialAggregate(np.arange(size), (from_numpy(np.bincount(group_of_row, minlength=size)),))
+
+
+def _sums(value: ColumnExpression, bindings: ColumnBindings, group_of_row: NumpyArray, size: int) -> PartialAggregate:
+    try:
+        return reduce_sum(PartialAggregate(group_of_row, (value.array(bindings),)), size)
+    except NegativeZero:
+        # A refund times a discount of 0 is -0. That sign shows only in a sum of nothing but zeros.
+        lenient = copy(bindings)
+        lenient.ignores_sign_of_zero = True
+        values = value.array(lenient)
+        if not np.bincount(group_of_row, as_numpy(values) != 0, size)[group_of_row].all():
+            raise
+        return reduce_sum(PartialAggregate(group_of_row, (values,)), size)
 
 
 def merged(plan: ColumnPlan, batches: Sequence[GroupArrays], *, in_order: bool = False) -> GroupArrays:
@@ -89,7 +117,7 @@ def merged(plan: ColumnPlan, batches: Sequence[GroupArrays], *, in_order: bool =
     # Each batch gets an array that maps its own group numbers to those of the merged groups.
     renumberings = np.split(codes, np.cumsum([batch.size for batch in batches])[:-1])
     parts = list[PartialAggregate]()
-    for i, (name, _) in enumerate(reductions_of(plan)):
+    for i, name in enumerate(reductions_of(plan)):
         renumbered = [
             PartialAggregate(new_numbers[batch.parts[i].groups], batch.parts[i].columns)
             for batch, new_numbers in zip(batches, renumberings, strict=True)

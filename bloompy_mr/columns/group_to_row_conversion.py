@@ -16,26 +16,42 @@ from bloompy.base.gc_pause import gc_paused
 from bloompy.values.partial_aggregates import partial_of
 from bloompy_mr.columns import arrow_compute_import as pc
 from bloompy_mr.columns import exact_sums, top_and_sample_aggregates
-from bloompy_mr.columns.array_conversion import MAX_EXACT_INTEGER, NumpyArray, as_numpy, from_numpy, to_python
+from bloompy_mr.columns.array_conversion import MAX_EXACT_INTEGER, Array, NumpyArray, as_numpy, from_numpy, to_python
 from bloompy_mr.columns.group_by import GroupArrays
 from bloompy_mr.columns.partial_aggregates import PartialAggregate, sort_keys
 from bloompy_mr.columns.rule_plans import ColumnPlan
-from bloompy_mr.columns.supported_aggregates import REDUCTIONS_BY_AGGREGATE
+from bloompy_mr.columns.supported_aggregates import SUM_OF_BRANCHES, reductions_for
 
 
 def rows_of(plan: ColumnPlan, groups: GroupArrays) -> list[tuple[Any, ...]]:
     """Return one row for each group: its key columns, followed by the final value of each aggregate."""
     columns = list(map(to_python, groups.keys))
     for function, first_argument, parts in _aggregates_with_parts(plan, groups):
-        if REDUCTIONS_BY_AGGREGATE[function] == ("leading",):
+        if reductions_for(function) == ("leading",):
             columns.append(top_and_sample_aggregates.values(parts[0], groups.size, first_argument))
         elif function in _FINISHERS:
             columns.append(_FINISHERS[function](*parts, groups.size))
         # No shortcut exists for this aggregate, so build its states, and let the row-by-row engine turn them into final values.
         else:
             states = _states(function, first_argument, parts, groups.size)
-            columns.append(list(map(partial_of(function).finish, states)))
+            columns.append(list(map(partial_of("sum" if function == SUM_OF_BRANCHES else function).finish, states)))
     return _zip_rows(columns, groups.size)
+
+
+def columns_of(plan: ColumnPlan, groups: GroupArrays) -> list[Array] | None:
+    """Return the result of `rows_of` as columns, or None if an aggregate has values that no array can hold."""
+    columns = list(groups.keys)
+    for function, _, parts in _aggregates_with_parts(plan, groups):
+        is_decimal = pa.types.is_decimal(parts[-1].columns[0].type)
+        if function in ("count", "min", "max") or (function == "sum" and is_decimal):
+            columns.append(parts[0].columns[0])
+        elif function == "sum":
+            columns.append(from_numpy(_totals(parts[0], groups.size)))
+        elif function == "count_distinct" or (function == "avg" and not is_decimal):
+            columns.append(from_numpy(np.array(_FINISHERS[function](*parts, groups.size))))
+        else:
+            return None
+    return columns
 
 
 def states_of(plan: ColumnPlan, groups: GroupArrays) -> tuple[list[Any], list[Any]]:
@@ -62,15 +78,19 @@ def _aggregates_with_parts(plan: ColumnPlan, groups: GroupArrays) -> Iterator[tu
     """Yield three things for each aggregate of a rule: its name, its first argument (or None), and the results of its reductions."""
     parts = iter(groups.parts)
     for function, arguments in plan.aggregates:
-        yield function, arguments[0] if arguments else None, [next(parts) for _ in REDUCTIONS_BY_AGGREGATE[function]]
+        yield function, arguments[0] if arguments else None, [next(parts) for _ in reductions_for(function)]
 
 
 def _states(function: str, first_argument: Any, parts: list[PartialAggregate], size: int) -> list[Any]:
     """Return the state of one aggregate for each of the `size` groups, in the form that `bloompy.values.partial_aggregates` uses."""
-    if REDUCTIONS_BY_AGGREGATE[function] == ("leading",):
+    if reductions_for(function) == ("leading",):
         return top_and_sample_aggregates.states(parts[0], size, first_argument)
-    if REDUCTIONS_BY_AGGREGATE[function] in (("different",), ("all",)):
+    if reductions_for(function) in (("different",), ("all",)):
         return list(map(partial_of(function).begin, _values_by_group(parts[0], size)))
+    if function == SUM_OF_BRANCHES:
+        # For each branch and group, this is the state of a mean: the count, followed by numbers that add up to the sum.
+        branches = zip(_states("avg", None, parts[:2], size), _states("avg", None, parts[2:], size), strict=True)
+        return [partial_of("sum").begin([addend for count, *addends in both if count for addend in addends]) for both in branches]
     if function in ("argmin", "argmax"):
         return list(zip(_selected_values(parts[0], size), to_python(parts[0].columns[-1]), strict=True))
     # The other aggregates have one value for each group, except that a sum of floats has several exact parts.

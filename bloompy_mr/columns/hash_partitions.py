@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import tempfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import date
 from threading import Lock
 from typing import NamedTuple
@@ -85,17 +85,7 @@ class HashPartitions:
 
     def batches(self, number: int) -> Iterator[list[Array]]:
         """Yield the rows of a partition as columns, in batches of about `BATCH_BYTES`. An empty partition has no batch."""
-        waiting: list[list[Array]] = []
-        waiting_bytes = 0
-        for _, piece in sorted(self._pieces[number].items()):
-            waiting.append(_read(piece) if isinstance(piece, _Spilled) else piece)
-            waiting_bytes += _size_of(waiting[-1])
-            if waiting_bytes >= BATCH_BYTES:
-                yield joined_batches(waiting)
-                waiting = []
-                waiting_bytes = 0
-        if waiting:
-            yield joined_batches(waiting)
+        return in_batches(_read(piece) if isinstance(piece, _Spilled) else piece for _, piece in sorted(self._pieces[number].items()))
 
     def discard(self) -> None:
         """Free the memory, and remove the files."""
@@ -131,6 +121,21 @@ class PartitionWriter:
             self._waiting_bytes = 0
 
 
+def in_batches(pieces: Iterable[list[Array]]) -> Iterator[list[Array]]:
+    """Concatenate pieces of rows to batches of about `BATCH_BYTES`."""
+    waiting: list[list[Array]] = []
+    waiting_bytes = 0
+    for piece in pieces:
+        waiting.append(piece)
+        waiting_bytes += _size_of(piece)
+        if waiting_bytes >= BATCH_BYTES:
+            yield joined_batches(waiting)
+            waiting = []
+            waiting_bytes = 0
+    if waiting:
+        yield joined_batches(waiting)
+
+
 def joined_batches(batches: Sequence[Sequence[Array]]) -> list[Array]:
     """Concatenate batches of rows. Raises `RowFallback` if a column has different types in them."""
     return [concatenated(pieces) for pieces in zip(*batches, strict=True)]
@@ -149,7 +154,7 @@ def _read(place: _Spilled) -> list[Array]:
 
 # --- hashes -----------------------------------------------------------------------------------------------------
 
-_MULTIPLIER = np.uint64(0x9E3779B97F4A7C15)
+MULTIPLIER = np.uint64(0x9E3779B97F4A7C15)
 """2⁶⁴ divided by the golden ratio, as in Fibonacci hashing."""
 _FILLERS = {int: 0, str: "", date: date.min}
 """None gets the hash of this value. Any would do, since a hash only chooses the partition."""
@@ -162,18 +167,23 @@ _WORD_MASKS = np.array([(1 << 8 * length) - 1 for length in range(_WORD_BYTES + 
 
 def hashes_of(columns: Sequence[Array]) -> NumpyArray:
     """Return a hash for each row of some columns of integers, texts or dates. Equal rows get equal hashes, in whichever batch they are."""
+    # The high bits of a product depend on all bits of its factors. The low bits do not.
+    return wide_hashes_of(columns) >> np.uint64(32)
+
+
+def wide_hashes_of(columns: Sequence[Array]) -> NumpyArray:
+    """Do as `hashes_of` does, but return all 64 bits."""
     hashes = np.zeros(len(columns[0]), np.uint64)
     for column in columns:
         if column.null_count:
             column = pc.coalesce(column, to_scalar(_FILLERS[python_type_of(column.type)]))
         hashes = _mixed(hashes, _text_hashes(column) if column.type == pa.string() else as_numpy(column).astype(np.uint64))
-    # The high bits of a product depend on all bits of its factors. The low bits do not.
-    return hashes >> np.uint64(32)
+    return hashes
 
 
 def _mixed(hashes: NumpyArray, words: NumpyArray) -> NumpyArray:
-    products = (hashes ^ words) * _MULTIPLIER
-    return (products ^ products >> np.uint64(29)) * _MULTIPLIER
+    products = (hashes ^ words) * MULTIPLIER
+    return (products ^ products >> np.uint64(29)) * MULTIPLIER
 
 
 def _text_hashes(texts: Array) -> NumpyArray:

@@ -5,7 +5,8 @@ The rows are divided by a hash of their key, so equal keys meet in one partition
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any
 
 import numpy as np
 import pyarrow as pa
@@ -13,7 +14,7 @@ import pyarrow as pa
 from bloompy_mr.columns import arrow_compute_import as pc
 from bloompy_mr.columns.array_conversion import KEY_TYPES, Array, RowFallback, as_numpy, dictionary_encoded, from_numpy
 from bloompy_mr.columns.distinct_key_numbering import encode_keys, has_nan_or_negative_zero
-from bloompy_mr.columns.hash_partitions import HashPartitions, joined_batches, partition_count
+from bloompy_mr.columns.hash_partitions import HashPartitions, joined_batches, partition_count, wide_hashes_of
 from bloompy_mr.columns.partitioned_joins import PartitioningOutput
 from bloompy_mr.columns.rule_plans import ColumnPlan
 from bloompy_mr.columns.tables import ColumnTable
@@ -22,6 +23,15 @@ from bloompy_mr.columns.tables import ColumnTable
 def can_deduplicate(plan: ColumnPlan, key_indexes: Sequence[int]) -> bool:
     """Return whether the rows that a rule derives have a key by which they can be partitioned."""
     return bool(key_indexes) and all(plan.groups[index].kind in KEY_TYPES for index in key_indexes)
+
+
+def are_distinct(tables: Iterable[ColumnTable], kinds: Mapping[int, Any]) -> bool:
+    """Return True if no two rows have the same key. `kinds` has the type of each key column. False only means that two may have."""
+    if not all(kind in KEY_TYPES for kind in kinds.values()):
+        return False
+    hashes = np.concatenate([np.empty(0, np.uint64), *(wide_hashes_of([table.column(i) for i in kinds]) for table in tables)])
+    hashes.sort()
+    return not (hashes[1:] == hashes[:-1]).any()
 
 
 class KeyDeduplication:

@@ -56,28 +56,25 @@ def reduce_sum(partial: PartialAggregate, size: int) -> PartialAggregate:
     """Reduce each group to its sum. A sum of floats is kept in several exact parts, so that nothing is rounded yet."""
     (column,) = partial.columns
     values = as_numpy(column)
-    max_group_size = int(np.bincount(partial.groups).max(initial=0))
     if column.type != pa.float64():
-        totals = _sum_of_integers(partial.groups, values, max_group_size, size)
+        totals = _sum_of_integers(partial.groups, values, size)
         sums = decimals.from_unscaled(totals, column.type) if pa.types.is_decimal(column.type) else from_numpy(totals)
         return PartialAggregate(np.arange(size), (sums,))
+    max_group_size = int(np.bincount(partial.groups).max(initial=0))
     part_sums = [np.bincount(partial.groups, part, size) for part in exact_sums.split_into_parts(values, max_group_size)]
     # The result holds the first part of every group, then the second part of every group, and so on.
-    return PartialAggregate(np.tile(np.arange(size), len(part_sums)), (from_numpy(np.concatenate(part_sums)),))
+    return PartialAggregate(np.tile(np.arange(size), len(part_sums)), (from_numpy(np.concatenate(part_sums, dtype=np.float64)),))
 
 
-def _sum_of_integers(groups: NumpyArray, values: NumpyArray, max_group_size: int, size: int) -> NumpyArray:
+def _sum_of_integers(groups: NumpyArray, values: NumpyArray, size: int) -> NumpyArray:
     """Return the sum of the integers in each of the `size` groups. Raises `RowFallback` if a sum might need more than 64 bits."""
     if not len(values):
         return np.zeros(size, np.int64)
-    sum_bound = max_group_size * max(abs(int(values.min())), abs(int(values.max())))
-    # `bincount` is fast, but it adds in floats, which are exact only below 2**53.
-    if sum_bound < 2**53:
-        return np.bincount(groups, values, size).astype(np.int64)
-    if sum_bound >= 2**63:
+    largest = max(abs(int(values.min())), abs(int(values.max())))
+    if largest * len(values) >= 2**63 and np.bincount(groups, np.abs(values.astype(np.float64))).max() >= 0.99 * 2**63:
         raise RowFallback("a sum beyond 64 bits, perhaps")
     sums = np.zeros(size, np.int64)
-    np.add.at(sums, groups, values)
+    np.add.at(sums, groups, values.astype(np.int64, copy=False))
     return sums
 
 

@@ -15,10 +15,11 @@ from typing import Any
 
 from bloompy_mr.columns.array_conversion import Array, from_python
 from bloompy_mr.columns.hash_partitions import HashPartitions, PartitionWriter, joined_batches, partition_count
-from bloompy_mr.columns.join_steps import MAX_PAIRS
+from bloompy_mr.columns.join_steps import MAX_PAIRS, Join
 from bloompy_mr.columns.join_tables import JoinIndex
 from bloompy_mr.columns.rule_plans import ColumnPlan, LargeJoin
 from bloompy_mr.columns.tables import ColumnBindings, ColumnTable
+from bloompy_mr.flows.formats.reader import Ranges
 
 
 class PartitioningOutput:
@@ -27,12 +28,18 @@ class PartitioningOutput:
     Args:
         used: the types of the input columns that must be read, by position.
         columns_of: turns a table into the batches of columns to write.
+        may_match: as for `TableConsumer`.
     """
 
     def __init__(
-        self, used: Mapping[int, Any], writer: PartitionWriter, columns_of: Callable[[ColumnTable], Iterator[list[Array]]]
+        self,
+        used: Mapping[int, Any],
+        writer: PartitionWriter,
+        columns_of: Callable[[ColumnTable], Iterator[list[Array]]],
+        may_match: Callable[[Ranges], bool] = lambda ranges: True,
     ) -> None:
         self.used = used
+        self.may_match = may_match
         self._writer = writer
         self._columns_of = columns_of
 
@@ -58,6 +65,7 @@ class PartitionedJoin:
 
     Attributes:
         partitions: the number of partitions.
+        partner_side, probe_side: their rows.
     """
 
     def __init__(self, plan: ColumnPlan, join: LargeJoin, partner_bytes: int, max_partitions: int, directory: str) -> None:
@@ -67,8 +75,14 @@ class PartitionedJoin:
         key_columns = join.step.columns
         # The positions of the columns on the partner side. As on the probe side, the join's columns come first.
         self._partner_columns = (*key_columns, *(position for position in join.partner_used if position not in key_columns))
-        self._partner_side = HashPartitions(self.partitions, len(key_columns), directory)
-        self._probe_side = HashPartitions(self.partitions, len(key_columns), directory)
+        self.partner_side = HashPartitions(self.partitions, len(key_columns), directory)
+        self.probe_side = HashPartitions(self.partitions, len(key_columns), directory)
+        self.read_from(self.probe_side.batches, self.partner_side.batches)
+
+    def read_from(self, probes: Callable[[int], Iterator[list[Array]]], partner: Callable[[int], Iterator[list[Array]]]) -> None:
+        """Set the functions that yield the batches of a partition. On a cluster, other processes have filled the sides."""
+        self._read_probes = probes
+        self._read_partner = partner
 
     # -- filling both sides
 
@@ -78,7 +92,7 @@ class PartitionedJoin:
         def columns_of(table: ColumnTable) -> Iterator[list[Array]]:
             yield [table.column(position) for position in self._partner_columns]
 
-        return PartitioningOutput(self._join.partner_used, self._partner_side.writer(split_number), columns_of)
+        return PartitioningOutput(self._join.partner_used, self.partner_side.writer(split_number), columns_of)
 
     def driver_output(self, split_number: int) -> PartitioningOutput:
         """Return the object that takes the tables of one split of the rule's driver. This must be the rule's first large join."""
@@ -86,11 +100,11 @@ class PartitionedJoin:
         def columns_of(table: ColumnTable) -> Iterator[list[Array]]:
             return map(self._probe_columns, self._plan.matches(table))
 
-        return PartitioningOutput(self._plan.used, self._probe_side.writer(split_number), columns_of)
+        return PartitioningOutput(self._plan.used, self.probe_side.writer(split_number), columns_of, self._plan.may_match)
 
     def add_matches(self, matches: Iterator[ColumnBindings], partition: int) -> None:
         """Add the matches from one partition of the rule's previous large join."""
-        writer = self._probe_side.writer(partition)
+        writer = self.probe_side.writer(partition)
         for bindings in matches:
             writer.add(self._probe_columns(bindings))
         writer.end()
@@ -107,23 +121,23 @@ class PartitionedJoin:
         for partner_batch in self._partner_batches(partition):
             table = ColumnTable(dict(zip(self._partner_columns, partner_batch, strict=True)), len(partner_batch[0]))
             index = JoinIndex(table, step.columns)
-            for batch in self._probe_side.batches(partition):
+            for batch in self._read_probes(partition):
                 bindings = _bindings_of(self._join.carried, batch[key_width:], len(batch[0]))
-                for joined in step.apply(bindings, batch[:key_width], index, MAX_PAIRS):
+                for joined in step.apply(bindings, index.codes(batch[:key_width], bindings.count), index, MAX_PAIRS):
                     yield from self._plan.matches_after(self._join, joined)
 
     def _partner_batches(self, partition: int) -> Iterator[list[Array]]:
-        batches = self._partner_side.batches(partition)
-        if self._join.step.is_true_if_matched is None:
+        batches = self._read_partner(partition)
+        if type(self._join.step) is Join:
             return batches
-        # A test must see all keys at once, even if there are none. No key occurs twice, so no partition is much larger than the others.
+        # The other kinds of joins keep the rows without a match. So they must see the whole partition at once, even if it is empty.
         no_rows = [from_python([], self._join.partner_used[position]) for position in self._partner_columns]
-        return iter([joined_batches([no_rows, *batches])])
+        return iter([joined_batches([*batches] or [no_rows])])
 
     def discard(self) -> None:
         """Free the memory of both sides, and remove their files."""
-        self._partner_side.discard()
-        self._probe_side.discard()
+        self.partner_side.discard()
+        self.probe_side.discard()
 
 
 def _bindings_of(places: Sequence[tuple[str, int]], columns: Sequence[Array], count: int) -> ColumnBindings:

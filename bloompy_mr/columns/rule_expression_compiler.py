@@ -15,85 +15,45 @@ import ast
 import re
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from datetime import date, datetime
 from decimal import Decimal
-from functools import cache, partial, reduce
+from functools import partial, reduce
 from typing import Any
 
 import pyarrow as pa
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
-from bloompy.base.thread_safe_parse import syntax_tree
-from bloompy.ir.nodes import Const, Expression, Field, Global, Lookup, Member, Method, Parameter, Python, RowVariable, Variable
+from bloompy.ir.ast_templates import parsed
+from bloompy.ir.lookup_key_expressions import parts_of
+from bloompy.ir.nodes import Const, Exists, Expression, Field, Get, Global, Lookup, Member, Method, Parameter, Python, RowVariable, Variable
 from bloompy.ir.rewrite import STAGE
 from bloompy.ir.walk import walk
 from bloompy_mr.columns import arrow_compute_import as pc
 from bloompy_mr.columns import elementwise_python_operators
 from bloompy_mr.columns.array_conversion import (
     ARROW_TYPES,
-    KEY_TYPES,
     Array,
     RowFallback,
     as_numpy,
     dictionary_decoded,
-    dictionary_encoded,
-    from_python,
-    to_scalar,
+    from_mask,
 )
 from bloompy_mr.columns.date_parts import DATE_METHODS, date_part, date_part_type
-from bloompy_mr.columns.elementwise_python_operators import is_array, require_no_nulls
+from bloompy_mr.columns.elementwise_python_operators import require_no_nulls
+from bloompy_mr.columns.expressions import ColumnExpression, NotColumnar, as_condition, conditional, constant
+from bloompy_mr.columns.operator_compiler import arithmetic, boolean_operation, comparison, in_constants, negative, short_circuit
+from bloompy_mr.columns.python_conditions import constant_value, is_transparent, python_condition, source_text
 from bloompy_mr.columns.return_types import declared_return_type, is_python_function
 from bloompy_mr.columns.string_methods import WHITESPACE, in_lower_case, in_upper_case
-from bloompy_mr.columns.tables import ColumnBindings
+from bloompy_mr.columns.tables import ColumnBindings, ColumnTable
 from bloompy_mr.columns.user_functions import call_per_distinct_value
 from bloompy_mr.data.named_zones import as_instant
 
 _NUMBERS = (int, float)
-_INT64_LIMIT = 2**63
+_LONGEST_TEXT = 2**31
 _AS_INSTANT = f"{STAGE}{as_instant.__module__}:{as_instant.__name__}"
 """The name under which `zoned_time_rewrite` lets rules call `as_instant`."""
-_SURROGATE = re.compile(r"[\ud800-\udfff]")
 _STRIP_METHODS: dict[str, Callable[[Array, str], Array]] = {"strip": pc.utf8_trim, "lstrip": pc.utf8_ltrim, "rstrip": pc.utf8_rtrim}
 _AFFIX_METHODS: dict[str, Callable[[Array, str], Array]] = {"startswith": pc.starts_with, "endswith": pc.ends_with}
-
-
-class NotColumnar(Exception):
-    """A rule cannot be evaluated by columns. The message is a short reason for `explain()`, such as "calls title()"."""
-
-
-@frozen
-class ColumnExpression:
-    """A compiled expression, which computes its value for all rows of a `ColumnBindings` at once.
-
-    Attributes:
-        kind: the Python type of the values that are not None.
-        of: the function that evaluates the expression. It returns an array, or a single Python value for a constant.
-        known: `(value,)` if the expression is a constant, and `()` otherwise.
-        place: if the expression only reads a column, the name of its table and the position of the column.
-        parts: if the expression is a tuple, its elements. Only the arguments of aggregates can be tuples.
-        as_codes: a function that returns the values dictionary-encoded. It is set only if the expression computes them in that form anyway.
-    """
-
-    kind: Any
-    of: Callable[[ColumnBindings], Any]
-    known: tuple[Any, ...] = ()
-    place: tuple[str, int] | None = None
-    parts: tuple[ColumnExpression, ...] = ()
-    as_codes: Callable[[ColumnBindings], Array] | None = None
-
-    def array(self, bindings: ColumnBindings) -> Array:
-        """Evaluate the expression to an array with one value for each row, even if the expression is a constant."""
-        result = self.of(bindings)
-        if not is_array(result):
-            return pa.repeat(to_scalar(result), bindings.count)
-        # A null that was read from a bool column is a plain None. A null in a computed bool stands for a TypeError, so it is rejected.
-        return require_no_nulls(result) if self.kind is bool and not self.place else result
-
-    def codes(self, bindings: ColumnBindings) -> Array:
-        """Evaluate the expression to a dictionary-encoded array with one value for each row."""
-        if self.as_codes:
-            return self.as_codes(bindings)
-        return bindings.column(*self.place, as_codes=True) if self.place else dictionary_encoded(self.array(bindings))
 
 
 def _user_function_call(function: Callable[..., Any], kind: type, arguments: list[ColumnExpression]) -> ColumnExpression:
@@ -105,15 +65,6 @@ def _user_function_call(function: Callable[..., Any], kind: type, arguments: lis
         return call_per_distinct_value(function, kind, arguments, bindings)
 
     return ColumnExpression(kind, lambda bindings: dictionary_decoded(as_codes(bindings)), as_codes=as_codes)
-
-
-def constant(value: Any) -> ColumnExpression:
-    """Compile a constant. Raises `NotColumnar` for an integer that needs more than 64 bits, or a text that UTF-8 cannot encode."""
-    if type(value) is str and _SURROGATE.search(value):
-        raise NotColumnar("has a text with half a character")
-    if type(value) is int and not -_INT64_LIMIT <= value < _INT64_LIMIT:
-        raise NotColumnar("has a number beyond 64 bits")
-    return ColumnExpression(type(value), lambda _: value, (value,))
 
 
 @frozen
@@ -130,7 +81,7 @@ class ColumnarCompiler:
         scope: returns the value of a global name. Raises `NotColumnar` if the name is unknown.
         used: the table name and position of each column that the compiled expressions read.
         lookups: for each lookup such as `self.users[v.user]`, the name of the table with its results. The planner fills this in.
-        tests: likewise for each test such as `v.user in self.users`. The table's only column has the answers.
+        tests: likewise for each test such as `v.user in self.users` or `any(…)`. The table's only column has the answers.
     """
 
     names: Mapping[str, tuple[str, int | None]]
@@ -138,14 +89,13 @@ class ColumnarCompiler:
     parameters: Mapping[str, Any]
     scope: Callable[[str], Any]
     used: set[tuple[str, int]] = field(factory=set)
-    lookups: dict[Lookup, str] = field(factory=dict)
-    tests: dict[Member, str] = field(factory=dict)
+    lookups: dict[Lookup | Get, str] = field(factory=dict)
+    tests: dict[Member | Exists, str] = field(factory=dict)
 
     def value(self, node: Expression) -> ColumnExpression:
         """Compile an expression. Raises `NotColumnar` if it cannot be evaluated by columns."""
         if place := self.place(node):
-            self.used.add(place)
-            return ColumnExpression(self.kind(*place), lambda bindings: bindings.column(*place), place=place)
+            return self._column(place)
         match node:
             case Const(value):
                 return constant(value)
@@ -155,9 +105,46 @@ class ColumnarCompiler:
                 return constant(self.scope(name))
             case Python(_, (Method(name), Global() as time)) if name == _AS_INSTANT:
                 return constant(as_instant(*self.value(time).known))
+            case Python() if (value := constant_value(node, self.scope, self.parameters)) is not None:
+                return constant(value)
             case Python(template, parts):
-                return self._python(_parse_template(template), parts)
-        raise NotColumnar(f"has a {type(node).__name__.lower()}")
+                compiled = self._python(parsed(template), parts)
+                text_place = None if compiled.known or compiled.place else self._only_text(node)
+                return compiled if text_place is None else _on_distinct_texts(compiled, text_place)
+            case Field(Get(_, _, default) as lookup, _, index) if lookup in self.lookups and (defaults := parts_of(default)):
+                table = self.lookups[lookup]
+                is_found = ColumnExpression(bool, lambda bindings: from_mask(bindings.row_numbers(table) >= 0))
+                return conditional(is_found, self._column((table, index)), self.value(defaults[index]))
+        raise NotColumnar(f"uses {source_text(node)} as a value")
+
+    def condition(self, node: Expression) -> ColumnExpression:
+        """Compile an expression of which only the truth counts. Python tests the rows for which columns fail, if it safely can."""
+        compiled = None
+        try:
+            value = self.value(node)
+            if value.kind is not bool:
+                raise NotColumnar(f"takes the truth of {source_text(node)}, which is no comparison")
+            compiled = value
+        except NotColumnar:
+            if not self.is_transparent(node):
+                raise
+        if compiled is not None and (compiled.place or compiled.known or not self.is_transparent(node)):
+            return compiled
+        return python_condition(node, self, compiled)
+
+    def is_transparent(self, node: Expression) -> bool:
+        """Return whether nobody can notice how often, and for which rows, an expression is evaluated."""
+        return is_transparent(node, self.scope, self.parameters)
+
+    def _column(self, place: tuple[str, int]) -> ColumnExpression:
+        self.used.add(place)
+        return ColumnExpression(self.kind(*place), lambda bindings: bindings.column(*place), place=place)
+
+    def _only_text(self, node: Expression) -> tuple[str, int] | None:
+        """Return the place of a column of texts, if the value of an expression depends on that column alone."""
+        places = {self.place(child) for child in walk(node) if isinstance(child, Field | Variable | Member | Exists)}
+        place = places.pop() if len(places) == 1 else None
+        return place if place and self.kind(*place) is str and self.is_transparent(node) else None
 
     def place(self, node: Expression) -> tuple[str, int] | None:
         """Return the table name and the position of the column that an expression reads, or None if it is not simply a column."""
@@ -166,7 +153,7 @@ class ColumnarCompiler:
                 return self.names[name][0], index
             case Field(Lookup() as lookup, _, index) if lookup in self.lookups:
                 return self.lookups[lookup], index
-            case Member() if node in self.tests:
+            case Member() | Exists() if node in self.tests:
                 return self.tests[node], 0
             case Variable(name) if name in self.names:
                 table_name, column = self.names[name]
@@ -184,23 +171,28 @@ class ColumnarCompiler:
             case ast.Constant(value):
                 return constant(value)
             case ast.UnaryOp(ast.Not(), operand):
-                return _boolean_operation(pc.invert, _as_condition(compile_child(operand)))
+                return boolean_operation(pc.invert, as_condition(compile_child(operand)))
             case ast.UnaryOp(ast.USub(), operand):
                 # Compile `-x` as `0 - x` for integers, because subtraction checks for overflow. That would be wrong for floats: `0 - 0.0`
                 # is 0.0, not -0.0.
-                if compile_child(operand).kind is int:
-                    return _arithmetic(ast.Sub, constant(0), compile_child(operand))
-                return _negative(compile_child(operand))
+                if compile_child(operand).kind in (int, Decimal):
+                    return arithmetic(ast.Sub, constant(0), compile_child(operand))
+                return negative(compile_child(operand))
             case ast.BinOp(left, op, right):
-                return _arithmetic(type(op), compile_child(left), compile_child(right))
+                return arithmetic(type(op), compile_child(left), compile_child(right))
             case ast.BoolOp(op, values):
-                function = elementwise_python_operators.logical_and if isinstance(op, ast.And) else elementwise_python_operators.logical_or
-                return reduce(partial(_boolean_operation, function), map(compile_child, values))
+                return reduce(partial(short_circuit, isinstance(op, ast.And)), map(compile_child, values))
+            case ast.IfExp(ast.Name(test), if_true, if_false):
+                return conditional(self.condition(_placeholder_value(test, parts)), compile_child(if_true), compile_child(if_false))
+            case ast.Subscript(owner, ast.Slice(lower, upper, None)) if (text := compile_child(owner)).kind is str:
+                match compile_child(lower).known if lower else (0,), compile_child(upper).known if upper else (_LONGEST_TEXT,):
+                    case (int(begin),), (int(end),) if max(abs(begin), abs(end)) <= _LONGEST_TEXT:
+                        return ColumnExpression(str, lambda bindings: pc.utf8_slice(require_no_nulls(text.array(bindings)), begin, end))
             case ast.Compare(left, ops, rights):
                 # A chain such as `a < b < c` becomes `a < b and b < c`.
                 links = zip(ops, [left, *rights], rights, strict=False)
                 comparisons = [self._compare(*link, parts) for link in links]
-                return reduce(partial(_boolean_operation, elementwise_python_operators.logical_and), comparisons)
+                return reduce(partial(short_circuit, True), comparisons)
             # An attribute of a date, such as `time.hour`.
             case ast.Attribute(owner, name) if (
                 name not in DATE_METHODS and date_part_type(name, (dates := compile_child(owner)).kind) and not dates.known
@@ -209,19 +201,24 @@ class ColumnarCompiler:
             # A call without keyword arguments.
             case ast.Call(function, arguments, []):
                 return self._call(*_callee(function, parts), [compile_child(argument) for argument in arguments])
-        raise NotColumnar(f"has {ast.unparse(tree)}")
+        raise NotColumnar(f"has {source_text(Python(ast.unparse(tree), parts))}")
 
     def _compare(self, op: ast.cmpop, left: ast.expr, right: ast.expr, parts: tuple[Expression, ...]) -> ColumnExpression:
         """Compile one comparison: `in` with constants, a test for None, or an operator such as `<`."""
         left_value = self._python(left, parts)
+        if isinstance(op, ast.In | ast.NotIn) and left_value.known and left_value.kind is str:
+            if (text := self._python(right, parts)).kind is not str:
+                raise NotColumnar("looks for a text in another value than a text")
+            found = ColumnExpression(bool, lambda bindings: pc.match_substring(require_no_nulls(text.array(bindings)), *left_value.known))
+            return found if isinstance(op, ast.In) else boolean_operation(pc.invert, found)
         if isinstance(op, ast.In | ast.NotIn):
-            return _in_constants(left_value, self._constants(right, parts), isinstance(op, ast.NotIn))
+            return in_constants(left_value, self._constants(right, parts), isinstance(op, ast.NotIn))
         right_value = self._python(right, parts)
-        # An order such as `x < None` is a TypeError in Python. `_comparison` rejects it.
+        # An order such as `x < None` is a TypeError in Python. `comparison` rejects it.
         if right_value.known == (None,) and not left_value.known and isinstance(op, ast.Is | ast.IsNot | ast.Eq | ast.NotEq):
             is_none = isinstance(op, ast.Is | ast.Eq)
             return ColumnExpression(bool, lambda bindings: (pc.is_null if is_none else pc.is_valid)(left_value.array(bindings)))
-        return _comparison(type(op), left_value, right_value)
+        return comparison(type(op), left_value, right_value)
 
     def _constants(self, tree: ast.expr, parts: tuple[Expression, ...]) -> Any:
         """Return the value of the right side of `in`: a literal such as `("a", "b")`, a global, or a param."""
@@ -229,7 +226,7 @@ class ColumnarCompiler:
             case ast.Name(name):
                 match _placeholder_value(name, parts):
                     case Python(template, inner_parts):
-                        return self._constants(_parse_template(template), inner_parts)
+                        return self._constants(parsed(template), inner_parts)
                     case Global(name):
                         return self.scope(name)
                     case Parameter(name):
@@ -260,9 +257,6 @@ class ColumnarCompiler:
                 and not value.known
             ):
                 return ColumnExpression(part_type, lambda bindings: date_part(value.array(bindings), name))
-            # A constant date, such as `date(2024, 3, 31)`.
-            case "date" | "datetime", [_, *_] if not receiver and all(argument.known for argument in arguments):
-                return _date_constant(self.scope(name), *[argument.known[0] for argument in arguments])
             case "startswith" | "endswith", [ColumnExpression(known=(str() as affix,))] if (
                 receiver and (text := self.value(receiver)).kind is str
             ):
@@ -296,38 +290,20 @@ class ColumnarCompiler:
         raise NotColumnar(f"calls {name}()")
 
 
-def _date_constant(kind: Any, *parts: Any) -> ColumnExpression:
-    """Compile `kind(*parts)` into a constant. Raises `NotColumnar` unless that gives a valid `date` or `datetime`."""
-    with suppress(TypeError, ValueError):
-        if kind in (date, datetime):
-            return constant(kind(*parts))
-    raise NotColumnar("has no such date")
+def _on_distinct_texts(value: ColumnExpression, place: tuple[str, int]) -> ColumnExpression:
+    """Let an expression of one column of texts look at each distinct text only once, if the column has codes already."""
 
+    def of(bindings: ColumnBindings) -> Array:
+        if bindings.has_codes(*place) and len((codes := bindings.column(*place, as_codes=True)).dictionary) < bindings.count:
+            texts = ColumnTable({place[1]: codes.dictionary}, len(codes.dictionary))
+            with suppress(RowFallback):  # The text that fails may be in none of these rows.
+                results = value.of(ColumnBindings(place[0], texts))
+                if value.kind is bool:
+                    return from_mask(as_numpy(results).take(as_numpy(codes.indices)))
+                return pc.take(results, codes.indices)
+        return value.of(bindings)
 
-def lookups_in(node: Expression) -> list[Lookup]:
-    """Return the lookups in an expression, such as `self.users[v.user]`, with the innermost first.
-
-    Raises:
-        NotColumnar: the expression has both a lookup and an operator that short-circuits, such as `and`. Python might then skip the lookup.
-            Columnar evaluation would always perform it, and would wrongly drop the rows that have no match.
-    """
-    lookups = [child for child in walk(node) if isinstance(child, Lookup)][::-1]
-    if lookups and any(isinstance(child, Python) and _short_circuits(child.template) for child in walk(node)):
-        raise NotColumnar("looks up rows in a part of an expression")
-    return lookups
-
-
-def _short_circuits(template: str) -> bool:
-    """Return whether Python may skip a part of a template, because it has `and`, `or`, `if … else` or a chain of comparisons."""
-    return any(
-        isinstance(node, ast.BoolOp | ast.IfExp) or isinstance(node, ast.Compare) and len(node.ops) > 1
-        for node in ast.walk(_parse_template(template))
-    )
-
-
-@cache
-def _parse_template(template: str) -> ast.expr:
-    return syntax_tree(template, mode="eval").body
+    return evolve(value, of=of)
 
 
 def _placeholder_value(name: str, parts: tuple[Expression, ...]) -> Expression:
@@ -349,122 +325,9 @@ def _callee(tree: ast.expr, parts: tuple[Expression, ...]) -> tuple[str, Express
         case ast.Name(name) if re.fullmatch(r"_\d+", name):
             match _placeholder_value(name, parts):
                 case Python(template, inner_parts):
-                    return _callee(_parse_template(template), inner_parts)
+                    return _callee(parsed(template), inner_parts)
                 case Global(global_name):
                     return global_name, None
                 case other:
                     return getattr(other, "name", "a function"), Const(None)
-    return ast.unparse(tree), Const(None)
-
-
-def _arithmetic(op: type[ast.AST], left: ColumnExpression, right: ColumnExpression) -> ColumnExpression:
-    """Compile an arithmetic operation on two numbers, or `+` on two strings. `op` is the operator's class in `ast`."""
-    kinds = {left.kind, right.kind}
-    if left.known and right.known:
-        return _fold_constants(op, left, right)
-    if kinds == {str} and op is ast.Add:
-        return ColumnExpression(str, lambda bindings: elementwise_python_operators.concatenate(left.of(bindings), right.of(bindings)))
-    if not kinds <= {int, float} or op not in _ARITHMETIC_OPERATORS:
-        raise NotColumnar(f"calculates with {_type_names(left, right)}")
-    if op in (ast.FloorDiv, ast.Mod) and kinds != {int}:
-        raise NotColumnar("divides floats with a remainder")
-    if op is ast.Pow and not (right.known and type(right.known[0]) is int and right.known[0] >= 0):
-        raise NotColumnar("has a power other than one such as x ** 2")
-    if op is ast.Pow:
-        kind = left.kind
-    elif op is ast.Div or float in kinds:
-        kind = float
-    else:
-        kind = int
-    is_mixed = len(kinds) == 2
-    return ColumnExpression(
-        kind, lambda bindings: elementwise_python_operators.calculate(op, left.of(bindings), right.of(bindings), is_mixed)
-    )
-
-
-_ARITHMETIC_OPERATORS = {ast.Add, ast.Sub, ast.Mult, ast.Div, ast.FloorDiv, ast.Mod, ast.Pow}
-
-
-def _negative(value: ColumnExpression) -> ColumnExpression:
-    """Compile `-value` for a float. Raises `NotColumnar` for any other type."""
-    if value.kind is not float:
-        raise NotColumnar("has a minus before another value than a number")
-    return (
-        constant(-value.known[0])
-        if value.known
-        else ColumnExpression(float, lambda bindings: pc.negate(require_no_nulls(value.of(bindings))))
-    )
-
-
-def _fold_constants(op: type[ast.AST], left: ColumnExpression, right: ColumnExpression) -> ColumnExpression:
-    """Apply an operator to two constants at compile time. Raises `NotColumnar` if the operator raises an error."""
-    try:
-        return constant(elementwise_python_operators.apply_to_constants(op, *left.known, *right.known))
-    except Exception as error:  # The constants can have any type, so their operator can raise anything.
-        raise NotColumnar(f"raises {type(error).__name__}") from None
-
-
-def _comparison(op: type[ast.AST], left: ColumnExpression, right: ColumnExpression) -> ColumnExpression:
-    """Compile a comparison of two numbers, or of two values of the same comparable type. At most one side may be a constant."""
-    kinds = {left.kind, right.kind}
-    are_comparable = kinds <= {int, float} or len(kinds) == 1 and kinds <= _COMPARABLE_TYPES
-    if left.known and right.known or not are_comparable or op not in _COMPARISONS:
-        raise NotColumnar(f"compares {_type_names(left, right)}")
-    is_mixed = len(kinds) == 2
-    return ColumnExpression(
-        bool, lambda bindings: elementwise_python_operators.compare(op, left.of(bindings), right.of(bindings), is_mixed)
-    )
-
-
-_COMPARABLE_TYPES = {str, date, datetime, Decimal}
-_COMPARISONS = {ast.Eq, ast.NotEq, ast.Lt, ast.LtE, ast.Gt, ast.GtE}
-
-
-def _type_names(*values: ColumnExpression) -> str:
-    """Return the types of some expressions for a message, such as "int and str"."""
-    return " and ".join(getattr(value.kind, "__name__", str(value.kind)) for value in values)
-
-
-def _in_constants(value: ColumnExpression, constants: Any, negated: bool) -> ColumnExpression:
-    """Compile `value in constants`, or `not in` if `negated`.
-
-    `constants` must be a tuple or frozenset whose elements have the type of `value`.
-    """
-    if type(constants) not in (tuple, frozenset) or value.known or value.kind not in KEY_TYPES or set(map(type, constants)) != {value.kind}:
-        raise NotColumnar("looks for a value among others than constants of its type")
-    try:
-        values = from_python(list(constants))
-    except RowFallback:
-        raise NotColumnar("looks for a value among numbers beyond 64 bits, or texts with half a character") from None
-
-    def of(bindings: ColumnBindings) -> Array:
-        # The constants never include None, so a null gives False, as in Python.
-        is_member = pc.is_in(value.of(bindings), values)
-        return pc.invert(is_member) if negated else is_member
-
-    return ColumnExpression(bool, of)
-
-
-def _boolean_operation(function: Callable[..., Array], *values: ColumnExpression) -> ColumnExpression:
-    """Compile `and`, `or` or `not`, which `function` implements on arrays. The operands must be bools that are not constant."""
-    if any(value.kind is not bool or value.known for value in values):
-        raise NotColumnar("takes the truth of another value than a comparison")
-    return ColumnExpression(bool, lambda bindings: function(*[value.of(bindings) for value in values]))
-
-
-def _as_condition(value: ColumnExpression) -> ColumnExpression:
-    """Adapt an expression for use as a condition: in a column of bools, None counts as False.
-
-    All other expressions stay unchanged, because a null in the result of a comparison stands for a TypeError.
-    """
-    if value.kind is bool and value.place:
-        return ColumnExpression(bool, lambda bindings: pc.coalesce(value.of(bindings), to_scalar(False)))
-    return value
-
-
-def condition_mask(value: ColumnExpression, bindings: ColumnBindings) -> Any:
-    """Evaluate a condition, and return a numpy mask of the rows that satisfy it. Raises `RowFallback` if Python would raise TypeError."""
-    result = _as_condition(value).of(bindings)
-    if result.null_count:
-        raise RowFallback("None in a comparison")
-    return as_numpy(result).view(bool)
+    return source_text(Python(ast.unparse(tree), parts)), Const(None)

@@ -11,8 +11,8 @@ from datetime import date, datetime
 from decimal import Decimal
 
 from bloompy_mr.columns import partial_aggregates, top_and_sample_aggregates
+from bloompy_mr.columns.expressions import ColumnExpression
 from bloompy_mr.columns.partial_aggregates import Reduction
-from bloompy_mr.columns.rule_expression_compiler import ColumnExpression
 
 REDUCTIONS: dict[str, Reduction] = {
     "count": partial_aggregates.reduce_sum,  # `group_by.grouped` counts the rows, so this only adds up counts.
@@ -43,6 +43,18 @@ REDUCTIONS_BY_AGGREGATE: dict[str, tuple[str, ...]] = {
 }
 """For each supported aggregate, the names of the reductions that make up its state."""
 
+SUM_OF_BRANCHES = "sum of branches"
+"""This stands for `agg.sum(x if c else y)`, if `x` and `y` may differ in their types or decimal places. Its arguments are `c`, `x` and `y`.
+
+The sum of a group is a Decimal only if one of its values is. So each branch gets a count and a sum of its own.
+"""
+
+
+def reductions_for(function: str) -> tuple[str, ...]:
+    """Return the names of the reductions for an aggregate of a plan."""
+    return ("count", "sum") * 2 if function == SUM_OF_BRANCHES else REDUCTIONS_BY_AGGREGATE[function]
+
+
 _NUMBER_TYPES = {int, float, bool, Decimal}
 _EXACT_TYPES = {int, str, bool, date, datetime, Decimal}
 """The types for which two equal values in one array are interchangeable. Floats are excluded, because 0.0 equals -0.0."""
@@ -53,6 +65,9 @@ _TYPES_BY_REDUCTION: dict[str, set[type]] = {"sum": _NUMBER_TYPES, "different": 
 
 def is_supported(function: str, arguments: Sequence[ColumnExpression]) -> bool:
     """Return whether the aggregate named `function` can be evaluated by columns for arguments of these types."""
+    if function == SUM_OF_BRANCHES:
+        kinds = [argument.kind for argument in arguments[1:]]
+        return {int, float}.issuperset(kinds) or {int, Decimal}.issuperset(kinds)
     if REDUCTIONS_BY_AGGREGATE.get(function) == ("leading",):  # This is `top` or `sample`.
         _value, by, n = arguments
         kinds = [element.kind for argument in arguments for element in argument.parts or (argument,)]

@@ -3,12 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from copy import copy
 from typing import Any
 
 import numpy as np
 
 from bloompy_mr.columns import arrow_compute_import as pc
-from bloompy_mr.columns.array_conversion import Array, NumpyArray, dictionary_decoded, dictionary_encoded, from_numpy, from_python
+from bloompy_mr.columns.array_conversion import (
+    Array,
+    NumpyArray,
+    RowFallback,
+    dictionary_decoded,
+    dictionary_encoded,
+    from_numpy,
+    from_python,
+    is_dictionary,
+    to_python,
+)
 
 
 class ColumnTable:
@@ -40,6 +51,22 @@ class ColumnTable:
             self._encoded_columns[index] = dictionary_encoded(self._columns[index])
         return self._encoded_columns[index]
 
+    def has_codes(self, index: int) -> bool:
+        """Return whether a column is at hand in dictionary encoding."""
+        return index in self._encoded_columns or is_dictionary(self._columns.get(index))
+
+    def selected(self, index: int, row_numbers: NumpyArray | None, as_codes: bool) -> Array:
+        """Return some rows of a column, or with None all. Only for a large share of the rows does this encode the whole column."""
+        if row_numbers is None:
+            return self.column(index, as_codes)
+        is_encoded = self.has_codes(index) or (as_codes and 2 * len(row_numbers) > self.count)
+        values = pc.take(self.column(index, is_encoded), from_numpy(row_numbers))
+        return dictionary_encoded(values) if as_codes else dictionary_decoded(values)
+
+    def values(self, index: int, row_numbers: NumpyArray | None) -> list[Any]:
+        """Return some rows of a column as Python values."""
+        return to_python(self.selected(index, row_numbers, False))
+
 
 def table_of(rows: Sequence[Sequence[Any]], wanted: Mapping[int, Any], among: bool = False) -> ColumnTable:
     """Convert Python rows into a table.
@@ -68,7 +95,13 @@ class ColumnBindings:
     Attributes:
         count: the current number of result rows.
         driver: the name under which `table` is bound.
+        passed: the filters that all result rows have passed ahead of their turn.
+        ignores_sign_of_zero: whether a product of decimals may give 0 where Python gives -0.
     """
+
+    passed: frozenset[object] = frozenset()
+    ignores_sign_of_zero = False
+    _partial: frozenset[str] = frozenset()  # the tables in which some result rows have no match
 
     def __init__(self, name: str, table: ColumnTable) -> None:
         self.count = table.count
@@ -83,10 +116,34 @@ class ColumnBindings:
         """Return a column of the table `name`, with one value for each result row. It is dictionary-encoded if `as_codes`."""
         cache_key = name, index, as_codes
         if cache_key not in self._column_cache:
-            table, row_numbers = self._tables[name]
-            column = table.column(index, as_codes)
-            self._column_cache[cache_key] = column if row_numbers is None else pc.take(column, from_numpy(row_numbers))
+            table, row_numbers = self._matched(name)
+            self._column_cache[cache_key] = table.selected(index, row_numbers, as_codes)
         return self._column_cache[cache_key]
+
+    def values(self, name: str, index: int) -> list[Any]:
+        """Return a column as Python values. This also works for a column of a small collection that no array can hold."""
+        table, row_numbers = self._matched(name)
+        return table.values(index, row_numbers)
+
+    def has_codes(self, name: str, index: int) -> bool:
+        """Return whether a column is at hand in dictionary encoding."""
+        return self._tables[name][0].has_codes(index)
+
+    def row_numbers(self, name: str) -> NumpyArray:
+        """Return the row of the table `name` for each result row, or -1 if it has none."""
+        _, row_numbers = self._tables[name]
+        return np.arange(self.count) if row_numbers is None else row_numbers
+
+    def _matched(self, name: str) -> tuple[ColumnTable, NumpyArray | None]:
+        if name in self._partial and (self.row_numbers(name) < 0).any():
+            raise RowFallback("a lookup in a part of an expression finds no row")
+        return self._tables[name]
+
+    def only(self, positions: NumpyArray) -> ColumnBindings:
+        """Return other bindings, with the result rows at these positions."""
+        others = copy(self)
+        others.take(positions)
+        return others
 
     def keep(self, mask: NumpyArray) -> None:
         """Keep only the result rows for which the mask is true."""
@@ -102,12 +159,15 @@ class ColumnBindings:
             for name, (table, row_numbers) in self._tables.items()
         }
 
-    def bind(self, name: str, table: ColumnTable, row_numbers: NumpyArray | None = None) -> None:
+    def bind(self, name: str, table: ColumnTable, row_numbers: NumpyArray | None = None, is_partial: bool = False) -> None:
         """Bind one more table under a name.
 
         Args:
             row_numbers: the matching row of the table for each result row. By default, row `i` of the table matches result row `i`.
+            is_partial: whether -1 may stand for a result row without a match.
         """
+        if is_partial:
+            self._partial |= {name}
         # These are new dicts, because a copy of these bindings may share the old ones.
         self._tables = self._tables | {name: (table, row_numbers)}
         self._column_cache = dict(self._column_cache)

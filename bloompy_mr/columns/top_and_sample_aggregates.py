@@ -28,8 +28,8 @@ from bloompy_mr.columns.array_conversion import (
     to_python,
 )
 from bloompy_mr.columns.distinct_key_numbering import has_nan_or_negative_zero
+from bloompy_mr.columns.expressions import ColumnExpression
 from bloompy_mr.columns.partial_aggregates import PartialAggregate, sort_keys
-from bloompy_mr.columns.rule_expression_compiler import ColumnExpression
 from bloompy_mr.columns.tables import ColumnBindings
 
 

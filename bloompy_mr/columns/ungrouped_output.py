@@ -34,6 +34,7 @@ class RecordOutput:
 
     def __init__(self, plan: ColumnPlan, at: int | None, keep: Callable[[Sequence[Array]], object]) -> None:
         self.used: Mapping[int, Any] = {**plan.used, **({} if at is None else {at: int})}
+        self.may_match = plan.may_match
         self._plan = plan
         self._at = at
         self._keep = keep
@@ -43,10 +44,12 @@ class RecordOutput:
 
     def add(self, table: ColumnTable) -> None:
         """Apply the rule to a table. Raises `RowFallback` if Python must process these rows."""
-        bindings = self._plan.bound(table)
+        if (bindings := self._plan.bound(table)) is None:
+            self.end()
+            return
         columns = [expression.array(bindings) for expression in self._plan.groups]
         offsets = self._offsets_of(bindings)
-        if table.among and self._columns:
+        if table.among and self._columns and self._at is not None:
             # These rows belong between those of the previous table, so restore the order of the file.
             offsets = np.concatenate([self._offsets, offsets])
             order = np.argsort(offsets, kind="stable")

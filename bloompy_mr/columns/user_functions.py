@@ -11,12 +11,21 @@ import numpy as np
 import pyarrow as pa
 
 from bloompy_mr.columns import arrow_compute_import as pc
-from bloompy_mr.columns.array_conversion import Array, RowFallback, as_numpy, dictionary_encoded, from_numpy, from_python, to_python
+from bloompy_mr.columns.array_conversion import (
+    Array,
+    RowFallback,
+    as_numpy,
+    dictionary_encoded,
+    from_mask,
+    from_numpy,
+    from_python,
+    to_python,
+)
 from bloompy_mr.columns.distinct_key_numbering import encode_keys, has_nan_or_negative_zero
 from bloompy_mr.columns.tables import ColumnBindings
 
 if TYPE_CHECKING:
-    from bloompy_mr.columns.rule_expression_compiler import ColumnExpression
+    from bloompy_mr.columns.expressions import ColumnExpression
 
 _MIN_ROWS_PER_CALL = 8
 """One call must serve at least this many rows on average, or row-by-row evaluation is faster.
@@ -72,4 +81,4 @@ def _result_array(values: list[Any], kind: type) -> Array:
     # None is not allowed here, because a null in a computed bool stands for a TypeError.
     if set(map(type, values)) - {bool}:
         raise RowFallback("values of other types")
-    return pc.cast(from_numpy(np.array(values, np.uint8)), pa.bool_())
+    return from_mask(np.array(values, bool))

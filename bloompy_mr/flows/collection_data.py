@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Set
 from io import BytesIO
 from itertools import islice
 from secrets import token_hex
+from typing import Any
 
 from attrs import define, field, frozen
 
@@ -14,6 +15,7 @@ from bloompy.engine.per_split_rule_evaluation import unique
 from bloompy.ir.nodes import Collection
 from bloompy.schema import PlainRow
 from bloompy_mr.credentials import FsSecret
+from bloompy_mr.flows.formats.column_blocks import ColumnBlockReader
 from bloompy_mr.flows.formats.intermediate_rows import IntermediateReader, count_rows, read_blocks, write_rows
 from bloompy_mr.flows.formats.reader import Bad
 from bloompy_mr.flows.input_file_collections import DataSetFiles
@@ -52,6 +54,8 @@ class CollectionData:
         bad: the records that were skipped when this process read the files.
         share: for a data set, the fraction of its records that may be bad.
         may_repeat: whether the files may have a row twice, and no job removes the duplicates. This holds for a small data set with keys.
+        column_copy: the same rows with only the columns that rules read, in files that need no parsing. It serves only columnar steps.
+        kept_share: if these are the rows of an input that can matter to one rule, their estimated share of all its rows.
     """
 
     collection: Collection
@@ -61,6 +65,8 @@ class CollectionData:
     bad: Bad | None = None
     share: float = 0.0
     may_repeat: bool = False
+    column_copy: CollectionData | None = None
+    kept_share: float = 1.0
     _rows: list[PlainRow] | None = None
 
     @classmethod
@@ -119,6 +125,20 @@ class CollectionData:
         """The approximate size in bytes after decompression."""
         return self.size * (UNPACKED if self.found is not None and self.found.packed else 1)
 
+    @property
+    def is_loaded(self) -> bool:
+        """Whether the rows are in memory."""
+        return self._rows is not None
+
+    @property
+    def column_kinds(self) -> dict[int, Any]:
+        """If the rows are in files of columns, the type of each column there, by position. Otherwise this is empty."""
+        return self.found.reader.kinds_by_position if self.found and isinstance(self.found.reader, ColumnBlockReader) else {}
+
+    def for_columns(self, positions: Set[int]) -> CollectionData:
+        """Return the data from which a columnar step reads these columns fastest."""
+        return self.column_copy if self.column_copy and self.column_copy.column_kinds.keys() >= positions else self
+
     def whole(self, place: WorkDirectory) -> DataSetFiles:
         """Return the rows as duplicate-free intermediate files, which tasks can load quickly.
 
@@ -141,19 +161,22 @@ class CollectionData:
 def stored(parts: Iterable[Iterable[PlainRow]], place: WorkDirectory) -> DataSetFiles:
     """Write each part to an intermediate file in the work directory, and return these files."""
     splits = list[PlacedSplit]()
-    files = files_of(place.directory, place.secret)
     for rows in parts:
         data = BytesIO()
         write_rows(data, rows)
-        # The name is a hash of the contents, so the same rows get the same path in each run.
-        digest = hashlib.sha256(data.getbuffer()).hexdigest()[:32]
-        path = join(place.directory, "here", f"{digest}.rows")
-        if not files.exists(path):
-            files.make_private(place.directory)
-            # The temporary name is random, because several runs may share the work directory.
-            temporary = f"{path}.{token_hex(4)}"
-            with files.create(temporary) as out:
-                out.write(data.getbuffer())
-            files.commit(temporary, path)
-        splits.append(PlacedSplit(Split(path, 0, data.tell())))
+        splits.append(stored_bytes(data.getbuffer(), place))
     return DataSetFiles(IntermediateReader(), tuple(splits))
+
+
+def stored_bytes(data: bytes | memoryview, place: WorkDirectory) -> PlacedSplit:
+    """Write an intermediate file. Its name is a hash of the contents, so the same rows get the same path in each run."""
+    files = files_of(place.directory, place.secret)
+    path = join(place.directory, "here", f"{hashlib.sha256(data).hexdigest()[:32]}.rows")
+    if not files.exists(path):
+        files.make_private(place.directory)
+        # The temporary name is random, because several runs may share the work directory.
+        temporary = f"{path}.{token_hex(4)}"
+        with files.create(temporary) as out:
+            out.write(data)
+        files.commit(temporary, path)
+    return PlacedSplit(Split(path, 0, len(data)))

@@ -17,10 +17,11 @@ from bloompy.ir.nodes import Global, Rule
 from bloompy.ir.rewrite import rebuild
 from bloompy.schema import PlainRow
 from bloompy_mr.columns.return_types import declared_return_type, is_python_function
+from bloompy_mr.credentials import FsSecret
 from bloompy_mr.flows.formats.reader import Bad
 from bloompy_mr.flows.job_fingerprints import uses_randomness
-from bloompy_mr.flows.records.order_preserving_shuffle import RecordEmission
-from bloompy_mr.flows.shuffle_collectors_and_reducers import DistinctEmission, GroupEmission
+from bloompy_mr.flows.records.order_preserving_shuffle import ColumnCopyEmission, RecordEmission
+from bloompy_mr.flows.shuffle_collectors_and_reducers import DistinctEmission, GroupEmission, RepartitionEmission
 from bloompy_mr.io.file_systems import TaskFileSystem, files_of
 from bloompy_mr.io.splits import Split
 
@@ -28,6 +29,8 @@ if TYPE_CHECKING:
     from bloompy_mr.columns.join_tables import JoinTable, LargeInput
     from bloompy_mr.columns.rule_plans import ColumnPlan
     from bloompy_mr.flows.work import JobRule, LargeJoinInput, MapInput, RuleWork
+
+NO_PYARROW = "pyarrow is not installed (pip install 'bloompy[parquet]')"
 
 T = TypeVar("T")
 PlanOrReason: TypeAlias = "ColumnPlan | str"
@@ -41,16 +44,15 @@ def first_rows(driving: MapInput, files: TaskFileSystem, split: Split) -> Sequen
     return next((rows.rows for rows in driving.reader.read(files, split, frozenset(range(driving.width)), Bad())), [])
 
 
-def _first_large_rows(load: LargeJoinInput) -> Sequence[PlainRow]:
+def _first_large_rows(load: LargeJoinInput, secret: FsSecret) -> Sequence[PlainRow]:
     """Return the first batch of rows of a large join input's longest split."""
     split = max(load.splits, key=lambda split: split.length)
     wanted = frozenset(range(load.collection.schema.width))
-    # A job with such inputs runs without a cluster's client, and so without a secret for file systems.
-    return next((rows.rows for rows in load.reader.read(files_of(split.path), split, wanted, Bad())), [])
+    return next((rows.rows for rows in load.reader.read(files_of(split.path, secret), split, wanted, Bad())), [])
 
 
 def plan_columns(
-    work: RuleWork, environment: Environment, loaded: JoinInputs, sample_rows: Callable[[MapInput], Sequence[PlainRow]]
+    work: RuleWork, environment: Environment, loaded: JoinInputs, sample_rows: Callable[[MapInput], Sequence[PlainRow]], secret: FsSecret
 ) -> Mapping[int, PlanOrReason]:
     """Plan each rule of a job. The result maps the number of each rule to its columnar plan, or to the reason why it has none.
 
@@ -58,22 +60,25 @@ def plan_columns(
         environment: provides the functions and params that the rules use.
         loaded: the rows that the rules join with.
         sample_rows: returns a few rows of an input, from which column types can be inferred.
+        secret: the secret for access to the file systems.
     """
-    called = {number: _row_wise_call(job_rule.rule, environment) for number, job_rule in enumerate(work.rules)}
+    called = {number: row_wise_call(job_rule.rule, environment) for number, job_rule in enumerate(work.rules)}
     by_rows = {number: f"calls {function}" for number, function in called.items() if function}
     if find_spec("pyarrow") is None:
-        return dict.fromkeys(range(len(work.rules)), "pyarrow is not installed (pip install 'bloompy[parquet]')") | by_rows
+        return dict.fromkeys(range(len(work.rules)), NO_PYARROW) | by_rows
     # Return before importing pyarrow, because many tasks take less time than that import.
     if len(by_rows) == len(work.rules):
         return by_rows
-    from bloompy_mr.columns.join_tables import JoinTable, LargeInput
+    from bloompy_mr.columns.join_tables import JoinTable, LargeInput, RowTable
     from bloompy_mr.columns.reader_dispatch import kinds_of
 
     partners = dict[str, JoinTable | LargeInput]()
     for load in work.large_loads:
         name = load.collection.name
-        large_kinds = kinds_of(load.reader, partial(_first_large_rows, load))
-        partners[name] = LargeInput(name, large_kinds or {}, load.collection.schema.key_indexes)
+        large_kinds = kinds_of(load.reader, partial(_first_large_rows, load, secret)) or {}
+        partners[name] = (
+            _in_memory(load, large_kinds, secret) if load.fits else LargeInput(name, large_kinds, load.collection.schema.key_indexes)
+        )
 
     def partner(rule: JobRule) -> Partners:
         """Return a function that gives a collection to join with. Each table is built once, and all rules share it."""
@@ -81,7 +86,7 @@ def plan_columns(
         def of(name: str) -> JoinTable | LargeInput:
             if name not in partners:
                 collection = next(candidate for candidate in rule.collections if candidate.name == name)
-                partners[name] = JoinTable(list(loaded.relation(collection).rows.values()), collection.schema.key_indexes)
+                partners[name] = RowTable(list(loaded.relation(collection).rows.values()), collection.schema.key_indexes)
             return partners[name]
 
         return of
@@ -94,6 +99,17 @@ def plan_columns(
     return plans
 
 
+def _in_memory(load: LargeJoinInput, kinds: Mapping[int, Any], secret: FsSecret) -> JoinTable:
+    """Read files of columns into one table. Raises `RowFallback` if a column has several types in them."""
+    from bloompy_mr.columns.array_conversion import concatenated, from_python
+    from bloompy_mr.columns.join_tables import JoinTable
+    from bloompy_mr.columns.reader_dispatch import tables
+
+    pieces = [table for split in load.splits for _, table in tables(load.reader, files_of(split.path, secret), split, kinds, Bad())]
+    columns = {i: concatenated([table.column(i) for table in pieces] or [from_python([], kind)]) for i, kind in kinds.items()}
+    return JoinTable(columns, sum(table.count for table in pieces), load.collection.schema.key_indexes, load.kept_share)
+
+
 def _obstacle(function: Any) -> str:
     """Return why `function` must be called for each row, or "" if one call for each distinct value is enough."""
     if not declared_return_type(function):
@@ -101,7 +117,7 @@ def _obstacle(function: Any) -> str:
     return "which draws at random" if uses_randomness(function) else ""
 
 
-def _row_wise_call(rule: Rule, environment: Environment) -> str:
+def row_wise_call(rule: Rule, environment: Environment) -> str:
     """Describe the first user function in `rule` that must be called for each row, with the reason. Return "" if there is none."""
     functions = dict[str, None]()
     scope = environment.scopes.get(rule.scope)
@@ -119,27 +135,27 @@ def _row_wise_call(rule: Rule, environment: Environment) -> str:
 
 def _plan_rule(work: RuleWork, number: int, kinds: Mapping[int, Any] | None, environment: Environment, partner: Partners) -> PlanOrReason:
     """Return the columnar plan of one rule, or the reason why it has none. `kinds` is None if the input has no columnar reader."""
-    from bloompy_mr.columns.rule_expression_compiler import NotColumnar
-    from bloompy_mr.columns.rule_plans import ColumnPlanContext, plan_of
+    from bloompy_mr.columns.expressions import NotColumnar
+    from bloompy_mr.columns.rule_planner import ColumnPlanContext, plan_of
 
     job_rule = work.rules[number]
     if kinds is None:
         return "reads another format than CSV, JSON lines, lines and Parquet"
     emission = work.emissions[job_rule.emission]
-    if type(emission) not in (GroupEmission, DistinctEmission, RecordEmission) or emission.collection.schema.lattices:
-        return "fills a collection of another kind"
+    if type(emission) not in (GroupEmission, DistinctEmission, RecordEmission, ColumnCopyEmission) or emission.collection.schema.lattices:
+        return "joins large inputs" if type(emission) is RepartitionEmission else "changes a large table, or fills a lattice"
     if any(load.aligned for load in work.loads):
         return "joins large inputs"
-    scope = _global_lookup(environment, job_rule.rule.scope)
+    scope = global_lookup(environment, job_rule.rule.scope)
     try:
         return plan_of(job_rule.rule, job_rule.driver, ColumnPlanContext(kinds, environment.parameters, scope, partner))
     except NotColumnar as error:
         return str(error)
 
 
-def _global_lookup(environment: Environment, name: str) -> Callable[[str], Any]:
+def global_lookup(environment: Environment, name: str) -> Callable[[str], Any]:
     """Return a function that looks up a global name for the rules of scope `name`. It raises NotColumnar for unknown names."""
-    from bloompy_mr.columns.rule_expression_compiler import NotColumnar
+    from bloompy_mr.columns.expressions import NotColumnar
 
     scope = environment.scopes.get(name)
 

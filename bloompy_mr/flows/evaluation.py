@@ -14,7 +14,7 @@ rules without aggregates. This module uses these terms:
 1. In this process, evaluate all parts whose inputs are available and small.
 2. If no part qualifies for step 1, run one job for all parts whose inputs are available. The job reads each input once.
 
-A rule that joins large inputs runs by columns in threads of this process if it can (see `columns/partitioned_joins.py`).
+A rule that joins large inputs runs by columns if it can (see `columnar_steps`).
 Otherwise it needs an extra job for each of these joins. That job repartitions both sides (see `shuffle_joins`).
 """
 
@@ -24,32 +24,31 @@ import time
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from itertools import count
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
-from attrs import define, evolve, field, frozen
+from attrs import define, evolve, field
 
 from bloompy.base.gc_pause import gc_slowed
 from bloompy.engine.tick_types import Environment, TickBatch
 from bloompy.errors import InvariantViolation
 from bloompy.ir.nodes import Collection, Field, Program, RowVariable, Rule, Scan, Select
 from bloompy.ir.rewrite import rebuild
-from bloompy.program import Bloom
 from bloompy.schema import Column, PlainRow, Schema, schema_of
-from bloompy_mr.columns.table_cache import TableCache
 from bloompy_mr.data.default_sizes import SMALL_BYTES
 from bloompy_mr.errors import TooLarge
-from bloompy_mr.flows.collection_data import CollectionData, WorkDirectory
+from bloompy_mr.flows.collection_data import CollectionData
+from bloompy_mr.flows.columnar_steps import steps
+from bloompy_mr.flows.columnar_steps.job_state import ColumnarResult
+from bloompy_mr.flows.columnar_steps.steps import ColumnarStep
 from bloompy_mr.flows.formats.intermediate_rows import EMPTY_BYTES, IntermediateReader
-from bloompy_mr.flows.in_process_columnar_jobs import MAX_PARTITIONS, in_threads
 from bloompy_mr.flows.input_file_collections import DataSetFiles
-from bloompy_mr.flows.read_sets import reads
+from bloompy_mr.flows.read_sets import columns_read_by, reads
 from bloompy_mr.flows.records.hidden_uniqueness_keys import with_origins
-from bloompy_mr.flows.records.order_preserving_shuffle import RecordEmission
-from bloompy_mr.flows.records.set_rewrite import holds_records
-from bloompy_mr.flows.report import ON_CLUSTER, Ran, Run, root
-from bloompy_mr.flows.rule_normalization import INVARIANT, CollectionRules, NormalForm, groups_of
+from bloompy_mr.flows.report import LITTLE_INPUT, WITH_EARLY, Ran, Run, root
+from bloompy_mr.flows.rule_normalization import INVARIANT, READ, CollectionRules, NormalForm
+from bloompy_mr.flows.run_context import FlowRunContext
 from bloompy_mr.flows.shared_scan_job_builder import DrivenRule, JobBuilder
-from bloompy_mr.flows.shuffle_collectors_and_reducers import DistinctEmission, GroupEmission, RepartitionEmission
+from bloompy_mr.flows.shuffle_collectors_and_reducers import RepartitionEmission
 from bloompy_mr.flows.shuffle_joins import (
     ShuffleJoin,
     alias_large_reads,
@@ -65,64 +64,18 @@ from bloompy_mr.flows.work import RuleWork
 from bloompy_mr.io.splits import PlacedSplit
 
 if TYPE_CHECKING:
-    from bloompy_mr.online.early import EarlyOutputWatcher
+    pass
 
 TWICE_BYTES = 32 << 20
 """A job with at least this much input is split in two if only some of its rules can run by columns.
 
 One job then runs by columns, and the other by rows. Although both read the input, that is faster than running all rules by rows.
 """
+LEAST_TASK_BYTES = 4 << 20
+"""On a cluster, a join of less input goes by rows."""
+_NO_EQUALITY = "joins its inputs without an equality"
 _MAX_JOIN_REDUCES = 256
 """A join by rows divides its inputs into at most this many partitions."""
-
-
-@frozen
-class FinishedFlowJob:
-    """The result of a job that has succeeded.
-
-    Attributes:
-        parts: the output files, one for each reduce task.
-        counters: the counters, summed over all tasks.
-        reused: True if the output already existed, so that the job did not run.
-        slowest: (task number, seconds) for the slowest reduce task. The time counts from the end of the last map task.
-    """
-
-    parts: list[PlacedSplit]
-    counters: Mapping[str, int] = field(factory=dict)
-    reused: bool = False
-    slowest: tuple[int, float] | None = None
-
-
-Submit: TypeAlias = "Callable[[RuleWork, list[PlacedSplit], EarlyOutputWatcher | None], FinishedFlowJob]"
-"""A function that runs a job over some splits, with an optional watcher for partial results."""
-Early: TypeAlias = "Callable[[RuleWork, list[PlacedSplit], FlowEvaluation], EarlyOutputWatcher | None]"
-"""A function that returns the watcher for a job's partial results. It returns None if the job has no partial results."""
-
-
-@frozen
-class FlowRunContext:
-    """The settings and services that all steps of one run share.
-
-    Attributes:
-        flow, parameters: the flow's class, and the address and params of its instance. Tasks rebuild the instance from them.
-        place: the directory for intermediate files.
-        small: inputs of up to this many bytes in total are evaluated in this process.
-        reduces: the number of reduce tasks for each collection that a job fills.
-        threads: how many threads of this process may run a fully columnar job. With 0, all jobs go to a cluster.
-        again: a cache of the input that earlier ticks have read by columns. None if the run has only one tick.
-    """
-
-    flow: type[Bloom]
-    parameters: dict[str, Any]
-    environment: Environment
-    place: WorkDirectory
-    submit: Submit
-    small: int = SMALL_BYTES
-    reduces: int = 2
-    report: Run = field(factory=Run)
-    early: Early | None = None
-    threads: int = 0
-    again: TableCache | None = None
 
 
 @define(eq=False)
@@ -164,6 +117,8 @@ class FlowEvaluation:
         self._numbers = count()
         # For each head whose large joins cannot run by columns, the reason.
         self.join_obstacles: dict[str, str] = {}
+        self._checked: set[str] = set()  # the data sets in which we have looked for repeated keys
+        self._passed_on: set[str] = set()  # the collections that only other rules read
         # The driver's side of a large join is repartitioned into an internal collection. This dict maps each such collection to the user's
         # collections that it was computed from. `following` uses it to tell whether the next tick can reuse the data.
         self._read: dict[str, frozenset[str]] = {}
@@ -193,6 +148,7 @@ class FlowEvaluation:
         self._parts = [part for part in program.parts if not all(head.name in self.held for head in part)]
         filled = {head.name for part in self._parts for head in part}
         named = {name for part in self._parts for head in part for name in head.inputs} | wanted
+        self._passed_on = named - wanted
         for name in named - filled - self.held.keys():
             # No rule fills this collection, so it is empty.
             self.held[name] = CollectionData.of(self._collections[name], [])
@@ -245,6 +201,9 @@ class FlowEvaluation:
                 all_inputs = inputs | {name: self.held[name] for name in read}
                 is_planned_as_job = part[0].name in self._progress_by_head
                 is_small = self._fits(all_inputs.values(), self._context.small)
+                if is_small and not chosen and self._stays_in_columns(part):
+                    self._parts.remove(part)
+                    return True
                 # `_only_here` has a side effect: it plans the part's jobs. So it must not be called again for a planned part.
                 if is_small or (not chosen and not is_planned_as_job and self._only_here(part, all_inputs)):
                     chosen.append(part)
@@ -266,6 +225,15 @@ class FlowEvaluation:
             self._parts = [part for part in self._parts if part not in chosen]
         return bool(chosen)
 
+    def _stays_in_columns(self, part: tuple[CollectionRules, ...]) -> bool:
+        """If a small part reads many rows that are columns already, try to compute it by columns. Return whether that has worked."""
+        head, *others = part
+        if not self._context.threads or others or head.name in head.inputs or head.ranks or not all(map(_scans, head.rules)):
+            return False
+        inputs = [self.held[name] for name in head.inputs]
+        has_columns = any(data.column_kinds and not data.is_loaded and data.size > steps.ROW_BYTES for data in inputs)
+        return has_columns and not self._join_by_columns(head)
+
     def _note_skipped(self, read: Iterable[CollectionData]) -> None:
         """Report the bad records that this process skipped while it read these inputs."""
         for data in read:
@@ -285,6 +253,9 @@ class FlowEvaluation:
         """
         why = self._obstacle(part)
         if why and not self._fits(inputs.values(), max(self._context.small, SMALL_BYTES)):
+            if why == _NO_EQUALITY and part[0].name not in self.join_obstacles:
+                del self._progress_by_head[part[0].name]  # Filters may leave so little that columns can join it.
+                return False
             raise TooLarge([rule for head in part for rule in head.rules], why, {root(name): data.size for name, data in inputs.items()})
         return bool(why)
 
@@ -302,7 +273,7 @@ class FlowEvaluation:
             return "has no `for` over a collection"
         progresses = [self._choose_driver(rule) for rule in head.rules]
         self._progress_by_head[head.name] = [progress for progress in progresses if progress is not None]
-        return "" if all(progresses) else "joins its inputs without an equality"
+        return "" if all(progresses) else _NO_EQUALITY
 
     # -- jobs
 
@@ -312,11 +283,17 @@ class FlowEvaluation:
         If a head still has to join large inputs, the job repartitions them for the next join. Otherwise, the job computes the head.
         """
         ready = [head for part in self._parts for head in part if all(name in self.held for other in part for name in other.inputs)]
-        large = {head.name: [self._large_inputs(progress) for progress in self._progress_by_head[head.name]] for head in ready}
         for head in ready:
-            if any(large[head.name]) and head.name not in self.join_obstacles and self._join_by_columns(head, large[head.name]):
+            if self._check_keys(head):
                 self._parts.remove((head,))
                 return
+            if self._has_join_for_columns(head):
+                if obstacle := self._join_by_columns(head):
+                    self.join_obstacles[head.name] = obstacle
+                else:
+                    self._parts.remove((head,))
+                return
+        large = {head.name: [self._large_inputs(progress) for progress in self._progress_by_head[head.name]] for head in ready}
         builder = JobBuilder(self.held, self._reduces_for(names for by_rule in large.values() for names in by_rule))
         finished = list[CollectionRules]()
         after_job = list[Callable[[], None]]()
@@ -325,7 +302,8 @@ class FlowEvaluation:
                 pairs = zip(self._progress_by_head[head.name], large[head.name], strict=True)
                 after_job += [self._plan_repartition(progress, names, builder) for progress, names in pairs if names]
             else:
-                self._add_head(head, builder)
+                driven = [DrivenRule(one.rule, one.driver, one.source, one.aligned) for one in self._progress_by_head[head.name]]
+                builder.fill_head(head, driven, self._context.place)
                 finished.append(head)
         self.submit(builder, next((self.join_obstacles[head.name] for head in ready if head.name in self.join_obstacles), ""))
         for advance in after_job:
@@ -333,31 +311,62 @@ class FlowEvaluation:
         assert finished or after_job
         self._parts = [part for part in self._parts if part[0] not in finished]
 
-    def _add_head(self, head: CollectionRules, builder: JobBuilder) -> None:
-        """Make `builder` compute a head from what remains of its rules."""
-        progresses = self._progress_by_head[head.name]
-        driven = [DrivenRule(progress.rule, progress.driver, progress.source, progress.aligned) for progress in progresses]
-        if head.groups:
-            builder.fill(GroupEmission, head.collection, driven, rule=builder.next, groups=groups_of(head.rules[0].query))
-        elif holds_records(head.collection.schema):
-            # Records are numbered by their split, or after a large join by their partition.
-            least = MAX_PARTITIONS if builder.large else 0
-            maps = tuple(max(len(rule.source.stored(self._context.place).splits), least) for rule in driven)
-            builder.fill(RecordEmission, head.collection, driven, rule=builder.next, maps=maps)
-        else:
-            builder.fill(DistinctEmission, head.collection, driven)
+    def _is_worth_columns(self, names: Iterable[str]) -> bool:
+        """Return whether a columnar step may read these inputs. It has no partial results, and tasks take long to import pyarrow."""
+        context = self._context
+        return bool(context.threads) or (not context.early and sum(self.held[name].weight for name in names) >= LEAST_TASK_BYTES)
 
-    def _join_by_columns(self, head: CollectionRules, large: list[frozenset[str]]) -> bool:
-        """Try to compute a head with large joins in threads of this process. If that fails, remember why, and return False."""
-        obstacle = ON_CLUSTER
-        if self._context.threads:
-            builder = JobBuilder(self.held, self._context.reduces, large=frozenset[str]().union(*large))
-            self._add_head(head, builder)
-            began = time.monotonic()
-            obstacle = self._run_in_threads(builder, *self._work_of(builder), began)
-        if obstacle:
-            self.join_obstacles[head.name] = obstacle
-        return not obstacle
+    def _check_keys(self, head: CollectionRules) -> bool:
+        """Find out which of a head's data sets repeat no key, so that rules can read their files. Return whether that completes the head."""
+        for name in head.inputs:
+            data = self.held[name]
+            is_open = (data.may_repeat or name.endswith(READ)) and name not in self._checked and data.weight > steps.ROW_BYTES
+            if not is_open or not self._is_worth_columns(head.inputs):
+                continue
+            self._checked.add(name)
+            if (distinct := self._with_distinct_keys(name)) is not None:
+                self.held[name.removesuffix(READ)] = distinct
+        return head.name in self.held
+
+    def _with_distinct_keys(self, name: str) -> CollectionData | None:
+        """Return a data set as it is if no key occurs twice, and otherwise None."""
+        data = self.held[name]
+        rules = (rule for part in self._parts for head in part for rule in head.rules)
+        read = columns_read_by(rules, name.removesuffix(READ), data.collection.schema)
+        step = ColumnarStep(self._context, self.held, [name])
+        if (checked := step.with_distinct_keys(name, read or frozenset())) is None:
+            return None
+        if name.endswith(READ):
+            step.report(ColumnarResult([checked], {}, 0), {data.collection.name: data.size})
+        return checked[0]
+
+    def _has_join_for_columns(self, head: CollectionRules) -> bool:
+        """Return whether a head should get a columnar step of its own, instead of sharing a job that loads its partners as rows."""
+        if head.name in self.join_obstacles:
+            return False
+        progresses = self._progress_by_head.get(head.name)
+        if progresses is None or any(map(self._large_inputs, progresses)):
+            return True
+        partners = [self.held[name] for one in progresses for name in reads(one.rule.query) if name != one.driver.collection]
+        return any(data.weight > steps.ROW_BYTES and not data.is_loaded for data in partners)
+
+    def _join_by_columns(self, head: CollectionRules) -> str:
+        """Try to compute a head with joins by columns. Return "" if that has worked, and otherwise the reason."""
+        if not self._is_worth_columns(head.inputs):
+            return WITH_EARLY if self._context.early else LITTLE_INPUT
+        step = ColumnarStep(self._context, self.held, [head.name], self._passed_on)
+        builder = step.join_job(head)
+        sources = {self.held[name].collection.name: self.held[name].size for name in head.inputs}
+        return self._finish(step, builder, sources) if builder else step.obstacle
+
+    def _finish(self, step: ColumnarStep, builder: JobBuilder, sources: Mapping[str, int]) -> str:
+        """Run the last job of a columnar step, and keep its results. Return "" if that has worked, and otherwise the reason."""
+        if (result := step.run(builder)) is None:
+            return step.obstacle
+        self.held |= {data.collection.name: data for data, _ in result.filled}
+        self._note_skipped(self.held.values())
+        step.report(result, sources)
+        return ""
 
     def _reduces_for(self, large: Iterable[frozenset[str]]) -> int:
         """Return the number of reduce tasks for a job that repartitions these groups of join inputs.
@@ -387,11 +396,13 @@ class FlowEvaluation:
             return
         context = self._context
         began = time.monotonic()
-        work, placed = self._work_of(builder)
         obstacle = ""
         if context.threads:
-            if not (obstacle := self._run_in_threads(builder, work, placed, began)):
+            step = ColumnarStep(context, self.held, [emission.collection.name for emission in builder.emissions], self._passed_on)
+            if not (obstacle := self._finish(step, builder.with_column_copies() or builder, builder.sources)):
                 return
+        work, placed = self._work_of(builder)
+        if context.threads:
             large = sum(piece.length for placed_split in placed for piece in placed_split.split.pieces) >= TWICE_BYTES
             if large and (parts := _split_by_columnar(work)):
                 for part in parts:
@@ -419,23 +430,6 @@ class FlowEvaluation:
             slowest = emission.collection.name, task_number - emission.first, seconds
         ran = Ran(tuple(sizes), builder.sources, sizes, True, took, len(placed), work.reduce_tasks, done.counters, done.reused, slowest)
         context.report.steps.append(evolve(ran, why_by_rows=join_obstacle or obstacle))
-
-    def _run_in_threads(self, builder: JobBuilder, work: RuleWork, placed: list[PlacedSplit], began: float) -> str:
-        """Try to run a job in threads of this process. Return "" if that has worked, and otherwise why the job must go to a cluster."""
-        context = self._context
-        fills = [emission.collection for emission in builder.emissions if emission.collection != SKIPPED]
-        report_progress = context.report.telling(collection.name for collection in fills)
-        obstacles = ["cannot run in threads"]
-        result = in_threads(work, placed, context.threads, context.place, report_progress, context.again, obstacles.append)
-        if result is None:
-            return obstacles[-1]
-        self.held |= {held.collection.name: held for held, _ in result.filled}
-        for name, bad in result.bad.items():
-            context.report.skipped(name, bad, builder.shares[name])
-        self._note_skipped(self.held.values())
-        sizes = {held.collection.name: count for held, count in result.filled}
-        context.report.steps.append(Ran(tuple(sizes), builder.sources, sizes, False, time.monotonic() - began, by_columns=True))
-        return ""
 
     def _choose_driver(self, rule: Rule) -> JoinProgress | None:
         """Choose the driver of a rule.
@@ -483,7 +477,7 @@ class FlowEvaluation:
         schemas = {name: data.collection.schema for name, data in (self.held | progress.aligned).items()}
         join = first_join(progress.rule, progress.driver, large, schemas, frozenset(progress.aligned))
         if join is None:
-            raise TooLarge([progress.rule], "joins its inputs without an equality", {root(name): self.held[name].size for name in large})
+            raise TooLarge([progress.rule], _NO_EQUALITY, {root(name): self.held[name].size for name in large})
         driving = self._repartition_bindings(progress, join, builder)
         others = {name: self._repartition_rows(name, columns, builder) for name, columns in join.others.items()}
 

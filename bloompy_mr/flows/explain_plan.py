@@ -30,12 +30,14 @@ from bloompy_mr.data.map_output_files import read_index
 from bloompy_mr.errors import TooLarge
 from bloompy_mr.flows.collection_data import CollectionData, WorkDirectory
 from bloompy_mr.flows.column_planning import first_rows
-from bloompy_mr.flows.evaluation import FlowEvaluation, FlowRunContext
+from bloompy_mr.flows.columnar_steps.steps import ColumnarStep
+from bloompy_mr.flows.evaluation import FlowEvaluation
 from bloompy_mr.flows.formats.reader import Bad, Reader, RowBatch
 from bloompy_mr.flows.records.merged_duplicates_report import COUNT
 from bloompy_mr.flows.records.order_preserving_shuffle import RecordEmission
-from bloompy_mr.flows.report import ON_CLUSTER, Ran, Run, root
+from bloompy_mr.flows.report import LITTLE_INPUT, Ran, Run, root
 from bloompy_mr.flows.rule_normalization import INVARIANT, NEXT, READ, CollectionRules, NormalForm, groups_of
+from bloompy_mr.flows.run_context import FlowRunContext
 from bloompy_mr.flows.shared_scan_job_builder import JobBuilder
 from bloompy_mr.flows.shuffle_collectors_and_reducers import Emission, RepartitionEmission
 from bloompy_mr.flows.skipped_record_counts import SKIPPED
@@ -165,14 +167,14 @@ def explain_before_run(
     try:
         planning.run(program, wanted)
     except _JobReached as job:
-        steps += [describer.job(job.step, planning.held, context), *planning.later(describer, job.step)]
+        steps += [describer.job(job.step, job.step.held, context), *planning.later(describer, job.step)]
     except TooLarge as error:
         remarks.append(f"{error}; {error.hint}")
     steps[:0] = [describer.ran([step]) for step in context.report.steps]
     if not remarks:
         remarks += [f"{place} {why}, so its inputs must stay small" for place, why in planning.obstacles(program)]
     for name, reason in planning.join_obstacles.items():
-        if reason != ON_CLUSTER:
+        if reason != LITTLE_INPUT:
             remarks.append(f"{_display_name(name)} is joined by rows, which is much slower than by columns: {reason}")
     return FlowExplanation(context.flow.__name__, tuple(steps), tuple(remarks))
 
@@ -214,9 +216,20 @@ class _DryRunEvaluation(FlowEvaluation):
         if step.emissions:
             raise _JobReached(step)
 
-    def _run_in_threads(self, builder: JobBuilder, work: RuleWork, placed: list[PlacedSplit], began: float) -> str:
-        """Raise `_JobReached` if a job with large joins can run by columns. Otherwise return the reason why it cannot."""
-        mode = _execution_modes(work, _splits_by_input(work, placed), self._context.place)[0]
+    def _with_distinct_keys(self, name: str) -> CollectionData:
+        """Assume that no key of a data set occurs twice."""
+        return evolve(self.held[name], may_repeat=False)
+
+    def _join_by_columns(self, head: CollectionRules) -> str:
+        """Raise `_JobReached` if a head with joins can run by columns. Otherwise return the reason why it cannot."""
+        context = self._context
+        if not self._is_worth_columns(head.inputs):
+            return LITTLE_INPUT
+        step = ColumnarStep(context, self.held, [head.name])
+        if (builder := step.join_job(head, reduces_inputs=False)) is None:
+            return step.obstacle
+        work, placed = self._work_of(builder)
+        mode = _execution_modes(work, _splits_by_input(work, placed), context.place)[0]
         if mode == BY_COLUMNS:
             raise _JobReached(builder)
         return mode.removeprefix(_BY_ROWS)
@@ -296,7 +309,10 @@ class _StepDescriber:
         tasks = "reused" if last.reused else f"{counted(last.maps, 'map')}, {counted(last.reduces, 'reduce')}"
         # The numbers of tasks go on the first line, if there is one.
         reads[:1] = [evolve(line, note=tasks) for line in reads[:1]]
-        fills = [self._filled(name, f"{human(last.rows[name])}{_slowest_note(name, repeats)}") for name in last.fills if COUNT not in name]
+        how = f"{BY_COLUMNS}, " if last.by_columns else last.why_by_rows and f"{_BY_ROWS}{last.why_by_rows}; "
+        fills = [
+            self._filled(name, f"{how}{human(last.rows[name])}{_slowest_note(name, repeats)}") for name in last.fills if COUNT not in name
+        ]
         return FlowStep("job", (*reads, *fills), seconds, len(repeats))
 
     def _filled(self, name: str, note: str) -> StepCollection:
@@ -325,14 +341,19 @@ class _StepDescriber:
         reads[:1] = [evolve(line, note=f"in memory: {'; '.join(in_memory)}" if in_memory else "") for line in reads[:1]]
         for load in work.large_loads:
             name = load.collection.name
-            reads.append(StepCollection(_display_name(name), human(held[name].size), "joined partition by partition"))
+            reads.append(
+                StepCollection(_display_name(name), human(held[name].size), "filtered; if still large, joined partition by partition")
+            )
         visible = {
             i: emission
             for i, emission in enumerate(work.emissions)
             if emission.collection != SKIPPED and COUNT not in emission.collection.name
         }
-        if by_threads:
-            return FlowStep("here", (*reads, *[self._filled(emission.collection.name, BY_COLUMNS) for emission in visible.values()]))
+        if by_threads or work.large_loads:
+            return FlowStep(
+                "here" if by_threads else "job",
+                (*reads, *[self._filled(emission.collection.name, BY_COLUMNS) for emission in visible.values()]),
+            )
         shuffled = _estimate_shuffle(work, inputs, context.place)
         fills = [
             self._filled(emission.collection.name, f"{modes[i]}; {_describe_shuffle(emission, shuffled)}")

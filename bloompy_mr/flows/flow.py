@@ -58,10 +58,10 @@ if TYPE_CHECKING:
     from bloompy.engine.explain.explanation import Explanation
     from bloompy.engine.provenance.answers import Why, WhyNot
     from bloompy_mr.client import Client
-    from bloompy_mr.flows.evaluation import FinishedFlowJob, FlowRunContext, Submit
     from bloompy_mr.flows.explain_plan import FlowExplanation
     from bloompy_mr.flows.finished_run_results import FlowResults
     from bloompy_mr.flows.job_runner import FlowJobRunner
+    from bloompy_mr.flows.run_context import FinishedFlowJob, FlowRunContext, Submit
     from bloompy_mr.flows.tick_loop import FlowTickLoop
     from bloompy_mr.online.snapshots import Snapshot, SnapshotPublisher
 
@@ -278,8 +278,8 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
             JobError: an input or output path cannot be used. JobFailed: a rule raised an exception; the message names the rule and the row.
             TooLarge: a rule needs all of a large input in one process.
         """
-        from bloompy_mr.flows.evaluation import FlowRunContext
         from bloompy_mr.flows.finished_run_results import FlowResults  # Imported late, because task processes load this module too.
+        from bloompy_mr.flows.run_context import FlowRunContext
 
         if on is not None and work is None and not all(is_loopback(split_address(member)[0]) for member in members_of(on.jobtracker)):
             raise UsageError(
@@ -358,8 +358,8 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
         Raises:
             any error of `run` that the first rows already cause. UsageError: there is no such part.
         """
-        from bloompy_mr.flows.evaluation import FlowRunContext
         from bloompy_mr.flows.explain_plan import explain_after_run, explain_before_run  # Imported late, because most runs do not need it.
+        from bloompy_mr.flows.run_context import FlowRunContext
 
         if part is not None:
             return super().explain(part)

@@ -58,21 +58,24 @@ _CODE_ATTRIBUTES += ["co_argcount", "co_posonlyargcount", "co_kwonlyargcount"]
 _Cached = type(cache(len))
 
 
-def fingerprint(work: RuleWork, environment: Environment, placed: Sequence[PlacedSplit], secret: FsSecret) -> str:
+def fingerprint(work: RuleWork, environment: Environment, placed: Sequence[PlacedSplit], secret: FsSecret, stage: Any = None) -> str:
     """Return the name for a job's output directory. If the job cannot be hashed, log a warning and return a random name.
 
     Args:
         environment: provides the functions and params that the rules use.
         placed: the job's input. Files are not read: the hash covers only their paths, and metadata that shows whether they have changed.
         secret: the secret for access to the file systems.
+        stage: what sets this job apart from others with the same rules.
     """
     pieces = [piece for part in placed for piece in part.split.pieces] + [piece for load in work.loads for piece in load.splits]
+    pieces += [piece for large in work.large_loads for split in large.splits for piece in split.pieces]
     states = {path: files_of(path, secret).state(path) for path in dict.fromkeys(piece.path for piece in pieces)}
     versions = [sys.version, *(version(name) for name in ("bloompy", "msgspec"))]
     references = [dict(_references(job_rule.rule, environment)) for job_rule in work.rules]
     files = [(piece.path, piece.start, piece.length) for piece in pieces], states
     try:
-        return f"step-{digest((versions, files, work.inputs, work.rules, work.emissions, work.loads, references)).hex()[:24]}"
+        description = versions, files, work.inputs, work.rules, work.emissions, work.loads, work.large_loads, references, stage
+        return f"step-{digest(description).hex()[:24]}"
     except Exception as error:
         _log.warning("later runs cannot reuse a step of %s: its functions refer to something that cannot be compared: %s", work.name, error)
         return f"step-{secrets.token_hex(12)}"

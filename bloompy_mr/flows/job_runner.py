@@ -14,9 +14,9 @@ from bloompy.engine.tick_types import Environment
 from bloompy_mr.client import Client, JobStatus, ListedAttempt
 from bloompy_mr.errors import JobFailed
 from bloompy_mr.flows.collection_data import WorkDirectory
-from bloompy_mr.flows.evaluation import FinishedFlowJob
 from bloompy_mr.flows.job_fingerprints import fingerprint
 from bloompy_mr.flows.report import Run, filled
+from bloompy_mr.flows.run_context import FinishedFlowJob
 from bloompy_mr.flows.skipped_record_counts import SKIPPED
 from bloompy_mr.flows.work import RuleWork
 from bloompy_mr.io.file_systems import files_of, join
@@ -27,6 +27,7 @@ from bloompy_mr.io.splits import PlacedSplit, Split
 if TYPE_CHECKING:
     from types import TracebackType
 
+    from bloompy_mr.flows.columnar_steps.on_cluster import ColumnarStage
     from bloompy_mr.online.early import EarlyOutputWatcher
 
 
@@ -56,13 +57,15 @@ class FlowJobRunner:
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
         self._stack.close()
 
-    def run(self, work: RuleWork, placed: list[PlacedSplit], watch: EarlyOutputWatcher | None = None) -> FinishedFlowJob:
+    def run(self, job: RuleWork | ColumnarStage, placed: list[PlacedSplit], watch: EarlyOutputWatcher | None = None) -> FinishedFlowJob:
         """Run a job and wait for it.
 
         Skip the job if its output already exists. An earlier run may have written it, or another flow that has the same step.
         """
         self._number += 1
-        name = fingerprint(work, self._kept, placed, self._place.secret) if self._kept else f"step-{self._number}"
+        work = job if isinstance(job, RuleWork) else job.job
+        stage = None if isinstance(job, RuleWork) else (job.rule, job.readings, job.join, job.sides)
+        name = fingerprint(work, self._kept, placed, self._place.secret, stage) if self._kept else f"step-{self._number}"
         output = join(self._place.directory, name)
         files = files_of(output, self._place.secret)
         counters = dict[str, int]()
@@ -71,8 +74,9 @@ class FlowJobRunner:
         if not reused:
             client = self._connected(work.reduce_tasks if watch else 0)
             fills = tuple(filled(emission.collection.name for emission in work.emissions))
-            sent = evolve(work, name=f"{work.name}: {', '.join(fills)}", order=watch.order if watch else ())
+            sent = evolve(job, name=f"{work.name}: {', '.join(fills)}")
             if watch:
+                sent = evolve(work, name=sent.name, order=watch.order)
                 placed = watch.placed
             jobid = client.submit_work(sent, placed, output, watch=watch, run=self._place.directory, fills=fills)
             try:
@@ -91,7 +95,7 @@ class FlowJobRunner:
             reduce_ids = range(len(placed), len(placed) + reduce_count)
             attempts = [attempt for attempt in client.attempts(jobid) if attempt.kind == "map" or attempt.taskid in reduce_ids]
             slowest = _slowest(attempts, len(placed))
-        paths = [join(output, part_name(number)) for number in range(work.reduce_tasks)]
+        paths = [join(output, part_name(number)) for number in range(job.reduce_tasks or len(placed))]
         parts = [PlacedSplit(Split(path, 0, sum(block.length for block in files.blocks(path)))) for path in paths]
         return FinishedFlowJob(parts, counters, reused, slowest)
 

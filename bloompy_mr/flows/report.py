@@ -14,11 +14,11 @@ from bloompy_mr.flows.formats.reader import Bad
 
 COSTLY_BYTES = 32 << 20
 """The report points out a step that has read at least this much by rows."""
-ON_CLUSTER = "joins large inputs on a cluster"
-"""The reason for a large join by rows in a run that may not use threads."""
+WITH_EARLY = "joins large inputs in a run with partial results"
+LITTLE_INPUT = "has too little input for columns on a cluster"
 
 _REMEDIES = {
-    ON_CLUSTER: "If one machine is enough, leave out on=, work= and early=",
+    WITH_EARLY: "If you do not need them, leave out early=",
     "pyarrow is not installed": "Install it",
     "is not declared to return": "Declare its result, as in `def title(url: str) -> str`",
     "joins by other values": "Declare the same type on both sides: int, str or date",
@@ -54,8 +54,8 @@ class Ran:
         counters: the counters, summed over all tasks.
         reused: whether the result came from an earlier run.
         slowest: the reduce task that ran longest after the last map ended, as (collection, task number in that collection, seconds).
-        by_columns: whether the columnar engine ran the step, in threads of the process that called `run()`.
-        why_by_rows: what kept the step out of these threads, such as "calls title()", or "".
+        by_columns: whether the columnar engine ran the whole step.
+        why_by_rows: what kept it from that, such as "calls title()", or "".
     """
 
     fills: tuple[str, ...]

@@ -12,9 +12,11 @@ from bloompy.program import Bloom
 from bloompy_mr.flows.collection_data import CollectionData, WorkDirectory
 from bloompy_mr.flows.read_sets import columns_read, mentioned, only_splits, reads
 from bloompy_mr.flows.records.order_preserving_shuffle import RecordEmission
-from bloompy_mr.flows.shuffle_collectors_and_reducers import Emission
+from bloompy_mr.flows.records.set_rewrite import holds_records
+from bloompy_mr.flows.rule_normalization import CollectionRules, groups_of
+from bloompy_mr.flows.shuffle_collectors_and_reducers import DistinctEmission, Emission, GroupEmission
 from bloompy_mr.flows.skipped_record_counts import SKIPPED, BadRecordEmission
-from bloompy_mr.flows.work import JobRule, JoinInput, LargeJoinInput, MapInput, RuleWork
+from bloompy_mr.flows.work import MAX_PARTITIONS, JobRule, JoinInput, LargeJoinInput, MapInput, RuleWork
 from bloompy_mr.io.splits import PlacedSplit
 
 
@@ -43,13 +45,15 @@ class JobBuilder:
         held: the inputs and the results of earlier steps, by collection name.
         reduces: the number of reduce tasks for each collection.
         emissions: one `Emission` for each collection that the job fills. It says how the rows are shuffled and reduced.
-        large: the names of the join inputs that are too large to load. A job with such inputs can run only in threads.
+        large: the names of the join inputs that are too large to load as rows. A job with such inputs can run only by columns.
+        fitting: those of them that are files of columns, and fit into memory as columns.
     """
 
     held: Mapping[str, CollectionData]
     reduces: int
     emissions: list[Emission] = field(factory=list)
     large: frozenset[str] = frozenset()
+    fitting: frozenset[str] = frozenset()
     # Each rule, with the index of its emission.
     _rules: list[tuple[DrivenRule, int]] = field(factory=list)
 
@@ -60,8 +64,8 @@ class JobBuilder:
 
     @property
     def shares(self) -> dict[str, float]:
-        """For each of these inputs, the fraction of its records that may be bad."""
-        return {data.collection.name: data.share for data in self._scanned()}
+        """For each of these inputs that may have bad records, the fraction of its records that may be bad."""
+        return {data.collection.name: data.share for data in self._scanned() if data.share}
 
     def _scanned(self) -> list[CollectionData]:
         return [*(driven.source for driven, _ in self._rules), *(self.held[name] for name in sorted(self.large))]
@@ -76,6 +80,28 @@ class JobBuilder:
         number = len(self.emissions)
         self.emissions.append(kind(collection, number * self.reduces, self.reduces, **fields))
         self._rules += [(driven, number) for driven in rules]
+
+    def fill_head(self, head: CollectionRules, rules: list[DrivenRule], place: WorkDirectory) -> None:
+        """Add the rules that compute a head, with the emission that suits it."""
+        if head.groups:
+            self.fill(GroupEmission, head.collection, rules, rule=self.next, groups=groups_of(head.rules[0].query))
+        elif holds_records(head.collection.schema):
+            # Records are numbered by their split, or after a large join by their partition.
+            least = MAX_PARTITIONS if self.large else 0
+            maps = tuple(max(len(rule.source.stored(place).splits), least) for rule in rules)
+            self.fill(RecordEmission, head.collection, rules, rule=self.next, maps=maps)
+        else:
+            self.fill(DistinctEmission, head.collection, rules)
+
+    def with_column_copies(self) -> JobBuilder | None:
+        """Return a builder whose rules scan the column copies of their sources, or None if they have none."""
+        rules = []
+        for driven, emission in self._rules:
+            columns = columns_read(driven.rule, driven.driver, driven.source.collection.schema.width)
+            rules.append((evolve(driven, source=driven.source.for_columns(columns)), emission))
+        if all(new.source is old.source for (new, _), (old, _) in zip(rules, self._rules, strict=True)):
+            return None
+        return evolve(self, emissions=[emission for emission in self.emissions if emission.collection != SKIPPED], rules=rules)
 
     def part(self, numbers: Iterable[int]) -> JobBuilder:
         """Return a builder that has only some of the emissions, and their rules.
@@ -115,7 +141,7 @@ class JobBuilder:
             lenient = source.collection.name if source.skips_in_jobs else ""
             inputs.append(MapInput(files.reader, len(placed), tuple(numbers), width, columns, joined, lenient))
             placed += files.splits
-        if any(map_input.lenient for map_input in inputs):
+        if any(map_input.lenient for map_input in inputs) and self.emissions[-1].collection != SKIPPED:
             self.emissions.append(BadRecordEmission(SKIPPED, self.reduces * len(self.emissions), 1))
         applied = tuple(JobRule(rule.rule, self._collections(rule), rule.driver, emission) for rule, emission in self._rules)
         loads = tuple(self._loads(place))
@@ -127,7 +153,15 @@ class JobBuilder:
         files = held.stored(place)
         splits = tuple(placed.split for placed in files.splits)
         lenient = held.collection.name if held.skips_in_jobs else ""
-        return LargeJoinInput(evolve(held.collection, name=name, kind="table"), files.reader, splits, held.weight, lenient)
+        return LargeJoinInput(
+            evolve(held.collection, name=name, kind="table"),
+            files.reader,
+            splits,
+            held.weight,
+            lenient,
+            name in self.fitting,
+            held.kept_share,
+        )
 
     def _collections(self, driven: DrivenRule) -> tuple[Collection, ...]:
         """Return the declarations of all collections that a rule mentions, with its head last."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from functools import partial
+from functools import cached_property, partial
 from itertools import product
 from pathlib import Path
 from typing import Any, BinaryIO, ClassVar
@@ -34,6 +34,9 @@ from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs.work_interface import TaskContext, Work
 from bloompy_mr.worker.crash_breadcrumbs import CrashBreadcrumb
 from bloompy_mr.worker.reduce_task import FetchedRuns
+
+MAX_PARTITIONS = 1_024
+"""A columnar step divides a large input into at most this many partitions."""
 
 
 @frozen
@@ -93,13 +96,15 @@ class JoinInput:
 
 @frozen
 class LargeJoinInput:
-    """An input that the rules join with, and that is too large to load. Only jobs that run in threads, by columns, have such inputs.
+    """An input that the rules join with, and that is too large to load as rows. Only columnar steps have such inputs.
 
     Attributes:
         collection: the declaration under which the rules read the rows.
         reader: parses the splits.
         size_bytes: the approximate size after decompression.
         lenient: the name of the data set if its bad records may be skipped, and otherwise "".
+        fits: whether it is joined in memory, as columns. Otherwise it is joined one partition at a time.
+        kept_share: as for `CollectionData`.
     """
 
     collection: Collection
@@ -107,6 +112,8 @@ class LargeJoinInput:
     splits: tuple[Split, ...]
     size_bytes: int
     lenient: str
+    fits: bool = False
+    kept_share: float = 1.0
 
 
 @define(eq=False)
@@ -120,7 +127,7 @@ class RuleWork(Work):
         emissions: for each collection that the job fills, how its rows are shuffled and reduced.
         loads: the inputs that the rules join with.
         order: if the map tasks were reordered, the original number of each task. `inputs` uses the original numbers.
-        large_loads: the inputs that the rules join with one partition at a time.
+        large_loads: the inputs that the rules join with, and that never become rows.
     """
 
     pure: ClassVar[bool] = True
@@ -255,7 +262,6 @@ class RuleExecutor:
     """The compiled rules of a job and their loaded join inputs. All tasks of the job in one process share them.
 
     Attributes:
-        pieces: the compiled rules, in the order of `RuleWork.rules`.
         doubts: how often columnar evaluation has failed in this process, and a task has fallen back to row-by-row evaluation.
     """
 
@@ -270,9 +276,16 @@ class RuleExecutor:
         # Skip the user's own `__init__`: its effect is already in `work.parameters`.
         Bloom.__init__(flow, **work.parameters)
         environment = machine_of(flow).environment
-        self.pieces = [PartitionedRule(rule.rule, rule.collections, environment, self._loaded, rule.driver) for rule in work.rules]
+        self._environment = environment
+        self._rules = work.rules
+        self._secret: FsSecret = b""
         self._fittings = partial(plan_columns, work, environment, self._loaded)
         self._plans: Mapping[int, PlanOrReason] | None = None
+
+    @cached_property
+    def pieces(self) -> list[PartitionedRule]:
+        """The rules, compiled for rows, in the order of `RuleWork.rules`."""
+        return [PartitionedRule(rule.rule, rule.collections, self._environment, self._loaded, rule.driver) for rule in self._rules]
 
     def fittings(self, sample_rows: Callable[[MapInput], Sequence[PlainRow]]) -> Mapping[int, PlanOrReason]:
         """Return a mapping from each rule's number to its columnar plan, or to the reason why it has no plan. Call `load` first.
@@ -280,7 +293,7 @@ class RuleExecutor:
         `sample_rows` returns a few rows of an input. Only the first call computes the plans.
         """
         if self._plans is None:
-            self._plans = self._fittings(sample_rows)
+            self._plans = self._fittings(sample_rows, self._secret)
         return self._plans
 
     def load(self, task: TaskContext, part: int) -> None:
@@ -288,6 +301,7 @@ class RuleExecutor:
 
         Aligned inputs are loaded again whenever `part` changes. The other inputs are loaded only once.
         """
+        self._secret = task.secret
         before, self._part = self._part, part
         for join_input in self._loads:
             if join_input.aligned and part != before:

@@ -37,6 +37,12 @@ class InProcess:
         self.jobs += 1
         if self.pickled:
             work = cloudpickle.loads(cloudpickle.dumps(work))
+        if not work.reduce_tasks:
+            Path(output).mkdir(parents=True)
+            for number, one in enumerate(placed):
+                with (Path(output) / part_name(number)).open("wb") as out:
+                    work.write(one.split, out, self._task(number, work))
+            return self.jobs
         reduces, missing = range(work.reduce_tasks), set(range(len(placed)))
         shuffled = [FetchedRuns(self.directory / f"reduce-{self.jobs}-{number}") for number in reduces]
         early = list[EarlyReducer]()

@@ -18,7 +18,8 @@ from typing import Any
 import pytest
 
 from bloompy_mr.columns import table_cache
-from bloompy_mr.flows import evaluation, flow
+from bloompy_mr.flows import flow
+from bloompy_mr.flows.columnar_steps import steps
 from bloompy_mr.flows.job_runner import FlowJobRunner
 from tests.campaigns.seeds import Seeds
 from tests.flows.harness import imported
@@ -206,7 +207,7 @@ def test_columns_give_what_rows_give(seeds: Seeds, tmp_path: Path, monkeypatch: 
         by_tasks, _ = rows(made(), lambda one: one.run(small=200, on=InProcess(tmp_path / "tasks"), split_bytes=3000))
         if found != expected:  # `tick()` may look at a later condition first, and so miss an error
             with monkeypatch.context() as patch:
-                patch.setattr(evaluation, "in_threads", lambda *_: None)
+                patch.setattr(steps, "in_threads", lambda *_: "is told to")
                 expected, _ = rows(made(), lambda one: one.run(small=200, workers=2, split_bytes=3000))
         assert (found, by_tasks) == (expected, expected), f"seed {seed}\n{program.read_text()}"
         went += by_columns
@@ -271,7 +272,7 @@ def test_more_groups_than_a_process_should_hold_are_left_to_tasks(tmp_path: Path
     program.write_text(of_words(Random(0), f"{tmp_path}/words.txt", f"{tmp_path}/words.txt"))
     made = imported(program).P
     found = [rows(made(), lambda one: one.run(small=0))]
-    monkeypatch.setattr("bloompy_mr.flows.in_process_columnar_jobs.MOST_BYTES", 1000)
+    monkeypatch.setattr("bloompy_mr.flows.columnar_steps.job_state.MOST_BYTES", 1000)
     found.append(rows(made(), lambda one: one.run(small=0)))
     assert found[0][0] == found[1][0] != []
     assert [by_columns for _, by_columns in found] == [1, 0]

@@ -19,11 +19,19 @@ class ColumnBlockReader(IntermediateReader):
 
     Attributes:
         kinds: the Python type of each column.
+        positions: if the files have only some columns of the collection, their positions. Such files are never read by rows.
     """
 
     kinds: tuple[Any, ...] = ()
+    positions: tuple[int, ...] = ()
+
+    @property
+    def kinds_by_position(self) -> dict[int, Any]:
+        """The Python type of each column in the files, in their order, by the column's position in the collection."""
+        return dict(zip(self.positions or range(len(self.kinds)), self.kinds, strict=True))
 
     def read_piece(self, files: TaskFileSystem, split: Split, wanted: frozenset[int], bad: Bad) -> Iterator[RowBatch]:
         """Yield all rows of the split's file, without their serial numbers."""
+        assert not self.positions
         for batch in super().read_piece(files, split, wanted, bad):
             yield RowBatch(batch.done, [row[:-1] for row in batch.rows])

@@ -5,7 +5,7 @@ There are two kinds of payload:
 
 - The usual payload is a MessagePack list of rows. Their values are encoded like map output (see `bloompy_mr.data.serialization`).
 - A payload that begins with `COLUMNS` holds columns (see `bloompy_mr.columns.block_codec`).
-  Only a columnar job that runs in the threads of one process writes such payloads.
+  Only the steps of `columnar_steps` write such payloads.
 """
 
 from __future__ import annotations

@@ -108,3 +108,16 @@ class _RecordCollector(Collector):
         if number not in self._encoders:
             self._encoders[number] = self._emission.blocks(number, self.part)
         self.output.groups.update((key, [block]) for key, block in self._encoders[number](piece.rows(driven)))
+
+
+@frozen
+class ColumnCopyEmission(RecordEmission):
+    """Copies some columns of some rows of a collection into files of columns. Only columnar steps have this emission.
+
+    Attributes:
+        positions: the positions of these columns in the collection.
+        is_ordered: whether the rows must keep their exact order.
+    """
+
+    positions: tuple[int, ...]
+    is_ordered: bool

@@ -1,22 +1,17 @@
-"""Runs a job in threads of this process, if all its rules can process whole columns at a time.
+"""`ColumnarJob` applies the plans of a job to splits and partitions, and collects the results. Threads and tasks of a cluster share it.
 
-The threads read 100 MB in less time than a local cluster needs to start.
-If anything fails, the caller runs the job on a cluster instead. A rule runs either *by columns*, on pyarrow arrays, or *by rows*, in
-generated Python. An *emission* describes how a job computes one of its output collections.
-
-The threads first read all splits. That is all the work for most rules. A rule with large joins, and the rule that removes the duplicates
-of a data set, only divide their input into partitions at that time. The threads then work through these partitions.
+Reading all splits is all the work for most rules. A rule with large joins, and the rule that removes the duplicates of a data set, only
+divide their input into partitions at that time. These are worked through afterwards.
 """
 
 from __future__ import annotations
 
 import tempfile
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from itertools import chain
-from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from attrs import frozen
@@ -25,21 +20,18 @@ from bloompy.engine.per_split_rule_evaluation import PartitionedRule, unique
 from bloompy.schema import PlainRow
 from bloompy_mr.columns.table_cache import TableCache
 from bloompy_mr.data.private_files import create_private
-from bloompy_mr.flows.collection_data import CollectionData, WorkDirectory
+from bloompy_mr.flows.collection_data import CollectionData
 from bloompy_mr.flows.column_planning import first_rows
 from bloompy_mr.flows.formats.column_blocks import ColumnBlockReader
-from bloompy_mr.flows.formats.csv_layout import long_fields
 from bloompy_mr.flows.formats.intermediate_rows import END, ROWS_PER_BLOCK, IntermediateReader
 from bloompy_mr.flows.formats.reader import Bad
 from bloompy_mr.flows.input_file_collections import DataSetFiles
-from bloompy_mr.flows.records.order_preserving_shuffle import RecordEmission
+from bloompy_mr.flows.records.order_preserving_shuffle import ColumnCopyEmission, RecordEmission
 from bloompy_mr.flows.rule_normalization import READ
 from bloompy_mr.flows.shuffle_collectors_and_reducers import Emission, GroupEmission
 from bloompy_mr.flows.skipped_record_counts import SKIPPED
-from bloompy_mr.flows.work import LargeJoinInput, MapInput, RuleWork
+from bloompy_mr.flows.work import MAX_PARTITIONS, LargeJoinInput, MapInput, RuleWork
 from bloompy_mr.io.splits import PlacedSplit, Split
-from bloompy_mr.jobs import task_context
-from bloompy_mr.jobs.task_progress import TaskProgress
 from bloompy_mr.jobs.work_interface import TaskContext
 
 if TYPE_CHECKING:
@@ -56,9 +48,8 @@ MOST_BYTES = 1 << 29
 
 As Python rows, they would take about ten times as much memory.
 """
-MAX_PARTITIONS = 1_024
-"""A large input is divided into at most this many partitions."""
-
+MIN_COLUMN_GROUPS = 50_000
+"""A result with so many groups stays in columns, if only later steps read it."""
 _READING_SHARE = 0.7
 """For the progress: if a job has partitions, reading the splits counts as this much of its work."""
 _RECORDS_PER_BLOCK = 1 << 16
@@ -66,83 +57,41 @@ _RECORDS_PER_BLOCK = 1 << 16
 
 
 @frozen
-class ThreadedJobResult:
-    """The result of a job that ran in threads.
+class ColumnarResult:
+    """The result of a job that ran by columns.
 
     Attributes:
         filled: the data of each computed collection, with its number of rows.
         bad: the skipped records of each data set that allows skipping.
+        scanned_rows: how many rows the drivers have read.
     """
 
     filled: list[tuple[CollectionData, int]]
     bad: Mapping[str, Bad]
+    scanned_rows: int
 
 
-def in_threads(
-    work: RuleWork,
-    placed: Sequence[PlacedSplit],
-    workers: int,
-    place: WorkDirectory,
-    tell: Callable[[float], object],
-    again: TableCache | None = None,
-    on_obstacle: Callable[[str], object] = lambda reason: None,
-) -> ThreadedJobResult | None:
-    """Run a job in threads of this process, if all its rules can run by columns.
+def plans_of(work: RuleWork, splits: Sequence[Split], task: TaskContext) -> dict[int, ColumnPlan] | str:
+    """Load the join inputs, and return the plans of a job's rules by number, or the reason why one has none.
 
-    Args:
-        workers: the number of threads.
-        place: a local directory for the files of records.
-        tell: a callback that receives the progress, from 0 to 1.
-        again: a cache of the input that earlier ticks have read.
-        on_obstacle: a callback that receives the reason if the result is None, such as "calls title()".
-
-    Returns:
-        the result, or None if a rule must run by rows or if anything fails. The caller then runs the job on a cluster.
-        If the failure was a real error, the cluster hits it too, and reports the row that caused it.
+    All processes get the same plans, since they look at the same rows.
     """
-    task = TaskContext(0, 0, Path(place.directory), TaskProgress(), place.secret)
     executor = work.begun()
     executor.load(task, 0)
 
     def sample_rows(driving: MapInput) -> Sequence[PlainRow]:
         """Return the first rows of the input's largest split."""
-        splits = (part.split for part, owner in zip(placed, _input_of_each_split(work, placed), strict=True) if owner is driving)
-        largest = max(splits, key=lambda split: split.length)
+        own = (split for split, owner in zip(splits, _input_of_each_split(work, splits), strict=True) if owner is driving)
+        largest = max(own, key=lambda split: split.length)
         return first_rows(driving, task.files(largest.path), largest)
 
     fittings = executor.fittings(sample_rows)
-    plans = {number: plan for number, plan in fittings.items() if not isinstance(plan, str)}
-    # A rule over an empty intermediate result derives nothing, so it needs no plan.
-    idle = {
-        number
-        for map_input in work.inputs
-        if isinstance(map_input.reader, IntermediateReader) and not sample_rows(map_input)
-        for number in map_input.rules
-    }
-    if reasons := [plan for number, plan in fittings.items() if isinstance(plan, str) and number not in idle]:
-        on_obstacle(reasons[0])
-        return None
-    from bloompy_mr.columns.array_conversion import warn_if_unexpected
-
-    threads = _ThreadedJob(work, plans, task, again, [part.split for part in placed])
-    counts = task_context.counted()
-    try:
-        # The CSV field size limit is global. Set it once here, so that no thread resets it while another is still parsing.
-        with long_fields():
-            for done in threads.run(workers):
-                tell(done)
-            filled = [
-                threads.filled(i, emission, executor.pieces) for i, emission in enumerate(work.emissions) if emission.collection != SKIPPED
-            ]
-    except Exception as error:
-        warn_if_unexpected(error)
-        on_obstacle(f"met rows that it cannot process in that way ({error!s:.200})")
-        return None
-    if task_context.uncounted(counts):
-        # A user function incremented counters. The counts are correct only if it is called for each row, so the job must run on a cluster.
-        on_obstacle("calls a function that increments a counter")
-        return None
-    return ThreadedJobResult(filled, threads.bad)
+    for map_input in work.inputs:
+        reasons = [plan for number in map_input.rules if isinstance(plan := fittings[number], str)]
+        # A rule over an empty intermediate result derives nothing, so it needs no plan.
+        if reasons and (type(map_input.reader) is not IntermediateReader or sample_rows(map_input)):
+            return reasons[0]
+    return {number: plan for number, plan in fittings.items() if not isinstance(plan, str)}
 
 
 def _input_of_each_split(work: RuleWork, splits: Sequence[object]) -> list[MapInput]:
@@ -161,8 +110,20 @@ def _run_all(pool: ThreadPoolExecutor, tasks: Iterable[_Task]) -> Iterator[float
         yield done / len(futures)
 
 
-class _ThreadedJob:
-    """The state of a job that runs in threads. Exhaust `run` first, and then call `filled` for each emission."""
+class _RowCounter:
+    """A `TableConsumer` that counts the rows which the others need."""
+
+    def __init__(self) -> None:
+        self.used: Mapping[int, Any] = {}
+        self.may_match = lambda ranges: False
+        self.count = 0
+
+    def add(self, table: Any) -> None:
+        self.count += table.count
+
+
+class ColumnarJob:
+    """The state of a job in one process. Exhaust `run`, which does all the work in threads, and then call `result`."""
 
     def __init__(
         self, work: RuleWork, plans: Mapping[int, ColumnPlan], task: TaskContext, again: TableCache | None, splits: Sequence[Split]
@@ -172,23 +133,24 @@ class _ThreadedJob:
         self._task = task
         self._again = again
         self._splits = splits
+        self.scanned_rows: list[int] = []  # for each split that is done
         # The partial groups of all finished splits or partitions, by rule number.
-        self._groups: dict[int, list[GroupArrays]] = {number: [] for number in range(len(work.rules))}
+        self.groups: dict[int, list[GroupArrays]] = {number: [] for number in range(len(work.rules))}
         # Maps (rule number, number of a split or partition) to a file of the rule's rows, and the number of rows in it.
-        self._files: dict[tuple[int, int], tuple[Split, int]] = {}
+        self.files: dict[tuple[int, int], tuple[Split, int]] = {}
         # The memory that the groups take, by (rule number, number of a split or partition).
         self._held_bytes: dict[tuple[int, int], int] = {}
         self._directory = tempfile.mkdtemp(dir=task.directory)
-        self._large_loads = {load.collection.name: load for load in work.large_loads}
+        self.large_loads = {load.collection.name: load for load in work.large_loads}
         # By rule number: the large joins of a rule, in order; and the rules that only remove the duplicates of a data set.
-        self._joins = {number: self._large_joins(plan) for number, plan in plans.items() if plan.large_joins}
+        self.joins = {number: self._large_joins(plan) for number, plan in plans.items() if plan.large_joins}
         self._deduplications = {number: deduplication for number in plans if (deduplication := self._deduplication(number))}
         self.bad = {map_input.lenient: Bad() for map_input in work.inputs if map_input.lenient}
 
     def _large_joins(self, plan: ColumnPlan) -> list[PartitionedJoin]:
         from bloompy_mr.columns.partitioned_joins import PartitionedJoin
 
-        sizes = [self._large_loads[join.collection].size_bytes for join in plan.large_joins]
+        sizes = [self.large_loads[join.collection].size_bytes for join in plan.large_joins]
         return [
             PartitionedJoin(plan, join, size, MAX_PARTITIONS, self._directory) for join, size in zip(plan.large_joins, sizes, strict=True)
         ]
@@ -197,6 +159,8 @@ class _ThreadedJob:
         """If a rule alone copies a data set with keys from its files, return the object that removes the duplicates."""
         work = self._work
         job_rule = work.rules[rule]
+        if isinstance(self._emission(rule), RecordEmission):
+            return None
         if not job_rule.driver.collection.endswith(READ) or sum(other.emission == job_rule.emission for other in work.rules) > 1:
             return None
         from bloompy_mr.columns.key_deduplication import KeyDeduplication, can_deduplicate
@@ -230,23 +194,24 @@ class _ThreadedJob:
 
     def _reading_tasks(self) -> Iterator[_Task]:
         for number, (driving, split) in enumerate(zip(_input_of_each_split(self._work, self._splits), self._splits, strict=True)):
-            yield partial(self._process_split, driving, split, number - driving.first)
-        for rule, joins in self._joins.items():
+            yield partial(self.process_split, driving, split, number - driving.first)
+        for rule, joins in self.joins.items():
             for join, planned in zip(joins, self._plans[rule].large_joins, strict=True):
-                load = self._large_loads[planned.collection]
+                load = self.large_loads[planned.collection]
                 # A data set that is read several times counts its bad records once.
                 bad = Bad()
                 if load.lenient:
                     self.bad.setdefault(load.lenient, bad)
-                yield from (partial(self._read_partner, join, load, part, bad) for part in range(len(load.splits)))
+                yield from (partial(self.read_partner, join, load, part, bad) for part in range(len(load.splits)))
 
-    def _process_split(self, driving: MapInput, split: Split, part: int) -> None:
+    def process_split(self, driving: MapInput, split: Split, part: int) -> None:
         """Apply the rules of one input to its split number `part`. This runs in a pool thread, as all tasks do."""
         from bloompy_mr.columns.group_accumulator import GroupAccumulator, gather
 
         numbers = [rule for rule in driving.rules if rule in self._plans]
         bad = Bad()
-        partitioning = {rule: self._joins[rule][0].driver_output(part) for rule in numbers if rule in self._joins}
+        counter = _RowCounter()
+        partitioning = {rule: self.joins[rule][0].driver_output(part) for rule in numbers if rule in self.joins}
         partitioning |= {rule: self._deduplications[rule].output(part) for rule in numbers if rule in self._deduplications}
         numbers = [rule for rule in numbers if rule not in partitioning]
         groups = {rule: GroupAccumulator(self._plans[rule]) for rule in numbers if not isinstance(self._emission(rule), RecordEmission)}
@@ -254,17 +219,18 @@ class _ThreadedJob:
         again = None if driving.joined else self._again
         with ExitStack() as stack:
             records = {rule: stack.enter_context(self._record_output(rule, driving, part)) for rule in numbers if rule not in groups}
-            for _ in gather({**groups, **records, **partitioning}, reader, self._task.files(split.path), split, bad, again):
+            for _ in gather({**groups, **records, **partitioning, -1: counter}, reader, self._task.files(split.path), split, bad, again):
                 for rule, accumulator in groups.items():
                     self._check_memory(rule, part, accumulator)
         for output in partitioning.values():
             output.end()
         for rule, accumulator in groups.items():
-            self._groups[rule] += accumulator.groups
+            self.groups[rule] += accumulator.groups
+        self.scanned_rows.append(counter.count)
         if driving.lenient:
             self.bad[driving.lenient].add(bad)
 
-    def _read_partner(self, join: PartitionedJoin, load: LargeJoinInput, part: int, all_bad: Bad) -> None:
+    def read_partner(self, join: PartitionedJoin, load: LargeJoinInput, part: int, all_bad: Bad) -> None:
         """Divide one split of a large join input into partitions, and add its counts of good and bad records to `all_bad`."""
         from bloompy_mr.columns.group_accumulator import gather
 
@@ -279,16 +245,16 @@ class _ThreadedJob:
     # -- working through the partitions
 
     def _join_phases(self) -> Iterator[tuple[list[_Task], PartitionedJoin]]:
-        for rule, joins in self._joins.items():
+        for rule, joins in self.joins.items():
             for number, join in enumerate(joins):
-                yield [partial(self._join_partition, rule, number, part) for part in range(join.partitions)], join
+                yield [partial(self.join_partition, rule, number, part) for part in range(join.partitions)], join
 
-    def _join_partition(self, rule: int, number: int, part: int) -> None:
+    def join_partition(self, rule: int, number: int, part: int) -> None:
         """Run the large join `number` of a rule on one partition. Pass the result to the next large join, or to the rule's head."""
         from bloompy_mr.columns.group_accumulator import GroupAccumulator
 
         plan = self._plans[rule]
-        joins = self._joins[rule]
+        joins = self.joins[rule]
         matches = joins[number].matches(part)
         if number + 1 < len(joins):
             joins[number + 1].add_matches(matches, part)
@@ -301,7 +267,7 @@ class _ThreadedJob:
             for bindings in matches:
                 accumulator.add_matches(bindings)
                 self._check_memory(rule, part, accumulator)
-            self._groups[rule] += accumulator.groups
+            self.groups[rule] += accumulator.groups
 
     def _deduplication_phases(self) -> Iterator[tuple[list[_Task], KeyDeduplication]]:
         for rule, deduplication in self._deduplications.items():
@@ -330,7 +296,9 @@ class _ThreadedJob:
         from bloompy_mr.columns.ungrouped_output import RecordOutput, offset_column_of
 
         with self._file_of_rows(rule, part) as keep:
-            output = RecordOutput(self._plans[rule], offset_column_of(driving.reader), keep)
+            emission = self._emission(rule)
+            is_ordered = not isinstance(emission, ColumnCopyEmission) or emission.is_ordered
+            output = RecordOutput(self._plans[rule], offset_column_of(driving.reader) if is_ordered else None, keep)
             yield output
             output.end()
 
@@ -354,22 +322,53 @@ class _ThreadedJob:
 
             yield keep
             out.write(END)
-            self._files[rule, part] = Split(path, 0, out.tell()), count
+            self.files[rule, part] = Split(path, 0, out.tell()), count
 
-    def filled(self, number: int, emission: Emission, pieces: Sequence[PartitionedRule]) -> tuple[CollectionData, int]:
+    def result(self, passed_on: Container[str] = ()) -> ColumnarResult:
+        """Return the result of the job. `passed_on` names the collections that only later steps read."""
+        emissions = [(i, emission) for i, emission in enumerate(self._work.emissions) if emission.collection != SKIPPED]
+        filled = [self._filled(i, emission, emission.collection.name in passed_on) for i, emission in emissions]
+        return ColumnarResult(filled, self.bad, sum(self.scanned_rows))
+
+    def _filled(self, number: int, emission: Emission, is_passed_on: bool) -> tuple[CollectionData, int]:
         """Return the data of the collection that emission `number` fills, and its number of rows."""
         rules = [rule for rule, job_rule in enumerate(self._work.rules) if job_rule.emission == number]
+        if isinstance(emission, ColumnCopyEmission):
+            kinds = tuple(expression.kind for expression in self._plans[rules[0]].groups) if rules[0] in self._plans else ()
+            if not kinds:  # The rule derives nothing.
+                return CollectionData.of(emission.collection, []), 0
+            return self._in_files(rules, emission, ColumnBlockReader(kinds=kinds, positions=emission.positions))
         if isinstance(emission, RecordEmission):
             return self._in_files(rules, emission, IntermediateReader())
         if rules[0] in self._deduplications:
             kinds = tuple(expression.kind for expression in self._plans[rules[0]].groups)
             return self._in_files(rules, emission, ColumnBlockReader(kinds=kinds))
+        pieces = self._work.begun().pieces
+        is_final = pieces[rules[0]].plain if isinstance(emission, GroupEmission) else len(rules) == 1 and emission.collection.schema.all_key
+        if is_passed_on and is_final and (kinds := self._store_groups(rules[0])):
+            return self._in_files(rules, emission, ColumnBlockReader(kinds=kinds))
         rows = self._rows(rules, emission, pieces)
         return CollectionData.of(emission.collection, rows), len(rows)
 
+    def _store_groups(self, rule: int) -> tuple[Any, ...]:
+        """If a rule has many groups, try to write its rows as columns. Return their types, or () if they must become rows."""
+        from bloompy_mr.columns.array_conversion import python_type_of
+        from bloompy_mr.columns.group_by import merged
+        from bloompy_mr.columns.group_to_row_conversion import columns_of
+
+        if sum(groups.size for groups in self.groups[rule]) < MIN_COLUMN_GROUPS:
+            return ()
+        groups = merged(self._plans[rule], self.groups[rule], in_order=True)
+        self.groups[rule] = [groups]
+        if groups.size < MIN_COLUMN_GROUPS or not (columns := columns_of(self._plans[rule], groups)):
+            return ()
+        with self._file_of_rows(rule, 0) as keep:
+            keep(columns)
+        return tuple(python_type_of(column.type) for column in columns)
+
     def _in_files(self, rules: list[int], emission: Emission, reader: IntermediateReader) -> tuple[CollectionData, int]:
         """Return a collection that consists of the files of some rules, and its number of rows."""
-        files = [self._files[rule, part] for rule, part in sorted(self._files) if rule in rules]
+        files = [self.files[rule, part] for rule, part in sorted(self.files) if rule in rules]
         splits = tuple(PlacedSplit(split) for split, _ in files)
         size = sum(split.length - len(END) for split, _ in files)
         return CollectionData(emission.collection, size, DataSetFiles(reader, splits)), sum(count for _, count in files)
@@ -385,7 +384,7 @@ class _ThreadedJob:
         from bloompy_mr.columns.group_by import merged
         from bloompy_mr.columns.group_to_row_conversion import rows_of, states_of
 
-        partials = self._groups[rule]
+        partials = self.groups[rule]
         if not partials:
             return []
         plan = self._plans[rule]

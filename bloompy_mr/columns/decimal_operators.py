@@ -1,0 +1,94 @@
+"""Calculates with columns of decimals as Python does, through their unscaled integers.
+
+An operand is an array of decimals or integers, or one such value. pyarrow's own operators would add up the declared digits of their
+operands, and so refuse a product of three prices.
+"""
+
+from __future__ import annotations
+
+import ast
+import math
+from collections.abc import Callable
+from decimal import ROUND_FLOOR, Decimal, getcontext
+from fractions import Fraction
+from typing import Any, NamedTuple
+
+import numpy as np
+import pyarrow as pa
+
+from bloompy_mr.columns.array_conversion import Array, RowFallback, as_numpy, from_mask, from_python
+from bloompy_mr.columns.decimals import MAX_DIGITS, decimal_type, from_unscaled
+
+OPERATORS = (ast.Add, ast.Sub, ast.Mult)
+"""The operators whose results need no rounding."""
+
+
+class NegativeZero(RowFallback):
+    """A product is -0, which an unscaled integer cannot tell from 0."""
+
+
+class _Unscaled(NamedTuple):
+    """Decimals as integers. `bound` is at least as large as each of their absolute values."""
+
+    integers: Any
+    places: int
+    bound: int
+
+    def with_places(self, places: int) -> _Unscaled:
+        factor = 10 ** (places - self.places)
+        return self if factor == 1 else _checked(self.integers * factor, places, self.bound * factor)
+
+
+def _checked(integers: Any, places: int, bound: int) -> _Unscaled:
+    if bound >= 10**MAX_DIGITS or places > MAX_DIGITS:
+        raise RowFallback(f"decimals of more than {MAX_DIGITS} digits")
+    return _Unscaled(integers, places, bound)
+
+
+def _unscaled(operand: Any) -> _Unscaled:
+    array = operand if isinstance(operand, pa.Array) else from_python([operand])
+    integers = as_numpy(array)
+    return _Unscaled(integers, getattr(array.type, "scale", 0), max(int(integers.max(initial=0)), -int(integers.min(initial=0))))
+
+
+def _aligned(left: _Unscaled, right: _Unscaled) -> tuple[_Unscaled, _Unscaled]:
+    places = max(left.places, right.places)
+    return left.with_places(places), right.with_places(places)
+
+
+def is_context_exact() -> bool:
+    """Return whether Python's current context leaves all our results as they are. With ROUND_FLOOR, `x - x` is -0."""
+    context = getcontext()
+    return min(context.prec, context.Emax, -context.Emin) > MAX_DIGITS and context.rounding != ROUND_FLOOR
+
+
+def calculate(op: type[ast.AST], left: Any, right: Any, ignores_sign_of_zero: bool) -> Array:
+    """Apply one of the `OPERATORS`. At least one operand must be an array."""
+    first, second = _unscaled(left), _unscaled(right)
+    if op is ast.Mult:
+        result = _checked(first.integers * second.integers, first.places + second.places, first.bound * second.bound)
+        if not ignores_sign_of_zero and ((result.integers == 0) & ((first.integers | second.integers) < 0)).any():
+            raise NegativeZero("a product of decimals that is -0")
+    else:
+        first, second = _aligned(first, second)
+        integers = first.integers + second.integers if op is ast.Add else first.integers - second.integers
+        result = _checked(integers, first.places, first.bound + second.bound)
+    return from_unscaled(result.integers, decimal_type(result.places))
+
+
+def compare(operator: Callable[[Any, Any], Any], left: Any, right: Any) -> Array:
+    """Compare by value. At least one operand must be an array. A single value may have any number of digits, or be a float."""
+    if not isinstance(left, pa.Array):
+        return compare(lambda first, second: operator(second, first), right, left)
+    if isinstance(right, pa.Array):
+        first, second = _aligned(_unscaled(left), _unscaled(right))
+        return from_mask(operator(first.integers, second.integers))
+    if not Decimal(right).is_finite() or abs(Decimal(right).adjusted()) > 400:
+        raise RowFallback("a decimal beside a number that is out of its range")
+    limit = Fraction(right) * 10 ** getattr(left.type, "scale", 0)
+    if abs(limit) >= 10**MAX_DIGITS:
+        raise RowFallback(f"decimals of more than {MAX_DIGITS} digits")
+    if limit.denominator == 1:
+        return from_mask(operator(as_numpy(left), int(limit)))
+    # No integer equals the limit, so only the side on which it lies matters.
+    return from_mask(np.where(as_numpy(left) > math.floor(limit), operator(1, 0), operator(0, 1)))

@@ -1,0 +1,70 @@
+"""The settings and services that all steps of one run of a flow share."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+from attrs import field, frozen
+
+from bloompy.engine.tick_types import Environment
+from bloompy.program import Bloom
+from bloompy_mr.columns.table_cache import TableCache
+from bloompy_mr.data.default_sizes import SMALL_BYTES
+from bloompy_mr.flows.collection_data import WorkDirectory
+from bloompy_mr.flows.report import Run
+from bloompy_mr.flows.work import RuleWork
+from bloompy_mr.io.splits import PlacedSplit
+
+if TYPE_CHECKING:
+    from bloompy_mr.flows.evaluation import FlowEvaluation
+    from bloompy_mr.online.early import EarlyOutputWatcher
+
+
+@frozen
+class FinishedFlowJob:
+    """The result of a job that has succeeded.
+
+    Attributes:
+        parts: the output files, one for each reduce task.
+        counters: the counters, summed over all tasks.
+        reused: True if the output already existed, so that the job did not run.
+        slowest: (task number, seconds) for the slowest reduce task. The time counts from the end of the last map task.
+    """
+
+    parts: list[PlacedSplit]
+    counters: Mapping[str, int] = field(factory=dict)
+    reused: bool = False
+    slowest: tuple[int, float] | None = None
+
+
+Submit: TypeAlias = "Callable[[RuleWork, list[PlacedSplit], EarlyOutputWatcher | None], FinishedFlowJob]"
+"""A function that runs a job over some splits, with an optional watcher for partial results."""
+Early: TypeAlias = "Callable[[RuleWork, list[PlacedSplit], FlowEvaluation], EarlyOutputWatcher | None]"
+"""A function that returns the watcher for a job's partial results. It returns None if the job has no partial results."""
+
+
+@frozen
+class FlowRunContext:
+    """The settings and services that all steps of one run share.
+
+    Attributes:
+        flow, parameters: the flow's class, and the address and params of its instance. Tasks rebuild the instance from them.
+        place: the directory for intermediate files.
+        small: inputs of up to this many bytes in total are evaluated in this process.
+        reduces: the number of reduce tasks for each collection that a job fills.
+        threads: how many threads of this process may run a fully columnar job. With 0, all jobs go to a cluster.
+        again: a cache of the input that earlier ticks have read by columns. None if the run has only one tick.
+    """
+
+    flow: type[Bloom]
+    parameters: dict[str, Any]
+    environment: Environment
+    place: WorkDirectory
+    submit: Submit
+    small: int = SMALL_BYTES
+    reduces: int = 2
+    report: Run = field(factory=Run)
+    early: Early | None = None
+    threads: int = 0
+    again: TableCache | None = None
