@@ -5,14 +5,17 @@ So Python parses them instead, once for each distinct string. Datetimes and deci
 
 from __future__ import annotations
 
+from contextlib import suppress
 from datetime import date, datetime
 from decimal import Decimal
 
 import numpy as np
+import pyarrow as pa
 
 from bloompy.schema import Column
 from bloompy_mr.columns import arrow_compute_import as pc
 from bloompy_mr.columns.array_conversion import Array, NumpyArray, as_numpy, dictionary_encoded, from_python, null_scalar
+from bloompy_mr.columns.date_epoch_conversion import check_years
 from bloompy_mr.columns.datetime_parser import parse_datetimes
 from bloompy_mr.columns.decimals import parse_decimals
 from bloompy_mr.flows.formats.type_conversion import RecordProblem, from_texts, parse_values, without_none
@@ -34,6 +37,11 @@ def parse_column(texts: Array, column: Column, kind: type, missing: Array, notat
     Raises:
         RowFallback: the values do not fit into one array, for example because they have several time zones.
     """
+    if kind is date and notation == ValueNotation():
+        with suppress(ValueError):  # pyarrow accepts only the form 2024-03-31, which Python reads in the same way.
+            days = pc.cast(texts, pa.date32())
+            check_years(days)
+            return days, np.ones(len(days), bool)
     if kind is datetime or kind is Decimal and (notation.decimal, notation.thousands) == (".", ""):
         values, is_parsed = parse_datetimes(texts, notation) if kind is datetime else parse_decimals(texts)
         _, is_optional = without_none(column.type)

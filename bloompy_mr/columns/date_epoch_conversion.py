@@ -110,7 +110,11 @@ def check_years(array: Any) -> None:
         utc_offset = fixed_offset or 0
         if fixed_offset is None:  # `utc_offsets` looks at whole days, and the local time can be another day away.
             margin = 2 * _MICROSECONDS_PER_DAY
-    extremes = pc.min_max(array.view(pa.int32() if is_date else pa.int64())).as_py()
+    if array.null_count or not len(array):
+        extremes = pc.min_max(array.view(pa.int32() if is_date else pa.int64())).as_py()
+    else:  # numpy is several times as fast.
+        numbers = np.frombuffer(array.buffers()[1], np.int32 if is_date else np.int64, array.offset + len(array))[array.offset :]
+        extremes = {"min": int(numbers.min()), "max": int(numbers.max())}
     # The extremes are None if the array has only nulls.
     earliest = (extremes["min"] or 0) + utc_offset - margin
     latest = (extremes["max"] or 0) + utc_offset + margin

@@ -27,31 +27,38 @@ class NegativeZero(RowFallback):
     """A product is -0, which an unscaled integer cannot tell from 0."""
 
 
-class _Unscaled(NamedTuple):
+class Unscaled(NamedTuple):
     """Decimals as integers. `bound` is at least as large as each of their absolute values."""
 
     integers: Any
     places: int
     bound: int
 
-    def with_places(self, places: int) -> _Unscaled:
+    def array(self) -> Array:
+        """Return the decimals as a pyarrow array."""
+        return from_unscaled(self.integers, decimal_type(self.places))
+
+    def with_places(self, places: int) -> Unscaled:
+        """Return the same values with more places."""
         factor = 10 ** (places - self.places)
         return self if factor == 1 else _checked(self.integers * factor, places, self.bound * factor)
 
 
-def _checked(integers: Any, places: int, bound: int) -> _Unscaled:
+def _checked(integers: Any, places: int, bound: int) -> Unscaled:
     if bound >= 10**MAX_DIGITS or places > MAX_DIGITS:
         raise RowFallback(f"decimals of more than {MAX_DIGITS} digits")
-    return _Unscaled(integers, places, bound)
+    return Unscaled(integers, places, bound)
 
 
-def _unscaled(operand: Any) -> _Unscaled:
+def _unscaled(operand: Any) -> Unscaled:
+    if isinstance(operand, Unscaled):
+        return operand
     array = operand if isinstance(operand, pa.Array) else from_python([operand])
     integers = as_numpy(array)
-    return _Unscaled(integers, getattr(array.type, "scale", 0), max(int(integers.max(initial=0)), -int(integers.min(initial=0))))
+    return Unscaled(integers, getattr(array.type, "scale", 0), max(int(integers.max(initial=0)), -int(integers.min(initial=0))))
 
 
-def _aligned(left: _Unscaled, right: _Unscaled) -> tuple[_Unscaled, _Unscaled]:
+def _aligned(left: Unscaled, right: Unscaled) -> tuple[Unscaled, Unscaled]:
     places = max(left.places, right.places)
     return left.with_places(places), right.with_places(places)
 
@@ -62,18 +69,19 @@ def is_context_exact() -> bool:
     return min(context.prec, context.Emax, -context.Emin) > MAX_DIGITS and context.rounding != ROUND_FLOOR
 
 
-def calculate(op: type[ast.AST], left: Any, right: Any, ignores_sign_of_zero: bool) -> Array:
-    """Apply one of the `OPERATORS`. At least one operand must be an array."""
+def calculate(op: type[ast.AST], left: Any, right: Any, ignores_sign_of_zero: bool) -> Unscaled:
+    """Apply one of the `OPERATORS`. At least one operand must be an array, or an earlier result."""
     first, second = _unscaled(left), _unscaled(right)
     if op is ast.Mult:
         result = _checked(first.integers * second.integers, first.places + second.places, first.bound * second.bound)
-        if not ignores_sign_of_zero and ((result.integers == 0) & ((first.integers | second.integers) < 0)).any():
+        has_zeros = not result.integers.all()
+        if has_zeros and not ignores_sign_of_zero and ((result.integers == 0) & ((first.integers | second.integers) < 0)).any():
             raise NegativeZero("a product of decimals that is -0")
     else:
         first, second = _aligned(first, second)
         integers = first.integers + second.integers if op is ast.Add else first.integers - second.integers
         result = _checked(integers, first.places, first.bound + second.bound)
-    return from_unscaled(result.integers, decimal_type(result.places))
+    return result
 
 
 def compare(operator: Callable[[Any, Any], Any], left: Any, right: Any) -> Array:

@@ -43,6 +43,7 @@ class ColumnExpression:
         place: if the expression only reads a column, the name of its table and the position of the column.
         parts: if the expression is a tuple, its elements. Only the arguments of aggregates can be tuples.
         as_codes: a function that returns the values dictionary-encoded. It is set only if the expression computes them in that form anyway.
+        as_unscaled: likewise, a function that returns decimals as `decimal_operators.Unscaled`.
         branches: for `x if c else y`, these are `c`, `x` and `y`. If `x` and `y` have different types, `kind` is `object`.
         may_hold: for a condition, a function that gets the least and greatest values of some columns, by their places. It returns False
             only if no row with such values satisfies the condition.
@@ -54,6 +55,7 @@ class ColumnExpression:
     place: tuple[str, int] | None = None
     parts: tuple[ColumnExpression, ...] = ()
     as_codes: Callable[[ColumnBindings], Array] | None = None
+    as_unscaled: Callable[[ColumnBindings], Any] | None = None
     branches: tuple[ColumnExpression, ...] = ()
     may_hold: Callable[[Mapping[tuple[str, int], tuple[Any, Any]]], bool] = field(default=lambda ranges: True)
 

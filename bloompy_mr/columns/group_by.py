@@ -20,7 +20,7 @@ from bloompy_mr.columns.array_conversion import Array, NumpyArray, RowFallback, 
 from bloompy_mr.columns.decimal_operators import NegativeZero
 from bloompy_mr.columns.distinct_key_numbering import encode_keys, has_nan_or_negative_zero
 from bloompy_mr.columns.expressions import ColumnExpression, condition_mask
-from bloompy_mr.columns.partial_aggregates import PartialAggregate, concatenate, reduce_sum
+from bloompy_mr.columns.partial_aggregates import PartialAggregate, concatenate, reduce_sum, sum_of_integers
 from bloompy_mr.columns.rule_plans import ColumnPlan
 from bloompy_mr.columns.supported_aggregates import REDUCTIONS, SUM_OF_BRANCHES, reductions_for
 from bloompy_mr.columns.tables import ColumnBindings
@@ -90,6 +90,10 @@ def _counts(group_of_row: NumpyArray, size: int) -> PartialAggregate:
 
 def _sums(value: ColumnExpression, bindings: ColumnBindings, group_of_row: NumpyArray, size: int) -> PartialAggregate:
     try:
+        if value.as_unscaled:
+            unscaled = value.as_unscaled(bindings)
+            totals = unscaled._replace(integers=sum_of_integers(group_of_row, unscaled.integers, size))
+            return PartialAggregate(np.arange(size), (totals.array(),))
         return reduce_sum(PartialAggregate(group_of_row, (value.array(bindings),)), size)
     except NegativeZero:
         # A refund times a discount of 0 is -0. That sign shows only in a sum of nothing but zeros.

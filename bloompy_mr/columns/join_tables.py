@@ -109,7 +109,7 @@ def _join_column(values: list[Any]) -> Array:
 class JoinIndex:
     """Finds all rows of a table that have given values in some columns. As in Python, None equals None.
 
-    Each distinct combination of values has a *code*, which is the number of one of its rows. The code -1 means that no row has these values.
+    Each distinct combination of values has a *code*, the number of one of its rows. The code -1 means that no row has these values.
 
     Args:
         positions: the indexed columns. Without any, all rows match.
@@ -131,7 +131,7 @@ class JoinIndex:
 
     @cached_property
     def _runs(self) -> tuple[NumpyArray, NumpyArray, NumpyArray] | None:
-        """`(order, starts, counts)`: the rows with code `c` are `order[starts[c] : starts[c] + counts[c]]`. None if each code has one row."""
+        """`(order, starts, counts)`: the rows with code `c` are `order[starts[c] : starts[c] + counts[c]]`. None if codes are unique."""
         codes = self.codes(self._columns, self.table.count)
         if np.array_equal(codes, np.arange(len(codes))):
             return None

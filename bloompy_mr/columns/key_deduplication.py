@@ -12,7 +12,16 @@ import numpy as np
 import pyarrow as pa
 
 from bloompy_mr.columns import arrow_compute_import as pc
-from bloompy_mr.columns.array_conversion import KEY_TYPES, Array, RowFallback, as_numpy, dictionary_encoded, from_numpy
+from bloompy_mr.columns.array_conversion import (
+    KEY_TYPES,
+    Array,
+    NumpyArray,
+    RowFallback,
+    as_numpy,
+    dictionary_encoded,
+    from_numpy,
+    to_scalar,
+)
 from bloompy_mr.columns.distinct_key_numbering import encode_keys, has_nan_or_negative_zero
 from bloompy_mr.columns.hash_partitions import HashPartitions, joined_batches, partition_count, wide_hashes_of
 from bloompy_mr.columns.partitioned_joins import PartitioningOutput
@@ -29,7 +38,15 @@ def are_distinct(tables: Iterable[ColumnTable], kinds: Mapping[int, Any]) -> boo
     """Return True if no two rows have the same key. `kinds` has the type of each key column. False only means that two may have."""
     if not all(kind in KEY_TYPES for kind in kinds.values()):
         return False
-    hashes = np.concatenate([np.empty(0, np.uint64), *(wide_hashes_of([table.column(i) for i in kinds]) for table in tables)])
+
+    def hashes_of(table: ColumnTable) -> NumpyArray:
+        columns = [table.column(i) for i in kinds]
+        # A single integer is its own hash. Files are often sorted by such a key, which saves the sort below.
+        return as_numpy(pc.coalesce(columns[0], to_scalar(0))).view(np.uint64) if [*kinds.values()] == [int] else wide_hashes_of(columns)
+
+    hashes = np.concatenate([np.empty(0, np.uint64), *map(hashes_of, tables)])
+    if (hashes[1:] > hashes[:-1]).all():
+        return True
     hashes.sort()
     return not (hashes[1:] == hashes[:-1]).any()
 

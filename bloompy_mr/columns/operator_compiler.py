@@ -32,9 +32,12 @@ def arithmetic(op: type[ast.AST], left: ColumnExpression, right: ColumnExpressio
     if kinds - {int} == {Decimal}:
         if op not in decimal_operators.OPERATORS or not decimal_operators.is_context_exact():
             raise NotColumnar("divides or rounds a Decimal in each row")
-        return ColumnExpression(
-            Decimal, lambda bindings: decimal_operators.calculate(op, left.of(bindings), right.of(bindings), bindings.ignores_sign_of_zero)
-        )
+
+        def as_unscaled(bindings: ColumnBindings) -> decimal_operators.Unscaled:
+            first, second = ((side.as_unscaled or side.of)(bindings) for side in (left, right))
+            return decimal_operators.calculate(op, first, second, bindings.ignores_sign_of_zero)
+
+        return ColumnExpression(Decimal, lambda bindings: as_unscaled(bindings).array(), as_unscaled=as_unscaled)
     if kinds == {str} and op is ast.Add:
         return ColumnExpression(str, lambda bindings: elementwise_python_operators.concatenate(left.of(bindings), right.of(bindings)))
     if not kinds <= {int, float} or op not in _ARITHMETIC_OPERATORS:

@@ -57,7 +57,7 @@ def reduce_sum(partial: PartialAggregate, size: int) -> PartialAggregate:
     (column,) = partial.columns
     values = as_numpy(column)
     if column.type != pa.float64():
-        totals = _sum_of_integers(partial.groups, values, size)
+        totals = sum_of_integers(partial.groups, values, size)
         sums = decimals.from_unscaled(totals, column.type) if pa.types.is_decimal(column.type) else from_numpy(totals)
         return PartialAggregate(np.arange(size), (sums,))
     max_group_size = int(np.bincount(partial.groups).max(initial=0))
@@ -66,7 +66,7 @@ def reduce_sum(partial: PartialAggregate, size: int) -> PartialAggregate:
     return PartialAggregate(np.tile(np.arange(size), len(part_sums)), (from_numpy(np.concatenate(part_sums, dtype=np.float64)),))
 
 
-def _sum_of_integers(groups: NumpyArray, values: NumpyArray, size: int) -> NumpyArray:
+def sum_of_integers(groups: NumpyArray, values: NumpyArray, size: int) -> NumpyArray:
     """Return the sum of the integers in each of the `size` groups. Raises `RowFallback` if a sum might need more than 64 bits."""
     if not len(values):
         return np.zeros(size, np.int64)

@@ -91,7 +91,7 @@ def _text_index(column: Array) -> Find | None:
 
 
 class _HashTable:
-    """Maps numbers of 64 bits to their positions, with linear probing. Each round moves all numbers that are not done to their next slot."""
+    """Maps numbers of 64 bits to their positions, with linear probing. Each round moves all unfinished numbers to their next slot."""
 
     def __init__(self, numbers: NumpyArray) -> None:
         self._numbers = numbers

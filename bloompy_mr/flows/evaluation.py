@@ -317,7 +317,7 @@ class FlowEvaluation:
         return bool(context.threads) or (not context.early and sum(self.held[name].weight for name in names) >= LEAST_TASK_BYTES)
 
     def _check_keys(self, head: CollectionRules) -> bool:
-        """Find out which of a head's data sets repeat no key, so that rules can read their files. Return whether that completes the head."""
+        """Let rules read the files of those data sets of a head that repeat no key. Return whether that completes the head."""
         for name in head.inputs:
             data = self.held[name]
             is_open = (data.may_repeat or name.endswith(READ)) and name not in self._checked and data.weight > steps.ROW_BYTES

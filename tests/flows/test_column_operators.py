@@ -27,9 +27,10 @@ pytest.importorskip("pyarrow")
 
 from bloompy_mr.columns.array_conversion import RowFallback, from_python, to_python
 from bloompy_mr.columns.csv_writer import _format_column
+from bloompy_mr.columns.expressions import NotColumnar, constant
 from bloompy_mr.columns.group_by import grouped, merged
 from bloompy_mr.columns.group_to_row_conversion import rows_of, states_of
-from bloompy_mr.columns.rule_expression_compiler import ColumnarCompiler, NotColumnar, constant
+from bloompy_mr.columns.rule_expression_compiler import ColumnarCompiler
 from bloompy_mr.columns.supported_aggregates import REDUCTIONS_BY_AGGREGATE, is_supported
 from bloompy_mr.columns.tables import ColumnBindings, ColumnTable
 
@@ -40,15 +41,18 @@ VALUES: dict[type, list[Any]] = {
     float: [0.0, -0.0, 5e-324, 2.0**53, 1.7e308, -inf, nan],
     str: ["", "-0", "1e-5", "9" * 19, " ß"],
     bool: [True, False],
-    Decimal: [Decimal("1.5"), Decimal("1.50"), Decimal("-2.00")],
+    Decimal: [Decimal("1.5"), Decimal("1.50"), Decimal("-2.00"), Decimal("0.0"), Decimal("9" * 18), Decimal("1E-18")],
     date: [date.min, date(2024, 2, 29)],
     datetime: [datetime(2024, 10, 27, 2, 30), datetime(2024, 10, 27, 1, 30, tzinfo=UTC), *map(as_instant, REPEATED)],
 }
 CONSTANTS = [None, 0, 2, -1, 2**53 + 1, 2**70, 0.5, nan, "", "\ud800", (1, None), (0, 2**70), ("", "\ud800"), (3,), *REPEATED]
+CONSTANTS += [*map(Decimal, ("1.5", "-0", "1E+2", "NaN", "Infinity", "1.4" + "9" * 27)), "ß"]
 CONSTANTS.append(datetime(2024, 10, 27, 3, tzinfo=BERLIN))
 SIGNS = ["+", "-", "*", "/", "//", "%", "<", "<=", ">", ">=", "==", "!=", "is", "is not", "in", "not in", "and", "or"]
 OF_TWO = [*(f"_0 {sign} _1" for sign in SIGNS), "not _0 < _1", "not (_0 and _1)", "_0.startswith(_1)", "_0.strip(_1)"]
 OF_ONE = ["-_0", "not _0", "_0 ** 0", "_0 ** 2", "_1(_0)", "_2(_0)", "_3(_0)", "_0.upper()", "_0.strip()", "_0.hour", "_0.day", "_0.date()"]
+OF_TWO += ["_0 if _1 else None", "_1 if _0 else _0", "_0[_1:]", "_0[:_1]"]
+OF_ONE += [f"_0[{begin}:{end}]" for begin, end in product(["", -9, -2, 0, 1, 9], repeat=2)]
 FUNCTIONS = ["int", "float", "len"]
 
 

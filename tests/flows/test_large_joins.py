@@ -300,8 +300,21 @@ def test_the_report_says_why_much_input_went_by_rows(monkeypatch: pytest.MonkeyP
     assert advice in str(run)
     assert advice in str(flow.explain())
     assert Pairs().run(small=0).advice == []
-    [on_cluster] = Pairs().run(small=0, work=tmp_path / "work").advice
-    assert "leave out on=, work= and early=" in on_cluster
+    [with_early] = Pairs().run(small=0, early=lambda _: None).advice
+    assert "leave out early=" in with_early
+
+
+@pytest.mark.parametrize("small", [0, 1_000], ids=["in partitions", "in memory"])
+def test_tasks_join_by_columns_and_later_runs_reuse_that(small: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(evaluation, "LEAST_TASK_BYTES", 0)
+    monkeypatch.setattr("bloompy_mr.flows.columnar_steps.steps.ROW_BYTES", 0)
+    save("left.csv", "key x", [(number, 1) for number in range(300)])
+    for y in (1, 2):
+        save("right.csv", "key y", [(number, y) for number in range(200)])
+        for is_reused in (False, True):
+            flow = Pairs()
+            [step] = flow.run(small=small, work="work").steps
+            assert (list(flow.out), step.by_job, step.by_columns, step.reused) == ([(200, 200 * y)], True, True, is_reused)
 
 
 def test_a_join_by_rows_gets_more_partitions_for_more_input(monkeypatch: pytest.MonkeyPatch) -> None:
