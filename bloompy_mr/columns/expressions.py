@@ -116,7 +116,7 @@ def conditional(test: ColumnExpression, if_true: ColumnExpression, if_false: Col
         if kind is object:
             raise RowFallback("values of several types")
         mask = condition_mask(test, bindings)
-        pieces = []
+        pieces: list[Array] = []
         places = np.full(bindings.count, -1)  # where the value of each row is among the pieces
         for branch, rows in ((if_true, np.flatnonzero(mask)), (if_false, np.flatnonzero(~mask))):
             if len(rows) and branch.kind is kind:

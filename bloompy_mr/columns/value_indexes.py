@@ -113,7 +113,7 @@ class _HashTable:
     def find(self, numbers: NumpyArray) -> NumpyArray:
         """Return a position for each number, or -1."""
         places = self._first_places(numbers)
-        rows = self._slots.take(places)
+        rows: NumpyArray = self._slots.take(places)
         waiting = np.flatnonzero(rows >= 0)
         while len(waiting := waiting[self._numbers.take(rows[waiting]) != numbers[waiting]]):
             places[waiting] += 1

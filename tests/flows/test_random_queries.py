@@ -173,7 +173,7 @@ def test_queries_give_the_rows_of_a_tick(seeds, tmp_path, monkeypatch):
         with warnings.catch_warnings():
             warnings.simplefilter("ignore", SyntaxWarning)
             query = imported(directory / "random_query.py").Query
-        expected = query(evaluator="reference") if seed % 8 == 0 else query()
+        expected = query(evaluator="naive") if seed % 8 == 0 else query()
         expected.tick()
         counts["with rows"] += bool(len(expected.out))
         for way, client in [("threads", None), ("tasks", InProcess(directory / "tasks", pickled=seed % 5 == 0))]:
