@@ -310,7 +310,9 @@ def _may_have_hexadecimal(data: bytes) -> bool:
 
     We first search for the letter x alone, because that search is fast, and most data has no x.
     """
-    return any(letter in data and b"0" + letter in data for letter in (b"x", b"X"))
+    characters = np.frombuffer(data, np.uint8)
+    # Python's search for two characters takes ten times as long as this.
+    return any(letter in data and (characters[np.flatnonzero(characters == letter) - 1] == ord("0")).any() for letter in b"xX")
 
 
 def _check_supported(data: bytes, form: TextFormat, layout: CsvLayout) -> None:

@@ -15,12 +15,10 @@ from bloompy_mr.columns import arrow_compute_import as pc
 from bloompy_mr.columns.array_conversion import (
     KEY_TYPES,
     Array,
-    NumpyArray,
     RowFallback,
     as_numpy,
     dictionary_encoded,
     from_numpy,
-    to_scalar,
 )
 from bloompy_mr.columns.distinct_key_numbering import encode_keys, has_nan_or_negative_zero
 from bloompy_mr.columns.hash_partitions import HashPartitions, joined_batches, partition_count, wide_hashes_of
@@ -28,27 +26,34 @@ from bloompy_mr.columns.partitioned_joins import PartitioningOutput
 from bloompy_mr.columns.rule_plans import ColumnPlan
 from bloompy_mr.columns.tables import ColumnTable
 
+_MAX_CHECKED_KEYS = 1 << 25
+"""The hashes of so many keys take 256 MB."""
+
 
 def can_deduplicate(plan: ColumnPlan, key_indexes: Sequence[int]) -> bool:
     """Return whether the rows that a rule derives have a key by which they can be partitioned."""
     return bool(key_indexes) and all(plan.groups[index].kind in KEY_TYPES for index in key_indexes)
 
 
-def are_distinct(tables: Iterable[ColumnTable], kinds: Mapping[int, Any]) -> bool:
-    """Return True if no two rows have the same key. `kinds` has the type of each key column. False only means that two may have."""
+def count_if_distinct(tables: Iterable[ColumnTable], kinds: Mapping[int, Any]) -> int | None:
+    """Return the number of rows if no two have the same key, or None if two may have. `kinds` has the type of each key column."""
     if not all(kind in KEY_TYPES for kind in kinds.values()):
-        return False
-
-    def hashes_of(table: ColumnTable) -> NumpyArray:
-        columns = [table.column(i) for i in kinds]
-        # A single integer is its own hash. Files are often sorted by such a key, which saves the sort below.
-        return as_numpy(pc.coalesce(columns[0], to_scalar(0))).view(np.uint64) if [*kinds.values()] == [int] else wide_hashes_of(columns)
-
-    hashes = np.concatenate([np.empty(0, np.uint64), *map(hashes_of, tables)])
-    if (hashes[1:] > hashes[:-1]).all():
-        return True
-    hashes.sort()
-    return not (hashes[1:] == hashes[:-1]).any()
+        return None
+    pieces = [np.empty(0, np.uint64)]
+    count = 0
+    try:
+        for table in tables:
+            columns = [table.column(i) for i in kinds]
+            # A single integer is its own hash. Files are often sorted by such a key, which saves the sort below.
+            pieces.append(as_numpy(columns[0]).view(np.uint64) if [*kinds.values()] == [int] else wide_hashes_of(columns))
+            if (count := count + table.count) > _MAX_CHECKED_KEYS:
+                return None
+    except RowFallback:
+        return None
+    hashes = np.concatenate(pieces)
+    if not (hashes[1:] > hashes[:-1]).all():
+        hashes.sort()
+    return None if (hashes[1:] == hashes[:-1]).any() else count
 
 
 class KeyDeduplication:

@@ -135,6 +135,14 @@ class CollectionData:
         """If the rows are in files of columns, the type of each column there, by position. Otherwise this is empty."""
         return self.found.reader.kinds_by_position if self.found and isinstance(self.found.reader, ColumnBlockReader) else {}
 
+    def first_rows(self, place: WorkDirectory) -> list[PlainRow]:
+        """Return the first rows in the files of a data set, with all columns. Raise InputError if they do not fit."""
+        if self.found is None or isinstance(self.found.reader, IntermediateReader) or not self.found.splits:
+            return []
+        split = self.found.splits[0].split
+        wanted = frozenset(range(self.collection.schema.width))
+        return next((batch.rows for batch in self.found.reader.read(files_of(split.path, place.secret), split, wanted, Bad())), [])
+
     def for_columns(self, positions: Set[int]) -> CollectionData:
         """Return the data from which a columnar step reads these columns fastest."""
         return self.column_copy if self.column_copy and self.column_copy.column_kinds.keys() >= positions else self

@@ -396,13 +396,14 @@ class FlowEvaluation:
             return
         context = self._context
         began = time.monotonic()
+        work, placed = self._work_of(builder)
         obstacle = ""
-        if context.threads:
+        # On a cluster, each rule of a columnar step reads its input anew, and only a shuffle gives an output several parts.
+        is_single_intermediate = len(work.rules) == 1 and builder.emissions[0].collection.name in self._passed_on and not join_obstacle
+        if context.threads or (is_single_intermediate and not context.early and sum(builder.sources.values()) >= LEAST_TASK_BYTES):
             step = ColumnarStep(context, self.held, [emission.collection.name for emission in builder.emissions], self._passed_on)
             if not (obstacle := self._finish(step, builder.with_column_copies() or builder, builder.sources)):
                 return
-        work, placed = self._work_of(builder)
-        if context.threads:
             large = sum(piece.length for placed_split in placed for piece in placed_split.split.pieces) >= TWICE_BYTES
             if large and (parts := _split_by_columnar(work)):
                 for part in parts:

@@ -7,6 +7,7 @@ from typing import Any
 
 import cloudpickle
 
+from bloompy_mr.io.input_listing import SUCCESS
 from bloompy_mr.io.output_commit import JobOutput, part_name
 from bloompy_mr.io.splits import PlacedSplit
 from bloompy_mr.jobs.task_progress import TaskProgress
@@ -42,6 +43,7 @@ class InProcess:
             for number, one in enumerate(placed):
                 with (Path(output) / part_name(number)).open("wb") as out:
                     work.write(one.split, out, self._task(number, work))
+            (Path(output) / SUCCESS).touch()
             return self.jobs
         reduces, missing = range(work.reduce_tasks), set(range(len(placed)))
         shuffled = [FetchedRuns(self.directory / f"reduce-{self.jobs}-{number}") for number in reduces]

@@ -9,7 +9,8 @@ import pytest
 from bloompy import agg, interface, rule
 from bloompy_mr import Flow, files
 from bloompy_mr.errors import InputError, JobError
-from tests.flows.harness import rows, written
+from tests.flows import harness
+from tests.flows.harness import rows
 
 pa = pytest.importorskip("pyarrow")
 pq = pytest.importorskip("pyarrow.parquet")
@@ -22,6 +23,10 @@ AS_SPARK = {"use_deprecated_int96_timestamps": True, "store_schema": False}
 @pytest.fixture(autouse=True)
 def in_own_directory(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
+
+
+def written(path, schema, given, scope=None):
+    return harness.written(path, f"{schema} ->", given, scope)
 
 
 def read(path, schema):
@@ -121,10 +126,10 @@ def test_row_groups_that_cannot_match_are_not_read():
 
         @rule
         def count(self):
-            self.out <= ((agg.count(), agg.min(g.at)) for g in self.given if g.n >= 199)
+            self.out <= ((agg.count(), agg.min(g.at)) for g in self.given if g.n == 4_999 or g.n >= 10_000)
 
-    pq.write_table(pa.table({"n": range(300)}), "a.parquet", row_group_size=100, compression="none", write_page_checksum=True)
-    Path("a.parquet").write_bytes(Path("a.parquet").read_bytes().replace((50).to_bytes(8, "little"), bytes(8)))
+    pq.write_table(pa.table({"n": range(15_000)}), "a.parquet", row_group_size=5_000, compression="none", write_page_checksum=True)
+    Path("a.parquet").write_bytes(Path("a.parquet").read_bytes().replace((7_500).to_bytes(8, "little"), bytes(8)))
     flow = Late()
     flow.run(small=0)
-    assert list(flow.out) == [(101, 199)]
+    assert list(flow.out) == [(5_001, 4_999)]

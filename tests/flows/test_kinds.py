@@ -15,7 +15,6 @@ from typing import Any
 
 import pytest
 
-from bloompy_mr.flows import evaluation
 from tests.campaigns.seeds import Seeds
 from tests.flows.harness import imported
 from tests.flows.inprocess import InProcess
@@ -211,7 +210,7 @@ def test_truths_and_dates_are_those_of_python(seeds: Seeds, tmp_path: Path, monk
         by_tasks, _ = rows(flow(out=files[1]), lambda one: one.run(small=200, on=InProcess(tmp_path / "tasks"), split_bytes=3000))
         if found != expected:  # `tick()` may look at a later condition first, and so miss an error
             with monkeypatch.context() as patch:
-                patch.setattr(evaluation, "in_threads", lambda *_: None)
+                patch.setattr("bloompy_mr.flows.columnar_steps.steps.in_threads", lambda *_: "is told to")
                 expected, _ = rows(flow(), lambda one: one.run(small=200, workers=2, split_bytes=3000))
         assert (found, by_tasks) == (expected, expected), f"seed {seed}\n{program.read_text()}"
         assert not found or records_in(files[0]) == records_in(files[1]), f"seed {seed}\n{program.read_text()}"

@@ -15,9 +15,10 @@ from random import Random
 
 import pytest
 
+import bloompy_fs
 from bloompy import agg, interface, rule
 from bloompy.errors import KeyConflict
-from bloompy_mr import Flow, files
+from bloompy_mr import Flow, LocalCluster, files
 from bloompy_mr.flows import evaluation, report
 from bloompy_mr.flows.job_runner import FlowJobRunner
 from tests.campaigns.seeds import Seeds
@@ -325,3 +326,18 @@ def test_a_join_by_rows_gets_more_partitions_for_more_input(monkeypatch: pytest.
     _, joining = flow.run(small=0).steps
     assert joining.maps == 8  # `right` has 6.9 KB.
     assert list(flow.out) == [(5_400,)]
+
+
+@pytest.mark.slow
+def test_a_real_cluster_joins_by_columns_through_a_file_system(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    monkeypatch.undo()
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(evaluation, "LEAST_TASK_BYTES", 0)
+    random_shop(Random(5))
+    expected, flow = ListedByText(), ListedByText()
+    expected.tick()
+    with bloompy_fs.LocalCluster(1) as storage, LocalCluster(1, fs_secret=storage.secret) as cluster:
+        [step] = flow.run(small=0, on=cluster.client, work=f"fs://{storage.namenode}/work").steps
+    assert step.by_job
+    assert step.by_columns
+    assert Counter(map(tuple, flow.out)) == Counter(map(tuple, expected.out))

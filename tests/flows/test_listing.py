@@ -74,7 +74,7 @@ def test_records_come_in_the_order_of_the_input(seeds: Seeds, tmp_path: Path, mo
             one = made(out=written)
             with monkeypatch.context() as patch:
                 if not by_columns:
-                    patch.setattr(evaluation, "in_threads", lambda *_: None)
+                    patch.setattr("bloompy_mr.flows.columnar_steps.steps.in_threads", lambda *_: "is told to")
                 try:
                     report = one.run(small=200, workers=2, split_bytes=3000)
                 except Exception:

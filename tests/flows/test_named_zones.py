@@ -239,7 +239,7 @@ def test_files_keep_the_instants_and_parquet_keeps_the_zone(tmp_path: Path) -> N
 
 
 def test_a_large_parquet_output_may_have_several_offsets(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("bloompy_mr.flows.formats.parquet._WRITE_BATCH_ROWS", 1)
+    monkeypatch.setattr("bloompy_mr.flows.formats.parquet_writer._WRITE_BATCH_ROWS", 1)
     times = [None, *(datetime(2024, 1, 1, tzinfo=timezone(timedelta(hours=hours))) for hours in (1, 2))]
     path = written(tmp_path / "o.parquet", "time: datetime | None ->", [(time,) for time in times], SCOPE)
     assert parquet.read_table(path)["time"].to_pylist() == times

@@ -18,7 +18,6 @@ from typing import Any
 import pytest
 
 from bloompy.errors import BloomError
-from bloompy_mr.flows import evaluation
 from tests.campaigns.seeds import Seeds
 from tests.flows.harness import imported
 from tests.flows.inprocess import InProcess
@@ -271,7 +270,7 @@ def compare_ways(seed: int, joins: bool, directory: Path, monkeypatch: pytest.Mo
     results = {}
     results["memory"], _ = outcome(flow, directory / f"{seed}-memory.{suffix}")
     with monkeypatch.context() as patch:
-        patch.setattr(evaluation, "in_threads", lambda *_: None)
+        patch.setattr("bloompy_mr.flows.columnar_steps.steps.in_threads", lambda *_: "is told to")
         patch.setattr("bloompy_mr.flows.columnar_map.LEAST_BYTES", 1 << 30)
         results["rows"], _ = outcome(flow, directory / f"{seed}-rows.{suffix}", small=0, workers=2)
     results["threads"], by_columns = outcome(flow, directory / f"{seed}-threads.{suffix}", small=0, workers=2)

@@ -48,7 +48,7 @@ MOST_BYTES = 1 << 29
 
 As Python rows, they would take about ten times as much memory.
 """
-MIN_COLUMN_GROUPS = 50_000
+MIN_COLUMN_GROUPS = 10_000
 """A result with so many groups stays in columns, if only later steps read it."""
 _READING_SHARE = 0.7
 """For the progress: if a job has partitions, reading the splits counts as this much of its work."""

@@ -126,6 +126,7 @@ class ColumnarStage(Work):
         if isinstance(plans := plans_of(self.job, self.splits, task), str):
             raise RowFallback(plans)
         plan = plans[self.rule]
+        task.directory.mkdir(mode=0o700, exist_ok=True)
         state = ColumnarJob(self.job, {self.rule: plan}, task, None, self.splits)
         joins = state.joins.get(self.rule, [])
         partner, part = self.readings[task.partition] if self.readings else (-1, task.partition)

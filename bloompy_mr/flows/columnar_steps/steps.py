@@ -41,8 +41,6 @@ COLUMN_FACTOR = 8
 """Columns take about an eighth of the memory of rows. So the copies of a rule's inputs stay in memory up to so many times `small`."""
 _CLIENT_FACTOR = 4
 """Files of up to so many times `small` are copied by the caller's process, even with a cluster. A job would take longer to start."""
-_MAX_CHECKED_KEYS = 1 << 25
-"""The hashes of so many keys take 256 MB."""
 
 
 class ColumnarStep:
@@ -76,6 +74,8 @@ class ColumnarStep:
 
     def run(self, builder: JobBuilder, *, is_copy: bool = False) -> ColumnarResult | None:
         """Run the job that `builder` describes. A job that only copies an input shows no progress."""
+        if self.obstacle == NO_PYARROW:
+            return None
         context = self._context
         work, placed = builder.work(context.flow.__name__, context.flow, context.parameters, context.place)
         tell = (lambda _: None) if is_copy else self._tell
@@ -130,8 +130,8 @@ class ColumnarStep:
                 large.add(name)
         return JobBuilder(self._held, self._context.reduces, large=frozenset(large | fitting), fitting=frozenset(fitting))
 
-    def _copy(self, rule: nodes.Rule, positions: Sequence[int], is_ordered: bool) -> tuple[CollectionData, int] | None:
-        """Run a rule from `RuleInput.query`, and return its result as data of the scanned collection, with the number of rows."""
+    def _copy(self, rule: nodes.Rule, positions: Sequence[int], is_ordered: bool) -> CollectionData | None:
+        """Run a rule from `RuleInput.query`, and return its result as data of the scanned collection."""
         scan = rule.query.body[0]
         assert isinstance(scan, nodes.Scan)
         source = self._held[scan.collection]
@@ -142,7 +142,7 @@ class ColumnarStep:
         if (result := self.run(builder, is_copy=True)) is None:
             return None
         [(data, count)] = result.filled
-        return evolve(data, collection=source.collection, kept_share=count / max(result.scanned_rows, 1)), count
+        return evolve(data, collection=source.collection, kept_share=count / max(result.scanned_rows, 1))
 
     # -- data sets with keys
 
@@ -152,21 +152,28 @@ class ColumnarStep:
         keys = data.collection.schema.key_indexes
         if self.obstacle or data.found is None or not keys:
             return None
-        from bloompy_mr.columns.key_deduplication import are_distinct
-        from bloompy_mr.columns.reader_dispatch import tables
+        data.first_rows(self._context.place)  # This shows a wrong declaration even of a column that no rule reads.
+        # Text must be parsed whole, so a copy keeps the other columns for later. In Parquet, they cost nothing until then.
+        is_parquet = data.found.reader.packed
+        if not is_parquet or data.size > _CLIENT_FACTOR * self._context.small:
+            positions = sorted(keys if is_parquet else read.union(keys))
+            query = RuleInput(nodes.Scan("_", name)).query(positions, [])
+            if (copy := self._copy(nodes.Rule(name, 0, "rule", name, "<=", query), positions, False)) is None:
+                return None
+            data.column_copy = copy
+        count = self._count_distinct(data.column_copy or data, keys)
+        return None if count is None else (data, count)
 
-        # Text must be parsed whole, so the other columns are kept for later. In Parquet, they cost nothing until then.
-        positions = sorted(keys if data.found.reader.packed else read.union(keys))
-        query = RuleInput(nodes.Scan("_", name)).query(positions, [])
-        if (copied := self._copy(nodes.Rule(name, 0, "rule", name, "<=", query), positions, False)) is None:
-            return None
-        copy, count = copied
-        if (files := copy.found) is None or count > _MAX_CHECKED_KEYS:
-            return None
-        wanted = {i: copy.column_kinds[i] for i in keys}
-        secret = self._context.place.secret
-        batches = (tables(files.reader, files_of(part.split.path, secret), part.split, wanted, Bad()) for part in files.splits)
-        return (evolve(data, column_copy=copy), count) if are_distinct((table for some in batches for _, table in some), wanted) else None
+    def _count_distinct(self, data: CollectionData, keys: Sequence[int]) -> int | None:
+        from bloompy_mr.columns.key_deduplication import count_if_distinct
+        from bloompy_mr.columns.reader_dispatch import kinds_of, tables
+
+        place = self._context.place
+        files = data.stored(place)
+        kinds = kinds_of(files.reader, lambda: data.first_rows(place)) or {}
+        wanted = {i: kinds.get(i) for i in keys}
+        batches = (tables(files.reader, files_of(part.split.path, place.secret), part.split, wanted, Bad()) for part in files.splits)
+        return count_if_distinct((table for some in batches for _, table in some), wanted)
 
     # -- joins
 
@@ -183,6 +190,7 @@ class ColumnarStep:
         for rule in rules:
             scans = [clause for clause in rule.query.body if isinstance(clause, nodes.Scan)]
             driver = max(scans, key=lambda scan: self._held[scan.collection].weight)
+            self._held[driver.collection].first_rows(self._context.place)  # This checks the whole declaration.
             # Python computes what stands around the aggregates, so the collections that it reads there must be rows.
             grouped = tuple(filter(has_aggregate, rule.query.head))
             finishing = replaced(grouped, lambda node: nodes.Const(0) if isinstance(node, nodes.Aggregate) else None)
@@ -246,7 +254,7 @@ class ColumnarStep:
                 positions = sorted(columns_read_by([rest], name, schemas[name]) or columns_read_by([rule], name, schemas[name]) or ())
                 query = attempt.query(positions, matches if attempt is found else [])
                 if positions and (copied := self._copy(evolve(rule, query=query), positions, is_ordered)):
-                    held[name], _ = copied
+                    held[name] = copied
                     rule = rest
                     break
             data = held[name]

@@ -294,7 +294,7 @@ def _row_group_offsets(metadata: Any) -> list[int]:
 
 def _folder_columns(path: str, file: Any) -> dict[str, str]:
     """Return the columns in the names of a file's folders, except those that the file has itself."""
-    own_names = set(map(identifier, file.schema_arrow.names))
+    own_names = set(map(identifier, file.schema_arrow.names if "=" in path else ()))
     return {name: text for name, text in folder_columns(path).items() if identifier(name) not in own_names}
 
 
