@@ -68,11 +68,17 @@ def plan_of(rule: Rule, driver: Scan, context: ColumnPlanContext) -> ColumnPlan:
     Raises:
         NotColumnar: the rule cannot be evaluated by columns.
     """
-    others = [clause for clause in rule.query.body if clause != driver]
-    partners = [context.partner(clause.collection) for clause in others if isinstance(clause, Scan)]
-    if any(isinstance(partner, JoinTable) and not partner.count for partner in partners):
-        # The rule derives nothing, and a table without rows has no types with which to compile it.
-        return ColumnPlan({}, (), (), (), (lambda bindings: bindings.take(np.arange(0)),))
+    try:
+        return _plan(rule, driver, context)
+    except NotColumnar:
+        partners = [context.partner(clause.collection) for clause in rule.query.body if isinstance(clause, Scan) and clause != driver]
+        if not any(isinstance(partner, JoinTable) and not partner.count for partner in partners):
+            raise
+    # A table without rows has no types with which to compile the rule. But the rule derives nothing anyway.
+    return ColumnPlan({}, (), (), (), (lambda bindings: bindings.take(np.arange(0)),))
+
+
+def _plan(rule: Rule, driver: Scan, context: ColumnPlanContext) -> ColumnPlan:
     tables = _Tables(context, {DRIVER: context.kinds.get})
     planner = _ColumnPlanner(tables, _variables_of(DRIVER, driver), rule.query.body, driver)
     steps = planner.steps()

@@ -44,6 +44,7 @@ from bloompy_mr.flows.formats.intermediate_rows import EMPTY_BYTES, Intermediate
 from bloompy_mr.flows.input_file_collections import DataSetFiles
 from bloompy_mr.flows.read_sets import columns_read_by, reads
 from bloompy_mr.flows.records.hidden_uniqueness_keys import with_origins
+from bloompy_mr.flows.records.set_rewrite import holds_records
 from bloompy_mr.flows.report import LITTLE_INPUT, WITH_EARLY, Ran, Run, root
 from bloompy_mr.flows.rule_normalization import INVARIANT, READ, CollectionRules, NormalForm
 from bloompy_mr.flows.run_context import FlowRunContext
@@ -398,10 +399,14 @@ class FlowEvaluation:
         began = time.monotonic()
         work, placed = self._work_of(builder)
         obstacle = ""
-        # On a cluster, each rule of a columnar step reads its input anew, and only a shuffle gives an output several parts.
-        is_single_intermediate = len(work.rules) == 1 and builder.emissions[0].collection.name in self._passed_on and not join_obstacle
-        if context.threads or (is_single_intermediate and not context.early and sum(builder.sources.values()) >= LEAST_TASK_BYTES):
-            step = ColumnarStep(context, self.held, [emission.collection.name for emission in builder.emissions], self._passed_on)
+        step = ColumnarStep(context, self.held, [emission.collection.name for emission in builder.emissions], self._passed_on)
+        is_large = not join_obstacle and sum(builder.sources.values()) >= LEAST_TASK_BYTES
+        # On a cluster, each rule of a columnar step reads its input anew, and only a shuffle divides the groups of an output into parts.
+        first = builder.emissions[0].collection
+        suits_tasks = len(work.rules) == 1 and (first.name in self._passed_on or holds_records(first.schema)) and not context.early
+        if is_large and not context.threads and not suits_tasks:
+            obstacle = step.why_by_rows(work, placed)
+        elif is_large or context.threads:
             if not (obstacle := self._finish(step, builder.with_column_copies() or builder, builder.sources)):
                 return
             large = sum(piece.length for placed_split in placed for piece in placed_split.split.pieces) >= TWICE_BYTES

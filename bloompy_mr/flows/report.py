@@ -23,6 +23,8 @@ _REMEDIES = {
     "is not declared to return": "Declare its result, as in `def title(url: str) -> str`",
     "joins by other values": "Declare the same type on both sides: int, str or date",
     "its groups need more than": "Group by fewer values, or filter the rows first",
+    "may repeat a key": "If no record is there twice, declare the data set without an arrow",
+    "has failed by columns": "Look at the error of that job, and check that all TaskTrackers have pyarrow",
     "met rows": "Filter such rows out with an earlier condition, or clean the input",
     "increments a counter": "Count with agg.count() instead",
 }

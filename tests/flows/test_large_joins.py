@@ -15,9 +15,9 @@ from random import Random
 
 import pytest
 
-import bloompy_fs
 from bloompy import agg, interface, rule
 from bloompy.errors import KeyConflict
+from bloompy_fs.cluster import LocalCluster as LocalFileSystem
 from bloompy_mr import Flow, LocalCluster, files
 from bloompy_mr.flows import evaluation, report
 from bloompy_mr.flows.job_runner import FlowJobRunner
@@ -336,7 +336,7 @@ def test_a_real_cluster_joins_by_columns_through_a_file_system(monkeypatch: pyte
     random_shop(Random(5))
     expected, flow = ListedByText(), ListedByText()
     expected.tick()
-    with bloompy_fs.LocalCluster(1) as storage, LocalCluster(1, fs_secret=storage.secret) as cluster:
+    with LocalFileSystem() as storage, LocalCluster(1, fs_secret=storage.secret) as cluster:
         [step] = flow.run(small=0, on=cluster.client, work=f"fs://{storage.namenode}/work").steps
     assert step.by_job
     assert step.by_columns

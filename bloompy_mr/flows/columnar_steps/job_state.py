@@ -144,7 +144,7 @@ class ColumnarJob:
         self.large_loads = {load.collection.name: load for load in work.large_loads}
         # By rule number: the large joins of a rule, in order; and the rules that only remove the duplicates of a data set.
         self.joins = {number: self._large_joins(plan) for number, plan in plans.items() if plan.large_joins}
-        self._deduplications = {number: deduplication for number in plans if (deduplication := self._deduplication(number))}
+        self.deduplications = {number: deduplication for number in plans if (deduplication := self._deduplication(number))}
         self.bad = {map_input.lenient: Bad() for map_input in work.inputs if map_input.lenient}
 
     def _large_joins(self, plan: ColumnPlan) -> list[PartitionedJoin]:
@@ -212,7 +212,7 @@ class ColumnarJob:
         bad = Bad()
         counter = _RowCounter()
         partitioning = {rule: self.joins[rule][0].driver_output(part) for rule in numbers if rule in self.joins}
-        partitioning |= {rule: self._deduplications[rule].output(part) for rule in numbers if rule in self._deduplications}
+        partitioning |= {rule: self.deduplications[rule].output(part) for rule in numbers if rule in self.deduplications}
         numbers = [rule for rule in numbers if rule not in partitioning]
         groups = {rule: GroupAccumulator(self._plans[rule]) for rule in numbers if not isinstance(self._emission(rule), RecordEmission)}
         reader = driving.reader.joined() if driving.joined else driving.reader
@@ -270,11 +270,11 @@ class ColumnarJob:
             self.groups[rule] += accumulator.groups
 
     def _deduplication_phases(self) -> Iterator[tuple[list[_Task], KeyDeduplication]]:
-        for rule, deduplication in self._deduplications.items():
+        for rule, deduplication in self.deduplications.items():
             yield [partial(self._deduplicate, rule, part) for part in range(deduplication.partitions)], deduplication
 
     def _deduplicate(self, rule: int, part: int) -> None:
-        columns = self._deduplications[rule].distinct(part)
+        columns = self.deduplications[rule].distinct(part)
         with self._file_of_rows(rule, part) as keep:
             if columns:
                 keep(columns)
@@ -340,7 +340,7 @@ class ColumnarJob:
             return self._in_files(rules, emission, ColumnBlockReader(kinds=kinds, positions=emission.positions))
         if isinstance(emission, RecordEmission):
             return self._in_files(rules, emission, IntermediateReader())
-        if rules[0] in self._deduplications:
+        if rules[0] in self.deduplications:
             kinds = tuple(expression.kind for expression in self._plans[rules[0]].groups)
             return self._in_files(rules, emission, ColumnBlockReader(kinds=kinds))
         pieces = self._work.begun().pieces

@@ -21,7 +21,7 @@ from bloompy_mr.columns.block_codec import block_of, columns_in
 from bloompy_mr.columns.group_by import GroupArrays, merged
 from bloompy_mr.columns.hash_partitions import HashPartitions, in_batches
 from bloompy_mr.columns.partial_aggregates import PartialAggregate
-from bloompy_mr.errors import DataError, InputError
+from bloompy_mr.errors import DataError, InputError, JobFailed
 from bloompy_mr.flows.columnar_steps import job_state
 from bloompy_mr.flows.columnar_steps.in_threads import COUNTS, reason_for
 from bloompy_mr.flows.columnar_steps.job_state import ColumnarJob, ColumnarResult, plans_of
@@ -205,6 +205,8 @@ def on_cluster(
         if isinstance(plans := plans_of(work, splits, task), str):
             return plans
         state = ColumnarJob(work, plans, task, None, splits)
+        if state.deduplications:
+            return "reads a data set that may repeat a key, on a cluster"
         for driving, end in zip(work.inputs, [*(later.first for later in work.inputs[1:]), None], strict=True):
             for rule in sorted(plans.keys() & driving.rules):
                 # The copy of the job leaves behind what this process has compiled and loaded.
@@ -219,6 +221,11 @@ def on_cluster(
                 else:
                     state.groups[rule] = _groups_in(outputs, task)
         return state.result(passed_on)
+    except JobFailed as failure:
+        if failure.status != "FAILED":
+            raise
+        # The trackers may lack pyarrow. If a function has crashed its process, the way by rows finds out at which row.
+        return f"has failed by columns in job {failure.jobid}"
     except _Obstacle as obstacle:
         return str(obstacle)
     except (RowFallback, MemoryError) as error:

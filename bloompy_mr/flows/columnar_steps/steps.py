@@ -19,10 +19,10 @@ from bloompy_mr.flows.collection_data import CollectionData, stored_bytes
 from bloompy_mr.flows.column_planning import NO_PYARROW, global_lookup, row_wise_call
 from bloompy_mr.flows.columnar_steps.in_threads import in_threads
 from bloompy_mr.flows.columnar_steps.input_reduction import InputColumn, RuleInput, inputs_of
-from bloompy_mr.flows.columnar_steps.job_state import ColumnarResult
+from bloompy_mr.flows.columnar_steps.job_state import ColumnarResult, plans_of
 from bloompy_mr.flows.formats.reader import Bad
 from bloompy_mr.flows.read_sets import columns_read_by, read_by, reads
-from bloompy_mr.flows.records.order_preserving_shuffle import ColumnCopyEmission
+from bloompy_mr.flows.records.order_preserving_shuffle import ColumnCopyEmission, RecordEmission
 from bloompy_mr.flows.records.set_rewrite import holds_records
 from bloompy_mr.flows.report import Ran
 from bloompy_mr.flows.rule_normalization import CollectionRules
@@ -62,6 +62,7 @@ class ColumnarStep:
         self._passed_on = passed_on
         self._began = time.monotonic()
         self._jobs: list[FinishedFlowJob] = []
+        self._reduced: list[PlacedSplit] = []  # the files that only the join of this step reads
 
     def report(self, result: ColumnarResult, sources: Mapping[str, int]) -> None:
         """Add the finished step to the report of the run. `sources` has the size of each input."""
@@ -81,6 +82,8 @@ class ColumnarStep:
         tell = (lambda _: None) if is_copy else self._tell
         if context.threads:
             result = self._in_threads(work, placed, context.place.directory, tell)
+            while self._reduced and not is_copy:  # Otherwise they would pile up from tick to tick.
+                Path(self._reduced.pop().split.path).unlink()
         else:
             with tempfile.TemporaryDirectory() as directory:
                 if is_copy and sum(builder.sources.values()) <= _CLIENT_FACTOR * context.small:
@@ -97,6 +100,14 @@ class ColumnarStep:
         for name, bad in result.bad.items():
             context.report.skipped(name, bad, builder.shares[name])
         return result
+
+    def why_by_rows(self, work: RuleWork, placed: list[PlacedSplit]) -> str:
+        """Return why the map tasks of an ordinary job will apply one of its rules by rows, or "" if all rules have plans."""
+        plans = plans_of(evolve(work), [part.split for part in placed], self._task(tempfile.gettempdir()))
+        if isinstance(plans, str):
+            return plans
+        has_records = any(isinstance(emission, RecordEmission) for emission in work.emissions)
+        return "lists records in a job that it shares, or that has partial results" if has_records else ""
 
     def _task(self, directory: str) -> TaskContext:
         return TaskContext(0, 0, Path(directory), TaskProgress(), self._context.place.secret)
@@ -255,6 +266,7 @@ class ColumnarStep:
                 query = attempt.query(positions, matches if attempt is found else [])
                 if positions and (copied := self._copy(evolve(rule, query=query), positions, is_ordered)):
                     held[name] = copied
+                    self._reduced += copied.found.splits if copied.found else ()
                     rule = rest
                     break
             data = held[name]
