@@ -14,7 +14,7 @@ from contextlib import suppress
 from datetime import date, datetime, timedelta
 from decimal import Decimal, getcontext, localcontext
 from functools import cache
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 
@@ -25,9 +25,6 @@ from bloompy.ir.walk import walk
 from bloompy_mr.columns.array_conversion import Array, RowFallback, from_mask
 from bloompy_mr.columns.expressions import ColumnExpression, NotColumnar, condition_mask
 from bloompy_mr.columns.tables import ColumnBindings
-
-if TYPE_CHECKING:
-    from bloompy_mr.columns.rule_expression_compiler import ColumnarCompiler
 
 _PLAIN_TYPES = (type(None), bool, int, float, str, bytes, Decimal, date, datetime, timedelta, re.Pattern, tuple, frozenset, list, set, dict)
 _PURE = (abs, len, min, max, round, bool, int, float, str, Decimal, date, datetime, timedelta, math, re)
@@ -96,16 +93,26 @@ def _function_of(
     return function
 
 
-def python_condition(test: nodes.Expression, compiler: ColumnarCompiler, by_columns: ColumnExpression | None) -> ColumnExpression:
-    """Compile a transparent condition. `by_columns` is tried first, if there is such a form."""
+def python_condition(
+    test: nodes.Expression,
+    by_columns: ColumnExpression | None,
+    read: Callable[[nodes.Expression], tuple[str, int] | None],
+    scope: Callable[[str], Any],
+    parameters: Mapping[str, Any],
+) -> ColumnExpression:
+    """Compile a transparent condition.
+
+    Args:
+        by_columns: the form that is tried first, if there is one.
+        read: if an expression is a column, notes that the rule reads it, and returns its place.
+    """
     leaves: list[nodes.Expression] = []
-    function = _function_of(test, compiler.scope, compiler.parameters, leaves)
-    places = [place for leaf in leaves if (place := compiler.place(leaf))]
+    function = _function_of(test, scope, parameters, leaves)
+    places = [place for leaf in leaves if (place := read(leaf))]
     if not places or len(places) < len(leaves):
         if by_columns is None:
             raise NotColumnar(f"tests {source_text(test)}")
         return by_columns
-    compiler.used.update(places)
     context = getcontext()  # Each thread has its own.
 
     def of(bindings: ColumnBindings) -> Array:

@@ -130,7 +130,12 @@ class ColumnarCompiler:
                 raise
         if compiled is not None and (compiled.place or compiled.known or not self.is_transparent(node)):
             return compiled
-        return python_condition(node, self, compiled)
+        return python_condition(node, compiled, self._read, self.scope, self.parameters)
+
+    def _read(self, node: Expression) -> tuple[str, int] | None:
+        if place := self.place(node):
+            self.used.add(place)
+        return place
 
     def is_transparent(self, node: Expression) -> bool:
         """Return whether nobody can notice how often, and for which rows, an expression is evaluated."""
