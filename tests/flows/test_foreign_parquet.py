@@ -71,6 +71,12 @@ def test_a_date_that_python_lacks_is_a_bad_record():
     assert rows("a.parquet", "until: date", scope=TYPES, bad=0.5) == [(date(2024, 1, 1),)]
 
 
+def test_the_end_of_a_day_is_not_read_as_its_beginning():
+    duckdb.sql("copy (select time '24:00:00' as until) to 'a.parquet'")
+    with pytest.raises(InputError, match="until has a value that Python cannot hold"):
+        rows("a.parquet", "until")
+
+
 def test_our_pages_have_checksums_that_the_reader_checks():
     content = bytearray(written(Path("a.parquet"), "word: str", [("unusual",)]).read_bytes())
     content[content.index(b"unusual")] ^= 1

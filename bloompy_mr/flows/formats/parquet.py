@@ -32,7 +32,7 @@ _FIRST_BATCH_ROWS = 256
 """A run tries its rules on the first batch, so that one is short."""
 _MAX_CODE_BYTES = 2
 """If a column of texts takes at most so many bytes for each row, the file has codes for a few texts. The reader keeps these codes."""
-_UNREADABLE_HINT = "Python has only the years 1 to 9999, and texts must be UTF-8; write a null in the place of such a value"
+_UNREADABLE_HINT = "Python has only the years 1 to 9999, times before 24:00 and texts in UTF-8; write a null in the place of such a value"
 
 
 @frozen
@@ -128,6 +128,8 @@ class ParquetReader(Reader):
                     done = (next_row + batch.num_rows - first_rows[groups[0]]) / total_rows
                     yield ParquetBatch(done, batch.num_rows, arrays, constants, next_row)
                     next_row += batch.num_rows
+                if next_row != first_rows[neighbours[-1] + 1]:
+                    raise _damage_error(path, "its pages do not have as many rows as its footer says")
 
     def within(self, may_match: Callable[[Ranges], bool]) -> Reader:
         """Return a reader that uses the statistics of row groups. If bad records may be skipped, all must be counted, so it cannot."""
@@ -217,6 +219,8 @@ def row_groups(path: str, columns: Sequence[Column], secret: FsSecret, split_byt
                     )
         blocks = files.blocks(file_path)
         file_size = sum(block.length for block in blocks)
+        if offsets and not 0 <= offsets[0] <= offsets[-1] < file_size:
+            raise _damage_error(file_path, "its footer points outside the file")
         while offsets:
             start = offsets[0]
             offsets = [offset for offset in offsets if offset >= start + split_bytes]
@@ -263,10 +267,14 @@ def _open_parquet(files: TaskFileSystem, path: str, *, int96_unit: str = "us", k
             raise InputError(f"{path} is not a Parquet file: {error}", hint=hint) from None
         try:
             yield open_file(metadata=file.metadata, read_dictionary=_coded_texts(file)) if keeps_codes else file
-        except (pyarrow.ArrowException, OSError) as error:
+        except (pyarrow.ArrowException, OSError, UnicodeDecodeError) as error:
             if not _comes_from_pyarrow(error):
                 raise
-            raise InputError(f"{path} is damaged: {error}", hint="copy it again, or write it again") from None
+            raise _damage_error(path, error) from None
+
+
+def _damage_error(path: str, why: object) -> InputError:
+    return InputError(f"{path} is damaged: {why}", hint="copy it again, or write it again")
 
 
 def _comes_from_pyarrow(error: Exception) -> bool:

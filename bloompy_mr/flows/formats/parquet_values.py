@@ -65,15 +65,22 @@ def with_places(array: Any, places: int) -> Any:
         return array
 
 
+def _checked(array: Any) -> Any:
+    """Return an array, but raise ValueError if it has the time of day 24:00, which pyarrow would turn into 00:00."""
+    if str(array.type).startswith(("time32", "time64")):
+        array.validate(full=True)
+    return array
+
+
 def python_values(array: Any, on_unreadable: Callable[[int, Exception], object]) -> Sequence[Any]:
     """Return the values of an array. If Python cannot hold one, it becomes None, and `on_unreadable` gets its position and the error."""
     values: list[Any] = []
     try:
-        values = array.to_pylist()
+        values = _checked(array).to_pylist()
     except (OverflowError, ValueError):
-        for position, scalar in enumerate(array):
+        for position in range(len(array)):
             try:
-                values.append(scalar.as_py())
+                values.append(_checked(array.slice(position, 1))[0].as_py())
             except (OverflowError, ValueError) as error:
                 values.append(None)
                 on_unreadable(position, error)
