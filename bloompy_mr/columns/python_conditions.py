@@ -141,6 +141,8 @@ def source_text(expression: nodes.Expression) -> str:
                 return filled(template, [*map(syntax, parts)])
             case nodes.Const(value):
                 text = repr(value)
+            case nodes.Field(row) if "(" in row.collection:  # The compiler has named a collection after a subquery such as `len(…)`.
+                text = plain_name(row.collection.partition("(")[0]) + "(…)"
             case nodes.Field(row, name):
                 text = f"{source_text(row)}.{name}"
             case nodes.RowVariable(name) if re.search(r"_\d+_$", name):  # The planner has made a join of a lookup.

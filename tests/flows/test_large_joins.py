@@ -341,3 +341,22 @@ def test_a_real_cluster_joins_by_columns_through_a_file_system(monkeypatch: pyte
     assert step.by_job
     assert step.by_columns
     assert Counter(map(tuple, flow.out)) == Counter(map(tuple, expected.out))
+
+
+def test_the_reason_for_rows_quotes_the_rule() -> None:
+    class Labelled(Flow, records=True):
+        left = files("left.csv", "key: int, x: int")
+        right = files("right.csv", "key: int, y: int")
+        out = interface.output("label")
+
+        @rule
+        def rules(self):
+            self.out <= (a.x if len(self.right(key=a.key)) > 1 else "few" for a in self.left)
+
+    save("left.csv", "key x", [(number, 1) for number in range(300)])
+    save("right.csv", "key y", [(1, 1), (1, 2)])
+    reason = "by rows: yields a.x if len(…) > 1 else 'few', which has several types"
+    flow = Labelled()
+    assert reason in str(flow.explain(small=100))
+    flow.run(small=100)
+    assert reason in str(flow.explain())
