@@ -239,9 +239,13 @@ class _DryRunEvaluation(FlowEvaluation):
 
     def obstacles(self, program: NormalForm) -> Iterator[tuple[str, str]]:
         """Yield (source location, reason) for the rules that no job could evaluate if their inputs were large."""
-        # With `small=0`, a size of one byte makes each collection count as large.
+        # With `small=0`, a size of one byte makes each collection count as large. One without key columns has at most one row.
         large = _DryRunEvaluation(
-            {name: CollectionData(collection, 1) for name, collection in program.collections.items()}, evolve(self._context, small=0)
+            {
+                name: CollectionData(collection, 1 if collection.schema.key_indexes else 0)
+                for name, collection in program.collections.items()
+            },
+            evolve(self._context, small=0),
         )
         for part in program.parts:
             if any(head.inputs and COUNT not in head.name for head in part) and (why := large._obstacle(part)):
