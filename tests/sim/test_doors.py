@@ -115,6 +115,8 @@ ALLOWED = {
     "runtime/deferred_signals.py", "runtime/event_loop_factory.py", "runtime/foreground_server.py", "transports/connection_admission.py", "transports/tcp_shared_state.py",
     "stores/page_gap_erasure.py", "stores/atomic_files.py", "stores/disk_space.py",
     "transports/credentials.py", "transports/descriptor_budget.py", "transports/tls_session.py", "transports/greeting_probe.py",
+    "transports/client_transport.py", "transports/return_paths.py", "transports/tls_files.py", "transports/tls_renewal.py",  # real sockets and certificates
+    "runtime/disk_watch.py", "stores/ownership.py",  # real disks
     "runtime/callback_runner.py", "engine/coroutine_callbacks.py",  # start callbacks in a real loop; a simulation has its own
     "runtime/node_requests.py", "sim/asyncio_loop.py", "sim/unsimulated_io.py", "sim/tasks.py", "sim/running_node.py", "sim/insert_sites.py",  # asyncio in virtual time
     "sim/as_completed_order.py", "sim/vacuity_audit.py", "sim/nested_loops.py", "sim/anyio_order.py",  # the same

@@ -16,6 +16,7 @@ from typing import Any, BinaryIO, ClassVar
 import msgspec
 from attrs import define, evolve, frozen
 
+from bloompy.tools.private_directories import private_directory
 from bloompy_mr.columns.array_conversion import Array, RowFallback, as_numpy, from_numpy
 from bloompy_mr.columns.block_codec import block_of, columns_in
 from bloompy_mr.columns.group_by import GroupArrays, merged
@@ -126,7 +127,7 @@ class ColumnarStage(Work):
         if isinstance(plans := plans_of(self.job, self.splits, task), str):
             raise RowFallback(plans)
         plan = plans[self.rule]
-        task.directory.mkdir(mode=0o700, exist_ok=True)
+        private_directory(task.directory)
         state = ColumnarJob(self.job, {self.rule: plan}, task, None, self.splits)
         joins = state.joins.get(self.rule, [])
         partner, part = self.readings[task.partition] if self.readings else (-1, task.partition)
