@@ -71,7 +71,8 @@ def is_context_exact() -> bool:
 
 def calculate(op: type[ast.AST], left: Any, right: Any, ignores_sign_of_zero: bool) -> Unscaled:
     """Apply one of the `OPERATORS`. At least one operand must be an array, or an earlier result."""
-    first, second = _unscaled(left), _unscaled(right)
+    first = _unscaled(left)
+    second = _unscaled(right)
     if op is ast.Mult:
         result = _checked(first.integers * second.integers, first.places + second.places, first.bound * second.bound)
         has_zeros = not result.integers.all()

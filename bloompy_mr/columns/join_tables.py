@@ -150,8 +150,8 @@ class JoinIndex:
         codes = self._finders[0](probes[0])
         for probe, find, find_pairs in zip(probes[1:], self._finders[1:], self._pair_finders, strict=False):
             rows = np.flatnonzero(codes >= 0)
-            found = find(pc.take(probe, from_numpy(rows)))
-            pairs = np.where(found < 0, -1, codes[rows].astype(np.int64) * self.table.count + found)  # -1 is no valid pair.
+            value_codes = find(pc.take(probe, from_numpy(rows)))
+            pairs = np.where(value_codes < 0, -1, codes[rows].astype(np.int64) * self.table.count + value_codes)  # -1 is no valid pair.
             codes = np.full(count, -1)
             codes[rows] = find_pairs(from_numpy(pairs))
         return codes

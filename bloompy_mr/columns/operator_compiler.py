@@ -184,4 +184,4 @@ def _may_hold(op: type[ast.AST], left: ColumnExpression, right: ColumnExpression
         return True
     if op is ast.Eq:
         return bool(first[0] <= second[1] and second[0] <= first[1])
-    return any(elementwise_python_operators.apply_to_constants(op, one, other) for one in first for other in second)
+    return any(elementwise_python_operators.apply_to_constants(op, extreme, other) for extreme in first for other in second)

@@ -214,8 +214,10 @@ class ColumnarCompiler:
         if isinstance(op, ast.In | ast.NotIn) and left_value.known and left_value.kind is str:
             if (text := self._python(right, parts)).kind is not str:
                 raise NotColumnar("looks for a text in another value than a text")
-            found = ColumnExpression(bool, lambda bindings: pc.match_substring(require_no_nulls(text.array(bindings)), *left_value.known))
-            return found if isinstance(op, ast.In) else boolean_operation(pc.invert, found)
+            contains = ColumnExpression(
+                bool, lambda bindings: pc.match_substring(require_no_nulls(text.array(bindings)), *left_value.known)
+            )
+            return contains if isinstance(op, ast.In) else boolean_operation(pc.invert, contains)
         if isinstance(op, ast.In | ast.NotIn):
             return in_constants(left_value, self._constants(right, parts), isinstance(op, ast.NotIn))
         right_value = self._python(right, parts)

@@ -282,7 +282,9 @@ class _ColumnPlanner:
         for equality in candidates[name].values():
             self._conditions.remove(equality.condition)
         del self._waiting[name]
-        return self._tables.join(name, scans[name].collection, {position: found.probe for position, found in candidates[name].items()})
+        return self._tables.join(
+            name, scans[name].collection, {position: equality.probe for position, equality in candidates[name].items()}
+        )
 
     def _equalities(self, condition: Condition) -> Iterator[tuple[str, _Equality]]:
         """If a condition can join a waiting collection, yield that collection's table name and the equality.

@@ -303,7 +303,10 @@ class FlowEvaluation:
                 pairs = zip(self._progress_by_head[head.name], large[head.name], strict=True)
                 after_job += [self._plan_repartition(progress, names, builder) for progress, names in pairs if names]
             else:
-                driven = [DrivenRule(one.rule, one.driver, one.source, one.aligned) for one in self._progress_by_head[head.name]]
+                driven = [
+                    DrivenRule(progress.rule, progress.driver, progress.source, progress.aligned)
+                    for progress in self._progress_by_head[head.name]
+                ]
                 builder.fill_head(head, driven, self._context.place)
                 finished.append(head)
         self.submit(builder, next((self.join_obstacles[head.name] for head in ready if head.name in self.join_obstacles), ""))
@@ -348,7 +351,7 @@ class FlowEvaluation:
         progresses = self._progress_by_head.get(head.name)
         if progresses is None or any(map(self._large_inputs, progresses)):
             return True
-        partners = [self.held[name] for one in progresses for name in reads(one.rule.query) if name != one.driver.collection]
+        partners = [self.held[name] for progress in progresses for name in reads(progress.rule.query) if name != progress.driver.collection]
         return any(data.weight > steps.ROW_BYTES and not data.is_loaded for data in partners)
 
     def _join_by_columns(self, head: CollectionRules) -> str:

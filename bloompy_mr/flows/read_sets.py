@@ -94,19 +94,19 @@ def columns_read(rule: nodes.Rule, driver: nodes.Scan, width: int) -> frozenset[
 
 def columns_read_by(rules: Iterable[nodes.Rule], name: str, schema: Schema) -> frozenset[int] | None:
     """Return the positions of the columns that some rules may read from the collection `name`, or None if none reads that collection."""
-    found: list[Iterable[int]] = []
+    positions: list[Iterable[int]] = []
     whole_lookups = 0
 
     def look(rule: nodes.Rule, node: T) -> T:
         nonlocal whole_lookups
         match node:
             case nodes.Scan(_, collection) if collection == name:
-                found.append(columns_read(rule, node, schema.width))
+                positions.append(columns_read(rule, node, schema.width))
             case nodes.Member(collection) | nodes.Lookup(collection) | nodes.Get(collection) if collection == name:
-                found.append(schema.key_indexes)
+                positions.append(schema.key_indexes)
                 whole_lookups += not isinstance(node, nodes.Member)
             case nodes.Field(nodes.Lookup(collection) | nodes.Get(collection), _, index) if collection == name:
-                found.append([index])
+                positions.append([index])
                 whole_lookups -= 1
         return node
 
@@ -114,7 +114,7 @@ def columns_read_by(rules: Iterable[nodes.Rule], name: str, schema: Schema) -> f
         rebuild(rule.query, partial(look, rule))
     if whole_lookups:
         return frozenset(range(schema.width))
-    return frozenset[int]().union(*found) if found else None
+    return frozenset[int]().union(*positions) if positions else None
 
 
 def only_splits(rule: nodes.Rule, driver: nodes.Scan) -> bool:

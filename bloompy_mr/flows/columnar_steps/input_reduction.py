@@ -100,12 +100,12 @@ def inputs_of(
     equals = dict(outer_equals or {})
     for condition in conditions:
         match condition.test:
-            case nodes.Python("_0 == _1", (left, right)) if (one := _column(left, targets)) and (other := _column(right, targets)):
-                united = equals.get(one, {one}) | equals.get(other, {other})
+            case nodes.Python("_0 == _1", (left, right)) if (first := _column(left, targets)) and (other := _column(right, targets)):
+                united = equals.get(first, {first}) | equals.get(other, {other})
                 equals |= dict.fromkeys(united, united)
     for scan in loops:
         if isinstance(scan, nodes.Scan):
-            found = RuleInput(
+            rule_input = RuleInput(
                 scan, equals={column.position: same for column, same in equals.items() if column.collection == scan.collection}
             )
             names = {name for name in (scan.target if isinstance(scan.target, tuple) else [scan.target]) if isinstance(name, str)}
@@ -115,10 +115,10 @@ def inputs_of(
 
             for condition in conditions:
                 if is_own(condition.test):
-                    found.conditions.append(condition)
+                    rule_input.conditions.append(condition)
                 elif implied := _implied(condition.test, is_own):
-                    found.implied.append(nodes.Condition(implied))
-            yield found
+                    rule_input.implied.append(nodes.Condition(implied))
+            yield rule_input
     sources = [loop.source for loop in loops if isinstance(loop, nodes.Iterate)]
     for node in (
         node for expression in (*query.head, *sources, *(condition.test for condition in conditions)) for node in walk(expression)

@@ -131,7 +131,8 @@ class ColumnarStep:
     def _builder(self, partners: Iterable[str], most_row_bytes: int) -> JobBuilder:
         """Return a builder that joins the smallest of these inputs in memory, and the others one partition at a time."""
         row_bytes = column_bytes = 0
-        large, fitting = set[str](), set[str]()
+        large = set[str]()
+        fitting = set[str]()
         for name in sorted(partners, key=lambda name: self._held[name].weight):
             data = self._held[name]
             if data.column_kinds:
@@ -246,24 +247,30 @@ class ColumnarStep:
         except NotColumnar:  # The rule uses an unknown name, as its plan will say.
             return rule
         # Of equal inputs, those of the rule itself stay ahead of those of its subqueries, which they can reduce.
-        inputs.sort(key=lambda found: (held[found.scan.collection].weight, found.scan not in rule.query.body, found.scan == driver))
+        inputs.sort(
+            key=lambda rule_input: (
+                held[rule_input.scan.collection].weight,
+                rule_input.scan not in rule.query.body,
+                rule_input.scan == driver,
+            )
+        )
         selective: set[str] = set()
-        for found in inputs:
-            name = found.scan.collection
+        for rule_input in inputs:
+            name = rule_input.scan.collection
             if name in as_rows:
                 continue
             is_derived = held[name].collection.kind != "table"
             data = held[name] = held[name].for_columns(columns_read_by([rule], name, schemas[name]) or frozenset())
-            matches = self._matches(found, selective)
-            if found.scan == driver and found is inputs[-1]:
+            matches = self._matches(rule_input, selective)
+            if rule_input.scan == driver and rule_input is inputs[-1]:
                 continue
-            is_filtered = bool(found.conditions or found.implied or matches)
-            may_fit = found.scan != driver and not data.column_kinds and ROW_BYTES < data.weight <= COLUMN_FACTOR * memory_bytes
+            is_filtered = bool(rule_input.conditions or rule_input.implied or matches)
+            may_fit = rule_input.scan != driver and not data.column_kinds and ROW_BYTES < data.weight <= COLUMN_FACTOR * memory_bytes
             # A condition can fail on a row that the rule never tests. The second attempt leaves the conditions to the rule.
-            for attempt in [found] * (is_filtered or may_fit) + [RuleInput(found.scan)] * (is_filtered and may_fit):
+            for attempt in [rule_input] * (is_filtered or may_fit) + [RuleInput(rule_input.scan)] * (is_filtered and may_fit):
                 rest = attempt.without_conditions(rule)
                 positions = sorted(columns_read_by([rest], name, schemas[name]) or columns_read_by([rule], name, schemas[name]) or ())
-                query = attempt.query(positions, matches if attempt is found else [])
+                query = attempt.query(positions, matches if attempt is rule_input else [])
                 if positions and (copied := self._copy(evolve(rule, query=query), positions, is_ordered)):
                     held[name] = copied
                     self._reduced += copied.found.splits if copied.found else ()
@@ -274,10 +281,10 @@ class ColumnarStep:
                 selective.add(name)
         return rule
 
-    def _matches(self, found: RuleInput, selective: Container[str]) -> list[tuple[int, InputColumn]]:
+    def _matches(self, rule_input: RuleInput, selective: Container[str]) -> list[tuple[int, InputColumn]]:
         """Return the columns of an input that must match one of the `selective` inputs, each with its most selective partner."""
         matches = []
-        for position, same in found.equals.items():
+        for position, same in rule_input.equals.items():
             others = [other for other in sorted(same) if other.collection in selective and self._is_key_like(other)]
             if others:
                 matches.append((position, min(others, key=lambda other: self._held[other.collection].kept_share)))
