@@ -59,7 +59,7 @@ def repair(chunks: int) -> list[Figure]:
         wait_for(lambda: len(files.datanodes()) == 2, "a second DataNode", _PATIENCE_S)
         began = time.perf_counter()
         while (short := files.health().short) and time.perf_counter() < began + _PATIENCE_S:
-            time.sleep(0.5)
+            time.sleep(0.5)  # More frequent questions would take the NameNode's time from the repair.
         return [
             Figure("small chunks repaired from one DataNode", (chunks - short) / (time.perf_counter() - began), "a second", 100, rate=True)
         ]

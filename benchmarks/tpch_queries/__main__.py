@@ -15,9 +15,9 @@ from benchmarks.tpch_queries import IS_PARQUET, TABLES
 def in_rules(number: int, on_cluster: bool) -> tuple[float, list[Any]]:
     """Return the CPU time of the imports, and the rows. The parts of bloompy that a flow loads on demand do not count as imports."""
     import pyarrow.csv
-    import pyarrow.parquet  # noqa: F401
+    import pyarrow.parquet  # noqa: F401 - imported here so that its time does not count
 
-    from bloompy_mr import Flow, LocalCluster  # noqa: F401
+    from bloompy_mr import Flow, LocalCluster  # noqa: F401 - the same holds for `Flow`
 
     imports_s = time.process_time()
     from benchmarks.tpch_queries import rules

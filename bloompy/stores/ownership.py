@@ -66,7 +66,7 @@ class StoreLock:
             while not _set_lock(self._file.fileno(), fcntl.LOCK_EX):
                 if time.monotonic() > deadline:
                     raise StoreError(f"{path} is in use by another node", hint="stop it, or give this node its own store")
-                time.sleep(0.005)
+                time.sleep(0.005)  # A blocking lock has no timeout, so we poll.
         except BaseException:
             self.release()
             raise

@@ -89,6 +89,7 @@ def _function_of(
 
     body = syntax(expression)
     tree = filled(f"lambda {', '.join(f'leaf{i}' for i in range(len(leaves)))}: _0", [body])
+    # The tree has only the rule's own code. Values enter as arguments and through `constants`, never as text.
     function: Callable[..., Any] = eval(compile(ast.fix_missing_locations(ast.Expression(tree)), "<a condition>", "eval"), constants)
     return function
 

@@ -15,6 +15,7 @@ from bloompy_mr.flows.collection_data import WorkDirectory
 from bloompy_mr.flows.report import Run
 from bloompy_mr.flows.work import RuleWork
 from bloompy_mr.io.splits import PlacedSplit
+from bloompy_mr.jobs.work_interface import Work
 
 if TYPE_CHECKING:
     from bloompy_mr.flows.evaluation import FlowEvaluation
@@ -38,7 +39,7 @@ class FinishedFlowJob:
     slowest: tuple[int, float] | None = None
 
 
-Submit: TypeAlias = "Callable[[RuleWork, list[PlacedSplit], EarlyOutputWatcher | None], FinishedFlowJob]"
+Submit: TypeAlias = "Callable[[Work, list[PlacedSplit], EarlyOutputWatcher | None], FinishedFlowJob]"
 """A function that runs a job over some splits, with an optional watcher for partial results."""
 Early: TypeAlias = "Callable[[RuleWork, list[PlacedSplit], FlowEvaluation], EarlyOutputWatcher | None]"
 """A function that returns the watcher for a job's partial results. It returns None if the job has no partial results."""
@@ -53,7 +54,8 @@ class FlowRunContext:
         place: the directory for intermediate files.
         small: inputs of up to this many bytes in total are evaluated in this process.
         reduces: the number of reduce tasks for each collection that a job fills.
-        threads: how many threads of this process may run a fully columnar job. With 0, all jobs go to a cluster.
+        threads: how many threads of this process may run a fully columnar job. With 0, jobs go to a cluster,
+            and this process only filters their smaller inputs.
         again: a cache of the input that earlier ticks have read by columns. None if the run has only one tick.
     """
 

@@ -46,7 +46,7 @@ def in_threads(
             for done in job.run(workers):
                 tell(done)
         result = job.result(passed_on)
-    except Exception as error:
+    except Exception as error:  # The way by rows raises a real error again. `reason_for` warns of a fault of ours.
         return reason_for(error)
     return COUNTS if task_context.uncounted(counts) else result
 

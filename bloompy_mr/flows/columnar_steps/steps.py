@@ -33,7 +33,7 @@ from bloompy_mr.flows.work import RuleWork
 from bloompy_mr.io.file_systems import files_of
 from bloompy_mr.io.splits import PlacedSplit
 from bloompy_mr.jobs.task_progress import TaskProgress
-from bloompy_mr.jobs.work_interface import TaskContext
+from bloompy_mr.jobs.work_interface import TaskContext, Work
 
 ROW_BYTES = 256 << 10
 """A larger input of a join is read by columns, even if it would fit into memory as rows."""
@@ -44,7 +44,7 @@ _CLIENT_FACTOR = 4
 
 
 class ColumnarStep:
-    """One attempt at a step. Each method returns None if the step must go by rows, and `obstacle` then says why.
+    """One attempt at a step. `run` and `join_job` return None if the step must go by rows, and `obstacle` then says why.
 
     Args:
         held: the data of the collections so far, by name.
@@ -118,7 +118,7 @@ class ColumnarStep:
         splits = [part.split for part in placed]
         return in_threads(work, splits, self._task(directory), self._context.threads or 1, tell, self._context.again, self._passed_on)
 
-    def _submit(self, stage: Any, placed: list[PlacedSplit]) -> list[PlacedSplit]:
+    def _submit(self, stage: Work, placed: list[PlacedSplit]) -> list[PlacedSplit]:
         self._jobs.append(self._context.submit(stage, placed, None))
         return self._jobs[-1].parts
 
