@@ -56,7 +56,10 @@ def test_files_that_pages_name_exist() -> None:
 
 def anchors(page: Path) -> set[str]:
     """Where links into a page may lead: its headings, as forges and the site spell them, and names given by `(name)=`."""
-    text = re.sub(r"```.*?```", "", page.read_text(encoding="utf-8"), flags=re.DOTALL)
+    text = page.read_text(encoding="utf-8")
+    for included in re.findall(r"^```{include} (.*)$", text, re.MULTILINE):
+        text += (page.parent / included).read_text(encoding="utf-8")
+    text = re.sub(r"```.*?```", "", text, flags=re.DOTALL)
     headings = (re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in re.findall(r"^#+ (.*)$", text, re.MULTILINE))
     return {*headings, *re.findall(r"^\(([\w-]+)\)=$", text, re.MULTILINE)}
 
