@@ -9,7 +9,7 @@ from pathlib import Path
 
 from benchmarks.measure import Figure, WrongResult, command
 from bloompy_fs import Client
-from bloompy_fs.servers.supervisor import ServedDirectory
+from bloompy_fs.commands.supervisor import ServedDirectory
 
 LINES = 5_000
 GOAL_S = 0.1

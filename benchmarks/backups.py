@@ -11,7 +11,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from benchmarks.measure import Figure, WrongResult, command
-from bloompy.tools.server_launchers import free_addresses
+from bloompy.tools.serving.launchers import free_addresses
 from bloompy_paxos import Client, replica_server
 from bloompy_paxos.backups import kvs_backup
 from bloompy_paxos.backups.json_export import line_of

@@ -9,8 +9,8 @@ from unittest.mock import patch
 
 from benchmarks.measure import Figure, WrongResult, command
 from benchmarks.schedules import FAULTS, transaction
+from bloompy.search.parallel.process_limits import LIMIT_VARIABLE
 from bloompy.sim.search.campaign import campaign
-from bloompy.sim.search.process_limits import LIMIT_VARIABLE
 
 
 def measured(runs: int, limit: int, processes: int | None) -> tuple[float, float, tuple[object, ...]]:

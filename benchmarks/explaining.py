@@ -29,7 +29,7 @@ from bloompy.base.limits import Limits
 from bloompy.explainer.child_process_proxy import Explainer
 from bloompy.program import machine_of
 from bloompy.recording.recorder import Recorder
-from bloompy.tools.server_launchers import ProcessServer
+from bloompy.tools.serving.launchers import ProcessServer
 from bloompy.ui.cluster.poller import EXPLAINED_S, ClusterPoller
 from bloompy_paxos.client import AsyncClient
 from bloompy_paxos.cluster import LocalCluster

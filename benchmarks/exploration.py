@@ -12,8 +12,8 @@ from collections.abc import Callable
 from benchmarks import by_hand
 from benchmarks.measure import Figure, WrongResult, command, timed
 from bloompy.sim.exploring import Exploration, Model
-from tests.sim.exploring.models.paxos import paxos
-from tests.sim.exploring.models.two_phase import two_phase
+from tests.checker.models.paxos import paxos
+from tests.checker.models.two_phase import two_phase
 
 COMMIT = {3: 288, 5: 8_832}
 PAXOS = {1: 140, 2: 15_120}

@@ -28,13 +28,13 @@ SIZED_MODELS = {
 
 
 def build_model(name: str, size: int | None):
-    """Import and return one of the models in `tests/sim/exploring/models`. The models of Raft have no size."""
+    """Import and return one of the models in `tests/checker/models`. The models of Raft have no size."""
     if name in SIZED_MODELS:
         module, function, arguments = SIZED_MODELS[name]
-        return getattr(import_module(f"tests.sim.exploring.models.{module}"), function)(size, **arguments)
+        return getattr(import_module(f"tests.checker.models.{module}"), function)(size, **arguments)
 
     from docs.bugs.raft_members import Repaired, Server
-    from tests.sim.exploring.models.raft import raft, raft_open
+    from tests.checker.models.raft import raft, raft_open
 
     if name == "repaired_raft":
         return raft(Repaired)

@@ -27,7 +27,7 @@ from benchmarks.measure import Figure, WrongResult, command, finished
 from benchmarks.ports import HOST
 from benchmarks.webhdfs import WebHdfs
 from bloompy_fs import Client
-from bloompy_fs.servers.supervisor import ServedDirectory
+from bloompy_fs.commands.supervisor import ServedDirectory
 
 CLIENTS = 8
 PIECE_BYTES = 8 * 1024 * 1024

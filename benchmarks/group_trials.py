@@ -19,13 +19,18 @@ from typing import Any
 from benchmarks.bulk_store import BULK_CHANNELS
 from benchmarks.measure import WrongResult
 from benchmarks.replicated_log import KEYS, VALUE
-from bloompy.runtime.peer import ProtocolPeer
 from bloompy.stores.backup import private_copy
 from bloompy.stores.embedded import EmbeddedStore
-from bloompy.tools.local_group import LocalGroup
 from bloompy.tools.route_query import route_query
 from bloompy.transports.tcp import TcpTransport
 from bloompy_paxos.rules.sequencer import ReplicaLog
+
+try:
+    from bloompy.runtime.clients.peer import ProtocolPeer
+    from bloompy.tools.serving.local_group import LocalGroup
+except ImportError:  # The trial runs in the tree of the earlier commit.
+    from bloompy.runtime.peer import ProtocolPeer
+    from bloompy.tools.local_group import LocalGroup
 
 _PROGRAMS = "benchmarks.bulk_store"
 _SECRET = secrets.token_hex(16)

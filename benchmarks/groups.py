@@ -21,11 +21,11 @@ from benchmarks.measure import Figure, WrongResult, command, finished
 from benchmarks.plain_store import CHANNELS, Messages, PlainStore
 from benchmarks.replicated_log import KEYS, VALUE, Load, Meter, bloompy_cluster, bloompy_load
 from bloompy.program import Bloom
-from bloompy.runtime.peer import ProtocolPeer
+from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.sim import Simulation
 from bloompy.stages import partitioned
-from bloompy.tools.local_group import LocalGroup
-from bloompy.tools.server_launchers import ProcessServer, free_addresses
+from bloompy.tools.serving.launchers import ProcessServer, free_addresses
+from bloompy.tools.serving.local_group import LocalGroup
 from bloompy.transports.tcp import TcpTransport
 
 _PROGRAMS = "benchmarks.plain_store"

@@ -21,7 +21,7 @@ from attrs import frozen
 from benchmarks import hdfs
 from benchmarks.files import OURS, PIECE_BYTES, THEIRS, missing, pieces
 from benchmarks.measure import Figure, WrongResult, command
-from bloompy_fs.servers.supervisor import LOOPBACK, ServedDirectory
+from bloompy_fs.commands.supervisor import LOOPBACK, ServedDirectory
 
 PATH = "/large"
 BLOCK_BYTES = 128 * 1024 * 1024

@@ -13,7 +13,7 @@ from pathlib import Path
 from benchmarks.measure import Figure, WrongResult, command
 from bloompy.base.os_compat import resident_bytes
 from bloompy.interfaces import ERASE_S
-from bloompy.tools.server_launchers import ProcessServer
+from bloompy.tools.serving.launchers import ProcessServer
 from bloompy_paxos.cluster import LocalCluster
 from bloompy_paxos.timeouts_and_size_limits import SLACK
 

@@ -21,7 +21,7 @@ from benchmarks.measure import Figure, command
 from benchmarks.replicated_log import OUTSTANDING, Load, bloompy_cluster, bloompy_load
 from bloompy import agg, channel, param, row, rule, scratch, table
 from bloompy.runtime.node import Node
-from bloompy.tools.server_launchers import ProcessServer, free_addresses
+from bloompy.tools.serving.launchers import ProcessServer, free_addresses
 from bloompy.transports.value_codec import encoded
 from bloompy_paxos.protocol import Service
 

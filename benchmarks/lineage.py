@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 
 from benchmarks.measure import Figure, WrongResult, command
-from tests.sim.lineage.cases import CASES, DETOURS, RIGHT, Case, search
+from tests.search.lineage.cases import CASES, DETOURS, RIGHT, Case, search
 
 _COLUMNS = "{:<46} {:>8} {:>7} {:>9} {:>6} {:>8}  {}"
 

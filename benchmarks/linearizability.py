@@ -10,10 +10,11 @@ from __future__ import annotations
 from attrs import frozen
 
 from benchmarks.measure import Figure, WrongResult, command, compare, timed
-from bloompy.testing.histories import History, Operation, linearizable, models
-from bloompy.testing.histories.linearizability import partitions
-from bloompy.testing.histories.models import INCONSISTENT
-from tests.testing.histories.long import of_map, stale
+from bloompy.histories import models
+from bloompy.histories.linearizability import partitions
+from bloompy.histories.models import INCONSISTENT
+from bloompy.testing.histories import History, Operation, linearizable
+from tests.histories.long_histories import of_map, stale
 
 GOAL_S = 1.0
 

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from benchmarks.measure import Figure, WrongResult, command
 from bloompy import Bloom, agg, channel, interface, param, periodic, row, rule, scratch, table
 from bloompy.engine.evaluator_protocols import Evaluator
-from bloompy.engine.incremental_evaluator import Codegen
+from bloompy.engine.incremental.evaluator import Codegen
 from bloompy.program import machine_of
 from bloompy.sim import Simulation
 

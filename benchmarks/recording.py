@@ -19,7 +19,7 @@ from benchmarks.replicated_log import KEYS, OUTSTANDING, VALUE
 from benchmarks.switched_replica import ONLY_TIMES
 from bloompy.base.limits import RECORDED_BYTES
 from bloompy.recording.reader import RecordingReader
-from bloompy.tools.server_launchers import ProcessServer
+from bloompy.tools.serving.launchers import ProcessServer
 from bloompy_paxos.client import AsyncClient
 from bloompy_paxos.cluster import LocalCluster
 

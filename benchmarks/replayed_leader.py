@@ -12,10 +12,10 @@ from typing import Any
 from benchmarks.counting import Count
 from benchmarks.measure import Figure, WrongResult, command
 from bloompy.base.limits import Limits
-from bloompy.engine import incremental_evaluator
 from bloompy.engine.evaluator_protocols import Evaluator
-from bloompy.engine.incremental_evaluator import WARM
-from bloompy.engine.tick_types import TickBatch
+from bloompy.engine.incremental import evaluator as incremental_evaluator
+from bloompy.engine.incremental.evaluator import WARM
+from bloompy.engine.rows.tick_types import TickBatch
 from bloompy.program import machine_of
 from bloompy.sim import Simulation
 from bloompy_paxos.kvs import ReplicatedKeyValueStore

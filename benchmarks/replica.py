@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from bloompy.stores.embedded import EmbeddedStore
-from bloompy.tools.server_launchers import ProcessServer
+from bloompy.tools.serving.launchers import ProcessServer
 from bloompy_paxos.commands import paxos
 
 _ANSWER_S = 5.0

@@ -23,7 +23,7 @@ from attrs import define, field
 from benchmarks import etcd
 from benchmarks.measure import Figure, WrongResult, command, finished
 from benchmarks.replica import synchronisations
-from bloompy.tools.server_launchers import ProcessServer
+from bloompy.tools.serving.launchers import ProcessServer
 from bloompy_paxos.client import AsyncClient
 from bloompy_paxos.cluster import LocalCluster
 

@@ -25,7 +25,7 @@ from benchmarks.deploys import EARLIER_COMMIT, ROOT
 from benchmarks.measure import Figure, command, finished
 from bloompy.base.os_compat import raise_open_files_limit
 from bloompy.errors import BloomError
-from bloompy.tools.server_launchers import free_addresses, wait_for
+from bloompy.tools.serving.launchers import free_addresses, wait_for
 from bloompy.transports.addresses import split_address
 from bloompy_fs import Client as Files
 from bloompy_paxos import AsyncClient as Keys

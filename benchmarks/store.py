@@ -11,7 +11,7 @@ from pathlib import Path
 
 from benchmarks.measure import Figure, WrongResult, command, timed
 from benchmarks.replayed_leader import MEMBERS, OUTSTANDING, recorded
-from bloompy.engine.tick_types import DurableChanges
+from bloompy.engine.rows.tick_types import DurableChanges
 from bloompy.program import machine_of
 from bloompy.schema import parse_schema
 from bloompy.stores import EmbeddedStore

@@ -20,7 +20,7 @@ from benchmarks.replicated_log import OUTSTANDING, Cluster, bloompy_load
 from bloompy.certificates.authority import Authority
 from bloompy.transports.credentials import credentials_of
 from bloompy_fs import Client
-from bloompy_fs.servers.supervisor import ServedDirectory
+from bloompy_fs.commands.supervisor import ServedDirectory
 
 FILE_GOAL, COMMITS_GOAL = 0.6, 0.85
 MIB = 2**20

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from bloompy import lattices as lattice
     from bloompy.agg import aggregate
     from bloompy.declarations import channel, expired, interface, loopback, module, param, periodic, row, scratch, stdio, table
-    from bloompy.engine.tick_types import Tick
+    from bloompy.engine.rows.tick_types import Tick
     from bloompy.errors import BloomError
     from bloompy.lang.rule_decorators import bootstrap, invariant, migration, rule
     from bloompy.lang.source_lookup import exec_source

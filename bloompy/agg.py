@@ -1,187 +1,51 @@
 """Aggregates for the heads of rules, such as `agg.min(p.cost)`. They do not work outside rules.
 
-The head of a rule describes the row that the rule derives. The functions here are only stubs: they declare names and arguments for the
-compiler and for type checkers. `bloompy.values.aggregates` computes the results. Each aggregate works on a group: the rows for which the
-other columns of the head are equal.
+The head of a rule describes the row that the rule derives. Each aggregate works on a group: the rows for which the other columns of the
+head are equal.
 """
 
-from __future__ import annotations
+from bloompy.values.aggregate_stubs import (
+    aggregate,
+    all,
+    any,
+    approx_distinct,
+    approx_percentile,
+    argmax,
+    argmin,
+    avg,
+    choose,
+    collect,
+    collect_set,
+    count,
+    count_distinct,
+    max,
+    min,
+    percentile,
+    rank,
+    sample,
+    sum,
+    top,
+)
 
-from collections.abc import Callable, Iterable
-from functools import partial
-from typing import Any, NoReturn, TypeVar, overload
-
-from bloompy.errors import UsageError
-
-T = TypeVar("T")
-R = TypeVar("R")
-
-# --- in rules ---------------------------------------------------------------------------------------------------
-
-
-def count() -> int:
-    """Return the number of rows in the group. In a join, each combination of rows counts once."""
-    _raise_outside_rule("count()")
-
-
-def count_distinct(x: object) -> int:
-    """Return the number of different values in the group."""
-    _raise_outside_rule("count_distinct(x)")
-
-
-def sum(x: T) -> T:
-    """Return the sum. Floats and `Decimal`s are added exactly (Shewchuk 1997), and only the result is rounded. None is an error."""
-    _raise_outside_rule("sum(x)")
-
-
-def avg(x: float) -> float:
-    """Return the mean of the values. None is an error."""
-    _raise_outside_rule("avg(x)")
-
-
-def min(x: T) -> T:
-    """Return the least value."""
-    _raise_outside_rule("min(x)")
-
-
-def max(x: T) -> T:
-    """Return the greatest value."""
-    _raise_outside_rule("max(x)")
-
-
-def any(x: object) -> bool:
-    """Return whether at least one value is true."""
-    _raise_outside_rule("any(x)")
-
-
-def all(x: object) -> bool:
-    """Return whether all values are true."""
-    _raise_outside_rule("all(x)")
-
-
-def choose(x: T) -> T:
-    """Return one of the values. Use it where any value will do. It picks the least value, so that every run gives the same result."""
-    _raise_outside_rule("choose(x)")
-
-
-def collect(x: T) -> tuple[T, ...]:
-    """Return all values as a sorted tuple, with duplicates."""
-    _raise_outside_rule("collect(x)")
-
-
-def collect_set(x: T) -> frozenset[T]:
-    """Return all different values as a frozenset."""
-    _raise_outside_rule("collect_set(x)")
-
-
-def argmin(what: T, by: object) -> T:
-    """Find the row with the least `by`, and return its `what`. If several rows tie, return the least `what`."""
-    _raise_outside_rule("argmin(what, by)")
-
-
-def argmax(what: T, by: object) -> T:
-    """Find the row with the greatest `by`, and return its `what`. If several rows tie, return the least `what`."""
-    _raise_outside_rule("argmax(what, by)")
-
-
-def percentile(x: T, q: float) -> T:
-    """Return the `q`-th percentile by nearest rank, for `q` from 0 to 100.
-
-    At least `q` percent of the values are less than or equal to the result.
-    """
-    _raise_outside_rule("percentile(x, q)")
-
-
-def top(what: T, by: object, n: int) -> tuple[T, ...]:
-    """Return `what` for each of the `n` rows with the greatest `by`.
-
-    The result is in descending order of `by`. In a tie, the least `what` comes first.
-
-    Each row counts, so the result can have the same `what` twice. To get the rows with the smallest `x` instead, pass `-x` as `by`.
-    """
-    _raise_outside_rule("top(what, by, n)")
-
-
-def sample(what: T, by: object, n: int) -> tuple[T, ...]:
-    """Return `what` for a sample of `n` rows. The choice looks random, but is the same in every run.
-
-    The sample consists of the rows with the smallest hashes of `by` (`bloompy.std.stable_hash`). So `by` should be different for each row,
-    like a key. In a tie, the least `what` comes first.
-    """
-    _raise_outside_rule("sample(what, by, n)")
-
-
-def approx_distinct(x: object) -> int:
-    """Estimate the number of different values in the group, with at most 4 KB of memory.
-
-    It uses a HyperLogLog (Ertl 2017) with 4,096 registers. The result is exact for up to 511 different values.
-    Above that, the standard error is 1.6 %: 19 of 20 results are at most 3.3 % off.
-    """
-    _raise_outside_rule("approx_distinct(x)")
-
-
-def approx_percentile(x: float, q: float) -> float:
-    """Estimate `percentile(x, q)` to within 1 %. It keeps only a count for each bin of numbers, as DDSketch does (Masson, Rim, Lee 2019).
-
-    With up to 128 different numbers, the result is exact.
-    """
-    _raise_outside_rule("approx_percentile(x, q)")
-
-
-def rank(order: object, per: object = ()) -> int:
-    """Return the rank of each row: the number of rows with a smaller `order`. Unlike other aggregates, this gives each row its own result.
-
-    Args:
-        order: the value to rank by.
-        per: a value, or a tuple of values. Each row is ranked only among the rows with the same `per`. By default, all rows are ranked
-            together.
-    """
-    _raise_outside_rule("rank(order)")
-
-
-@overload
-def aggregate(function: Callable[[list[Any]], R]) -> Callable[..., R]: ...
-
-
-@overload
-def aggregate(*, combine: Callable[[list[Any]], Iterable[Any]]) -> Callable[[Callable[[list[Any]], R]], Callable[..., R]]: ...
-
-
-def aggregate(function: Any = None, *, combine: Callable[[list[Any]], Iterable[Any]] | None = None) -> Any:
-    """Define your own aggregate, by decorating a function that takes a list of values.
-
-        @aggregate
-        def median(values: list[float]) -> float:
-            return statistics.median(values)
-
-    Use it in the head of a rule: `self.middle <= ((p.department, median(p.pay)) for p in self.person)`.
-
-    A rule over files runs as a MapReduce job, in which many tasks send values for the same group. With `combine`, each task sends fewer
-    values:
-
-        @aggregate(combine=lambda values: [min(values), max(values)])
-        def span(values: list[float]) -> float:
-            return max(values) - min(values)
-
-    Args:
-        function: takes the list of a group's values. If the rule passes several arguments, each item of the list is a tuple. The order of
-            the list must not change the result.
-        combine: takes some of a group's values, and returns fewer values that have the same effect on the result. Only MapReduce jobs call
-            it. They may call it any number of times, even on its own results.
-
-    Returns:
-        the function itself. Outside rules, call it with a list.
-    """
-    if function is None:
-        return partial(aggregate, combine=combine)
-    function.__bloompy_aggregate__ = True
-    function.__bloompy_combine__ = combine
-    return function
-
-
-def _raise_outside_rule(call: str) -> NoReturn:
-    """Raise the error for an aggregate that was called as ordinary Python. Rules are compiled, and never call these stubs."""
-    raise UsageError(
-        f"agg.{call} works only in the head of a rule",
-        hint="decorate the method with @rule, and do not call it; outside rules, use Python's own functions",
-    )
+__all__ = [
+    "aggregate",
+    "all",
+    "any",
+    "approx_distinct",
+    "approx_percentile",
+    "argmax",
+    "argmin",
+    "avg",
+    "choose",
+    "collect",
+    "collect_set",
+    "count",
+    "count_distinct",
+    "max",
+    "min",
+    "percentile",
+    "rank",
+    "sample",
+    "sum",
+    "top",
+]

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any
 from attrs import evolve
 
 from bloompy.errors import UsageError
-from bloompy.tools.local_cluster import LocalServers, settings_options
-from bloompy.tools.server_launchers import ProcessServer, Server, are_free, free_addresses, wait_for
+from bloompy.tools.serving.launchers import ProcessServer, Server, are_free, free_addresses, wait_for
+from bloompy.tools.serving.local_cluster import LocalServers, settings_options
 from bloompy.transports.addresses import join_address, split_address
 from bloompy.transports.credentials import Credentials, GivenTLS, Secret, credentials_of
 from bloompy_fs.blocking import Client

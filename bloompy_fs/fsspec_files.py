@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 from fsspec.caching import BaseCache, register_cache
 from fsspec.spec import AbstractBufferedFile, AbstractFileSystem
 
-from bloompy.runtime.blocking_client import THREAD
+from bloompy.runtime.clients.blocking_client import THREAD
 from bloompy_fs.blocking.exception_exit_detection import current_exception_id, is_left_by_exception
 from bloompy_fs.errors import FileChanged
 

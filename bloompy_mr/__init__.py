@@ -26,7 +26,7 @@ A job passes through these parts of the package, in this order:
 
 Other parts build on these:
 
-- `flows` compiles rules that read files into MapReduce jobs. `columns` evaluates simple rules a column at a time.
+- `flows` compiles rules that read files into MapReduce jobs.
 - `online` provides partial results, and `executor` runs function calls on the cluster.
 - `streaming` runs other programs as tasks, and `mrjob` uses it to run classes written for mrjob.
 - `cluster` starts a cluster on this machine. `hosted` starts TaskTrackers on Ray and Dask.

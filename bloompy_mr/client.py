@@ -23,7 +23,7 @@ from attrs import frozen
 
 from bloompy.base.human_readable_text import counted
 from bloompy.errors import NodeStopped, WireError
-from bloompy.runtime.client_session import QUIET_S
+from bloompy.runtime.clients.session import QUIET_S
 from bloompy.transports.addresses import join_address, own_address, split_address
 from bloompy_mr.credentials import FsSecret, cluster_secret_of, fs_secret_of, tls_in
 from bloompy_mr.data.default_sizes import SPLIT_BYTES
@@ -564,7 +564,7 @@ class Client:
             UnknownJob: the JobTracker has no such job.
         """
         # Import here, so that callers who never read logs do not have to load this module.
-        from bloompy_mr.data.shuffle_server_and_fetcher import ShuffleFetcher
+        from bloompy_mr.data.shuffle_transfer import ShuffleFetcher
 
         fetcher = ShuffleFetcher(self.secret)
         # For each attempt, by (taskid, n), how many bytes of its log have been yielded.

@@ -13,12 +13,12 @@ from contextlib import suppress
 from math import inf
 from typing import Any
 
-import bloompy.engine.incremental_evaluator  # noqa: F401 - the JobTracker needs this module; loading it now shortens the start of a cluster
+import bloompy.engine.incremental.evaluator  # noqa: F401 - the JobTracker needs this module; loading it now shortens the start of a cluster
 from bloompy.base.os_compat import cores
 from bloompy.errors import BloomError, CallTimeout
 from bloompy.runtime.deferred_signals import let_interrupts_through
 from bloompy.runtime.not_running import ended_by, set_at_start
-from bloompy.tools.local_cluster import LocalServers
+from bloompy.tools.serving.local_cluster import LocalServers
 from bloompy.transports.credentials import Credentials, GivenTLS, Secret, credentials_of
 from bloompy_mr.client import Client, JobStatus
 from bloompy_mr.credentials import ClusterSecret, cluster_secret_of, fs_secret_of, tls_in

@@ -8,8 +8,8 @@ from types import TracebackType
 from typing import Any, Self
 
 from bloompy.errors import CertificateError, IncompatibleVersion, UsageError
-from bloompy.runtime.blocking_client import BlockingClient
-from bloompy.runtime.blocking_wrappers import blocking_iterator, blocking_method
+from bloompy.runtime.clients.blocking_client import BlockingClient
+from bloompy.runtime.clients.blocking_wrappers import blocking_iterator, blocking_method
 from bloompy.transports.credentials import GivenTLS, Secret, credentials_of
 from bloompy_paxos.batches import request_fault
 from bloompy_paxos.client_session import ReplicaSession

@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import Any, Literal, TypeAlias
 
 from bloompy.errors import UsageError
-from bloompy.runtime.client_session import ClientRetryPolicy, ClientSession, SessionRequest
+from bloompy.runtime.clients.session import ClientRetryPolicy, ClientSession, SessionRequest
 from bloompy.transports.addresses import split_address
 from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret

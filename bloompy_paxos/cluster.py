@@ -9,8 +9,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from bloompy.tools.local_cluster import LocalServers, settings_options
-from bloompy.tools.server_launchers import Server, are_free, free_addresses, wait_for
+from bloompy.tools.serving.launchers import Server, are_free, free_addresses, wait_for
+from bloompy.tools.serving.local_cluster import LocalServers, settings_options
 from bloompy.transports.authentication_handshake import secret_bytes
 from bloompy.transports.credentials import GivenTLS, credentials_of
 from bloompy_paxos.client import Client

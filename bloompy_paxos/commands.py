@@ -17,8 +17,8 @@ from bloompy.tools.command_base import CommandGroup, DefaultListGroup
 from bloompy.tools.credential_options import server_secret_option
 from bloompy.tools.options import settings_option, typed
 from bloompy.tools.output import data_of, json_option, write_json, write_table
-from bloompy.tools.server_options import ServerOptions, address_option, notify_systemd, serving_options
-from bloompy.tools.stop_signals import StopSignal
+from bloompy.tools.serving.options import ServerOptions, address_option, notify_systemd, serving_options
+from bloompy.tools.serving.stop_signals import StopSignal
 from bloompy_paxos.backups.commands import backup, export, import_keys, restore
 from bloompy_paxos.cli_connection_options import connection_options, or_secret, with_client
 
@@ -279,8 +279,8 @@ def serve(
         return
     if first is not None and join:
         raise click.UsageError("give --members to a first member of a group, or --join to a later one, not both")
-    from bloompy.runtime.health_status import HEALTHY
-    from bloompy.tools.private_directories import with_privacy_warning
+    from bloompy.runtime.observing.health import HEALTHY
+    from bloompy.tools.serving.private_directories import with_privacy_warning
     from bloompy.transports.addresses import is_unspecified, split_address
     from bloompy_paxos.metrics import log_metrics
     from bloompy_paxos.server import identity_of, replica_server  # imported late: the rules load slowly, and clients do not need them
@@ -340,7 +340,7 @@ def move(directory: Path, places: str | None, token: str | None) -> None:
     If you move a copy of a group, the copy becomes a separate group that can run beside the original.
     If a move is interrupted, repeat the same command.
     """
-    from bloompy.stores.group_address_change import parse_new_addresses
+    from bloompy.stores.members.address_change import parse_new_addresses
     from bloompy_paxos.replica_relocation import move_group, move_replica
 
     if places is None:
@@ -361,7 +361,7 @@ def _local_group_secret(directory: Path) -> bytes | None:
 
 def _serve_all(directory: Path, count: int, settings: dict[str, Any], secret: Secret, name: str) -> None:
     """Run a whole group on this machine, one process for each replica. Report each replica that exits. Stop on Ctrl-C or SIGTERM."""
-    from bloompy.tools.server_launchers import ProcessServer
+    from bloompy.tools.serving.launchers import ProcessServer
     from bloompy.transports.credentials import credentials_of
     from bloompy_paxos.cluster import LocalCluster
 

@@ -17,8 +17,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 from zlib import crc32
 
-from bloompy.engine.tick_types import DurableChanges, PlainRow
-from bloompy.stores.group_address_change import AddressChange, WrongMove
+from bloompy.engine.rows.tick_types import DurableChanges, PlainRow
+from bloompy.stores.members.address_change import AddressChange, WrongMove
 from bloompy_paxos.quorums import LOWEST
 
 _ROUNDS = 2**20

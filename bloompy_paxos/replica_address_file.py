@@ -11,7 +11,7 @@ from typing import Any
 from attrs import asdict, frozen
 
 from bloompy.errors import UsageError
-from bloompy.tools.server_identity_files import MetadataFileFormat
+from bloompy.tools.serving.identity_files import MetadataFileFormat
 
 NAME = "cluster.json"
 

@@ -6,9 +6,9 @@ import time
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-from bloompy.engine.tick_types import PlainRow
-from bloompy.runtime.health_status import HEALTHY, Health, cannot_reach, listed
-from bloompy.runtime.server_info import ServerInfo
+from bloompy.engine.rows.tick_types import PlainRow
+from bloompy.runtime.observing.health import HEALTHY, Health, cannot_reach, listed
+from bloompy.runtime.observing.server_info import ServerInfo
 from bloompy_paxos.rules.multipaxos import MultiPaxos
 from bloompy_paxos.rules.state import ReplicatedState
 from bloompy_paxos.timeouts_and_size_limits import LEARNED

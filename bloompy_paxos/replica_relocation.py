@@ -1,6 +1,6 @@
 """Moves the replicas of a stopped group, or of a copy of a group, to new addresses.
 
-`bloompy.stores.group_address_change` has the general procedure, and `log_relocation.py` computes the changes to the log.
+`bloompy.stores.members.address_change` has the general procedure, and `log_relocation.py` computes the changes to the log.
 """
 
 from __future__ import annotations
@@ -11,11 +11,11 @@ from pathlib import Path
 
 from attrs import evolve
 
-from bloompy.engine.tick_types import DurableChanges
+from bloompy.engine.rows.tick_types import DurableChanges
 from bloompy.errors import UsageError
 from bloompy.stores.durable_table_schemas import tables_of
-from bloompy.stores.group_address_change import UNKNOWN_IDENTITY, AddressChange, MovableStore, check_places, finished_move
-from bloompy.tools.server_launchers import free_addresses
+from bloompy.stores.members.address_change import UNKNOWN_IDENTITY, AddressChange, MovableStore, check_places, finished_move
+from bloompy.tools.serving.launchers import free_addresses
 from bloompy_paxos.log_relocation import founded_by, founded_text, moved_log
 from bloompy_paxos.replica_address_file import GroupAddresses, load, replica_directory
 from bloompy_paxos.server import IDENTITY, STORE, ReplicaIdentity, has_lost_store, identity_of, lost_store

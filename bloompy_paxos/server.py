@@ -16,9 +16,9 @@ from attrs import asdict, evolve, frozen
 from bloompy.errors import BloomError, UsageError
 from bloompy.runtime.node import Node
 from bloompy.stores.main_file_creation import has_data
-from bloompy.stores.server_owner_file import OwnedStore, StoreOwner, tokens_in
-from bloompy.tools.private_directories import private_directory
-from bloompy.tools.server_identity_files import MetadataFileFormat
+from bloompy.stores.members.owner_file import OwnedStore, StoreOwner, tokens_in
+from bloompy.tools.serving.identity_files import MetadataFileFormat
+from bloompy.tools.serving.private_directories import private_directory
 from bloompy.transports.addresses import split_address
 from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy.transports.side_ports import told_host

@@ -7,11 +7,11 @@ from contextlib import suppress
 from typing import Any, Literal
 
 from bloompy.errors import CallTimeout
+from bloompy.histories import History, Recorder
 from bloompy.pictures.spacetime import SpaceTime
 from bloompy.program import Bloom
 from bloompy.sim import Simulation
 from bloompy.sim.node import SimNode
-from bloompy.testing.histories import History, Recorder
 from bloompy_paxos.errors import RequestRefused
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
 from bloompy_paxos.protocol import Service

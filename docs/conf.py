@@ -10,7 +10,7 @@ from sphinx.application import Sphinx
 
 sys.path.insert(0, str(Path(__file__).parents[1]))
 
-from bloompy.pictures import theme  # noqa: E402
+from bloompy.base.markup import theme  # noqa: E402
 from docs.making import commands, docstrings, errors, names, playground_links, programs  # noqa: E402
 
 project = "bloompy"

@@ -150,3 +150,9 @@ def what_stays_is_looked_through_once() -> Iterator[None]:
     yield
     gc.collect()
     gc.freeze()
+
+
+@pytest.fixture
+def anyio_backend() -> str:
+    """Nodes run on asyncio, so tests with the marker `anyio` do not try trio."""
+    return "asyncio"

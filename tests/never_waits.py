@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from typing import Any
 
 from bloompy.errors import BloomError, NodeStopped
-from bloompy.runtime.blocking_client import BlockingClient
+from bloompy.runtime.clients.blocking_client import BlockingClient
 
 HANG_S = 120
 """A call that takes this long hangs. The limit only ends a test that would fail anyhow."""

@@ -1,4 +1,4 @@
-/* Cache coherence for Spin, with exactly the states of tests/sim/exploring/models/cache_coherence.py without `interchangeable`.
+/* Cache coherence for Spin, with exactly the states of tests/checker/models/cache_coherence.py without `interchangeable`.
  *
  *     spin -DN=3 -o2 -a cache_coherence.pml && cc -O2 -DSAFETY -DNOREDUCE -o pan pan.c && ./pan -m100000
  *

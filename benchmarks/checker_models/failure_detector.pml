@@ -1,4 +1,4 @@
-/* A failure detector for Spin, with exactly the states of tests/sim/exploring/models/failure_detector.py.
+/* A failure detector for Spin, with exactly the states of tests/checker/models/failure_detector.py.
  *
  *     spin -DN=3 -o2 -a failure_detector.pml && cc -O2 -DSAFETY -DNOREDUCE -o pan pan.c && ./pan
  *

@@ -1,4 +1,4 @@
-/* Go-Back-N for Spin, with exactly the states of tests/sim/exploring/models/go_back_n.py.
+/* Go-Back-N for Spin, with exactly the states of tests/checker/models/go_back_n.py.
  *
  *     spin -DN=2 -o2 -a go_back_n.pml && cc -O2 -DSAFETY -DNOREDUCE -o pan pan.c && ./pan
  *

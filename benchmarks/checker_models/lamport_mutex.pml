@@ -1,4 +1,4 @@
-/* Lamport's mutual exclusion for Spin, with exactly the states of tests/sim/exploring/models/lamport_mutex.py.
+/* Lamport's mutual exclusion for Spin, with exactly the states of tests/checker/models/lamport_mutex.py.
  *
  *     spin -DN=3 -o2 -a lamport_mutex.pml && cc -O2 -DSAFETY -DNOREDUCE -o pan pan.c && ./pan
  *

@@ -1,4 +1,4 @@
-/* Single-decree Paxos for Spin, with exactly the states of tests/sim/exploring/models/paxos.py.
+/* Single-decree Paxos for Spin, with exactly the states of tests/checker/models/paxos.py.
  *
  *     spin -DN=2 -o2 -a paxos.pml && cc -O2 -DSAFETY -DNOREDUCE -o pan pan.c && ./pan
  *

@@ -1,5 +1,5 @@
 ---- MODULE paxos ----
-(* Single-decree Paxos for TLC, with exactly the states of tests/sim/exploring/models/paxos.py.
+(* Single-decree Paxos for TLC, with exactly the states of tests/checker/models/paxos.py.
    The network never forgets a message, so `started` and `proposed` also tell what the proposers have sent. *)
 EXTENDS Integers, FiniteSets
 

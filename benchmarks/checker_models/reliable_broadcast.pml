@@ -1,4 +1,4 @@
-/* Eager reliable broadcast for Spin, with exactly the states of tests/sim/exploring/models/reliable_broadcast.py.
+/* Eager reliable broadcast for Spin, with exactly the states of tests/checker/models/reliable_broadcast.py.
  *
  *     spin -DN=3 -o2 -a reliable_broadcast.pml && cc -O2 -DSAFETY -DNOREDUCE -o pan pan.c && ./pan
  *

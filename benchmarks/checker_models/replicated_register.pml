@@ -1,4 +1,4 @@
-/* A register with a backup for Spin, with exactly the states of tests/sim/exploring/models/replicated_register.py.
+/* A register with a backup for Spin, with exactly the states of tests/checker/models/replicated_register.py.
  *
  *     spin -DN=3 -o2 -a replicated_register.pml && cc -O2 -DSAFETY -DNOREDUCE -o pan pan.c && ./pan
  *

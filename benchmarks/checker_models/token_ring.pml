@@ -1,4 +1,4 @@
-/* A token ring for Spin, with exactly the states of tests/sim/exploring/models/token_ring.py.
+/* A token ring for Spin, with exactly the states of tests/checker/models/token_ring.py.
  *
  *     spin -DN=4 -o2 -a token_ring.pml && cc -O2 -DNOREDUCE -o pan pan.c && ./pan -a
  *

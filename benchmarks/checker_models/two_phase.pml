@@ -1,4 +1,4 @@
-/* Two-phase commit for Spin, with exactly the states of tests/sim/exploring/models/two_phase.py.
+/* Two-phase commit for Spin, with exactly the states of tests/checker/models/two_phase.py.
  *
  *     spin -DN=5 -o2 -a two_phase.pml && cc -O2 -DSAFETY -DNOREDUCE -o pan pan.c && ./pan
  *

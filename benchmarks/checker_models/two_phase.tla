@@ -1,5 +1,5 @@
 ---- MODULE two_phase ----
-(* Two-phase commit for TLC, with exactly the states of tests/sim/exploring/models/two_phase.py.
+(* Two-phase commit for TLC, with exactly the states of tests/checker/models/two_phase.py.
    The network never forgets a message, so `decision` also tells what the transaction manager has sent. *)
 EXTENDS Naturals
 

@@ -10,4 +10,6 @@ The command `bloompy check` combines most of the others. Begin with `checking`, 
 - `order` finds points of order, where the order of messages can change a result. It builds on `collection_behavior`.
 - `lint` finds likely mistakes.
 - `report_format` formats the results.
+
+`dataflow/` draws a program, and `partitioning/` finds the columns by which it can be partitioned.
 """

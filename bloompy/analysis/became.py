@@ -15,11 +15,11 @@ from typing import Any
 from attrs import frozen
 
 from bloompy.base.human_readable_text import counted, did_you_mean, printable, short_place
+from bloompy.base.markup import html_markup
 from bloompy.errors import UsageError
 from bloompy.ir.nodes import Program, Rule
 from bloompy.ir.printer import rule_text
 from bloompy.lang.one_line_source import rule_source_text
-from bloompy.pictures import html_markup
 
 
 @frozen

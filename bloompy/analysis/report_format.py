@@ -17,10 +17,10 @@ from bloompy.analysis.lint import Finding
 from bloompy.analysis.order import Point, Way
 from bloompy.analysis.point_of_order_explanations import remedy, what, why
 from bloompy.base.human_readable_text import counted
+from bloompy.base.markup import html_markup
 from bloompy.base.notebook_cells import cell_name
 from bloompy.base.source_span import Span
 from bloompy.ir.program import shown_name
-from bloompy.pictures import html_markup
 
 _WIDTH = 120
 _MAX_SUMMARY_ROWS = 12

@@ -6,4 +6,5 @@ Each module can be read alone. These modules are used most:
 - `human_readable_text` formats counts, times and hints for people.
 - `os_compat` hides the differences between Linux and macOS.
 - `limits` defines how much a node accepts, holds and sends.
+- `markup/` shows values as text, HTML and SVG.
 """

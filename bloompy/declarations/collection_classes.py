@@ -252,7 +252,7 @@ class Collection(Generic[R, *Ts]):
     def _repr_html_(self) -> str:
         """Return the rows as an HTML table. Notebooks call this method."""
         # Only notebooks need this import.
-        from bloompy.pictures.html_markup import table_html
+        from bloompy.base.markup.html_markup import table_html
 
         columns = [str(column) for column in self.schema.columns]
         rows = cast(Iterable[Any], self)

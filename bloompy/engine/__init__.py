@@ -4,13 +4,13 @@ A tick is a function of its input, a `TickBatch`. The engine does not depend on 
 docs/evaluation.md explains the algorithms. In the code, begin here:
 
 - `reference/naive.py`: defines what a tick must do, in slow and simple code.
-- `incremental_evaluator.py`: the evaluator that programs use. `Codegen.tick` runs a whole tick, from its input to its messages.
+- `incremental/evaluator.py`: the evaluator that programs use. `Codegen.tick` runs a whole tick, from its input to its messages.
 - `machine.py`: collects the input for an evaluator, and runs its timers.
 
 The folders hold the parts of the evaluator:
 
 - `planning/` turns rules into relations and query plans.
-- `functions/` generates Python functions from the plans.
+- `rule_codegen/` generates Python functions from the plans.
 - `rows/` stores rows and their changes.
 - `views/` updates views incrementally.
 - `columnar/` fills large views with numpy.

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from bloompy.engine.rows.staged_changes import StagedChanges
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import RowError, StoreError
 from bloompy.ir.program import Collection
 

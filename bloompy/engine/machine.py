@@ -27,11 +27,11 @@ from bloompy.engine.columnar.lazy_relation import LazyRowMapping
 from bloompy.engine.coroutine_callbacks import run_callback
 from bloompy.engine.evaluator_protocols import Evaluator, LookaheadEvaluator, RowSource, tally_of
 from bloompy.engine.location_specifier_checks import check_here, check_stored, readdressed_changes, readdressed_rows
-from bloompy.engine.on_demand_view_queries import ViewQuestion, answers, question_of
+from bloompy.engine.questions import ViewQuestion, answers, question_of
 from bloompy.engine.rows.rule_tally import RuleTally
 from bloompy.engine.rows.staged_changes import StagedChanges
+from bloompy.engine.rows.tick_types import Commit, Environment, KeyChange, PlainRow, Tick, TickBatch
 from bloompy.engine.soft_row_expiry import ExpiryTimes, SoftRowLifetimes, drop_refreshes, lifetime_of, refreshing
-from bloompy.engine.tick_types import Commit, Environment, KeyChange, PlainRow, Tick, TickBatch
 from bloompy.errors import RowError, StoreError, UsageError
 from bloompy.ir.nodes import Collection, Parameter, Program, Rule
 from bloompy.schema import Key, Schema

@@ -21,7 +21,7 @@ from attrs import evolve
 from bloompy.engine.evaluator_protocols import LookaheadEvaluator
 from bloompy.engine.rows.deadlines import Deadlines
 from bloompy.engine.rows.staged_changes import StagedChanges
-from bloompy.engine.tick_types import Expiry, KeyChange, PlainRow, Tick, TickBatch
+from bloompy.engine.rows.tick_types import Expiry, KeyChange, PlainRow, Tick, TickBatch
 from bloompy.errors import UsageError
 from bloompy.ir.lookup_key_expressions import lookup_conditions
 from bloompy.ir.nodes import Collection, Const, Parameter, Program, Rule

@@ -18,7 +18,7 @@ from bloompy.analysis.dependencies import references
 from bloompy.analysis.stratification import closure_of
 from bloompy.engine.evaluator_protocols import Evaluator, TallyEvaluator, tally_of
 from bloompy.engine.rows.rule_tally import RuleCounts, RuleTally, is_listed
-from bloompy.engine.tick_types import Commit, PlainRow, RowChanges, Tick, TickBatch
+from bloompy.engine.rows.tick_types import Commit, PlainRow, RowChanges, Tick, TickBatch
 from bloompy.ir.nodes import Program, Rule
 from bloompy.schema import Key
 

@@ -290,7 +290,7 @@ class NotDeterministic(BloomError):
         from itertools import count
 
         from bloompy import Bloom, table
-        from bloompy.sim.search.running import check_deterministic
+        from bloompy.search.running import check_deterministic
 
         class Shop(Bloom):
             item = table("no")
@@ -319,7 +319,7 @@ class CounterexampleFound(BloomError):
         counterexample: the steps that lead to the violation.
 
     Example:
-        from bloompy.sim.exploring import Model
+        from bloompy.checker import Model
 
         class Shop(Bloom):
             item = table("name")
@@ -347,7 +347,7 @@ class IncompleteExploration(BloomError):
     Raise `max_states` or `limit_s`, or make the model smaller: fewer nodes, inputs and losses, or `reduce=True`.
 
     Example:
-        from bloompy.sim.exploring import Model
+        from bloompy.checker import Model
 
         class Shop(Bloom):
             item = table("name")

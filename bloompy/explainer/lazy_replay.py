@@ -20,7 +20,7 @@ from bloompy.engine.machine import Machine
 from bloompy.engine.provenance.derivation_search import Prover
 from bloompy.engine.provenance.replay import TickHistory
 from bloompy.engine.provenance.timeline import RowsAtTick
-from bloompy.engine.tick_types import TickBatch
+from bloompy.engine.rows.tick_types import TickBatch
 from bloompy.explainer.lazy_views import LazyCollections, RowScanBudget
 from bloompy.explainer.row_timelines import LookupTimeline, RecordedTimeline
 from bloompy.explainer.table_snapshots import TableSnapshots

@@ -12,18 +12,18 @@ from bloompy.engine.provenance.answers import Why, WhyNot
 from bloompy.engine.provenance.page_json import PAGE_FACTS, cells
 from bloompy.engine.provenance.row_parser import row_of_text, schema_named
 from bloompy.engine.provenance.wire_json import to_wire
-from bloompy.engine.tick_types import Tick
+from bloompy.engine.rows.tick_types import Tick
 from bloompy.errors import UsageError
+from bloompy.explainer import page_data
 from bloompy.explainer.lazy_views import ScanBudgetExceeded
 from bloompy.explainer.provenance import RecordedNodeWorld
+from bloompy.explainer.recent_changes import RecentChanges
 from bloompy.explainer.requested_tick_resolution import RecordingSegment, find_tick, format_time_of_day, segments_of
 from bloompy.explainer.tick_index import TickIndex
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.header import RecordingHeader
 from bloompy.recording.reader import RecordingFile, RecordingReader
 from bloompy.recording.rule_sources import only_in, sources_of
-from bloompy.runtime import web_page_data
-from bloompy.runtime.recently_changed_rows import RecentChanges
 
 _RECENT_TICKS = 200
 """The answer to `tables` shows the changes of this many ticks."""
@@ -138,7 +138,7 @@ def _answer_why(world: RecordedNodeWorld, warnings: list[str], question: str, ti
     if "row" in arguments:
         row = row_of_text(program.schemas, name, arguments["row"])
     else:
-        row = web_page_data.key_of_json(web_page_data.schema_in(program, name), arguments.get("key", "[]"))
+        row = page_data.key_of_json(page_data.schema_in(program, name), arguments.get("key", "[]"))
     answer: Why | WhyNot
     if question == "why" or world.holds(name, row, tick):
         answer = world.why(name, row, tick, why_graph_builder.DEFAULT_FACT_LIMIT if form == "data" else PAGE_FACTS)
@@ -176,8 +176,8 @@ def _answer_tables_or_find(world: RecordedNodeWorld, question: str, tick: int, a
     name = arguments.get("table", "")
     read = replay.at(tick).__getitem__
     if question == "find":
-        return web_page_data.find(web_page_data.schema_in(replay.program, name), list(read(name).values()), arguments.get("text", ""))
+        return page_data.find(page_data.schema_in(replay.program, name), list(read(name).values()), arguments.get("text", ""))
     recent = RecentChanges(replay.program)
     for record in replay.snapshots.tick_records(max(replay.index.base, tick - _RECENT_TICKS), tick):
         recent.take(Tick(record.step, record.batch.now, {}, lambda record=record: (record.came, record.went)))  # type: ignore[misc]
-    return web_page_data.tables(replay.program, read, recent, replay.batch(tick).now, name)
+    return page_data.tables(replay.program, read, recent, replay.batch(tick).now, name)

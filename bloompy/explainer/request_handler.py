@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Any
 
 from bloompy.base.human_readable_text import json_value
 from bloompy.errors import UsageError
+from bloompy.explainer.introspection_rpc import answer_or_error, as_json
 from bloompy.explainer.program_pickling import IMPORTABLE, ProgramRecipe, unpack_program
 from bloompy.explainer.socket_protocol import ExplainerRequest
 from bloompy.explainer.tick_index import Unreadable
 from bloompy.explainer.window_transfer import WindowDownloads
 from bloompy.recording.reader import RecordingReader
-from bloompy.runtime.introspection_rpc import answer_or_error, as_json
 
 if TYPE_CHECKING:
     from bloompy.explainer.recording_queries import RecordingQueries

@@ -17,9 +17,9 @@ from time import monotonic
 from typing import Any
 
 from bloompy.explainer.child_process import IDLE_S, ChildProcess, fork_child, lower_priority, timeout_error
+from bloompy.explainer.introspection_rpc import answer_or_error, as_error
 from bloompy.explainer.program_pickling import ProgramRecipe
 from bloompy.explainer.socket_protocol import ExplainerRequest, receive, send
-from bloompy.runtime.introspection_rpc import answer_or_error, as_error
 
 _BUSY_CHECK_S = 0.5
 """A process that is working on a question checks its deadline and its parent at this interval."""

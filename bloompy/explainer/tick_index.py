@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 from attrs import evolve
 
 from bloompy.engine.rows.table_change_applier import Moved
-from bloompy.engine.tick_types import TickBatch
+from bloompy.engine.rows.tick_types import TickBatch
 from bloompy.errors import UsageError
 from bloompy.recording.block_format import RecordingBlock
 from bloompy.recording.event_tuple_format import CHANGES, EVENTS, MOVED, NOW, RAND, START, STEP, TAG, TICK, Note, changes_from_plain

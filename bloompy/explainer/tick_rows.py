@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from operator import itemgetter
 from typing import Any
 
-from bloompy.engine.incremental_evaluator import Codegen
+from bloompy.engine.incremental.evaluator import Codegen
 from bloompy.engine.provenance.timeline import RowsAtTick
 from bloompy.schema import Key, PlainRow, Schema
 

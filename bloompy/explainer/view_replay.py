@@ -11,11 +11,11 @@ from typing import Any
 
 from attrs import evolve
 
-from bloompy.engine.incremental_evaluator import Codegen
+from bloompy.engine.incremental.evaluator import Codegen
 from bloompy.engine.machine import Machine
 from bloompy.engine.planning.rule_lowering import START
 from bloompy.engine.rows.staged_changes import StagedChanges
-from bloompy.engine.tick_types import KeyChange, TickBatch
+from bloompy.engine.rows.tick_types import KeyChange, TickBatch
 from bloompy.errors import UsageError
 from bloompy.explainer.table_snapshots import TableSnapshot, TableSnapshots
 from bloompy.explainer.tick_index import TickIndex

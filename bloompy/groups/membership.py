@@ -7,7 +7,6 @@ from functools import cached_property
 from typing import Any, cast
 
 from bloompy.analysis.partitioning.plan import key_text
-from bloompy.channel_column_matching import marked_names
 from bloompy.engine.machine import StagedRow
 from bloompy.errors import GroupMismatch, UsageError
 from bloompy.groups.addresses import Layout
@@ -17,6 +16,7 @@ from bloompy.groups.shape import GroupShape, shape_of
 from bloompy.ir.nodes import Collection
 from bloompy.program import Bloom, machine_of
 from bloompy.schema import PlainRow
+from bloompy.schema.column_matching import marked_names
 
 
 class RowOwners:

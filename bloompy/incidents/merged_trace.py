@@ -17,14 +17,14 @@ from typing import Any, NamedTuple, TypeAlias
 
 from attrs import frozen
 
-from bloompy.engine.tick_types import Tick
+from bloompy.engine.rows.tick_types import Tick
 from bloompy.incidents.clock_offsets import clocks_of
 from bloompy.incidents.frame_matching import FrameEndpoint, MatchedFrame, match_frames, trips_of
-from bloompy.incidents.incident import Incident
 from bloompy.incidents.lost_frames import infer_down_times, infer_fates
 from bloompy.incidents.node_windows import NodeWindow, names_of, node_windows_of
+from bloompy.recording.incident import Incident
 from bloompy.recording.records import FailedTickRecord, TickRecord
-from bloompy.sim.events import Event, EventKind
+from bloompy.recording.trace_events import Event, EventKind
 
 _SAME_FAILURE_S = 1.0
 """Consecutive failed ticks with the same error count as one failure if they are at most this far apart."""

@@ -11,8 +11,8 @@ from attrs import Factory, define
 
 from bloompy.base.default_server_display_names import default_name
 from bloompy.incidents.clock_offsets import ClockCorrection
-from bloompy.incidents.incident import Incident
 from bloompy.recording.header import RecordingHeader
+from bloompy.recording.incident import Incident
 from bloompy.recording.replayable_tick_range import Window
 
 

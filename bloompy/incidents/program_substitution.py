@@ -15,12 +15,12 @@ from attrs import evolve
 from bloompy.base.human_readable_text import did_you_mean
 from bloompy.declarations import Param
 from bloompy.errors import UsageError
-from bloompy.incidents.incident import Incident
 from bloompy.incidents.node_windows import names_of
-from bloompy.incidents.program_lookup import class_of
 from bloompy.incidents.schema_migration import SchemaEdits, migrate_window
 from bloompy.program import Bloom
 from bloompy.recording.header import RecordingHeader
+from bloompy.recording.incident import Incident
+from bloompy.recording.program_lookup import class_of
 from bloompy.recording.replayable_tick_range import Window
 
 Programs: TypeAlias = type[Bloom] | Iterable[type[Bloom]] | Mapping[str, type[Bloom]]

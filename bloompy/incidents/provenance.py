@@ -18,13 +18,13 @@ from bloompy.errors import BloomError, UsageError
 from bloompy.incidents.lazy_replay import LazyWindowReplay
 from bloompy.incidents.merged_trace import MergedTrace
 from bloompy.incidents.node_windows import NodeWindow
-from bloompy.incidents.program_lookup import rule_changes_since
 from bloompy.ir.program import Collection, Program
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.header import CollectionShape, RecordingHeader
+from bloompy.recording.program_lookup import rule_changes_since
+from bloompy.recording.trace_events import Event
 from bloompy.schema import Column, PlainRow, schema_of
 from bloompy.sim.cross_node_provenance import CrossNodeProvenance, TracedIncarnation
-from bloompy.sim.events import Event
 
 
 class IncidentProvers(CrossNodeProvenance):

@@ -12,9 +12,9 @@ from pathlib import Path
 from attrs import evolve
 
 from bloompy.errors import UsageError
-from bloompy.incidents.incident import Incident
 from bloompy.incidents.node_windows import names_of
 from bloompy.recording.file_ring import files_of, recording_directory_of
+from bloompy.recording.incident import Incident
 from bloompy.recording.reader import RecordingReader
 from bloompy.recording.replayable_tick_range import Window
 

@@ -8,9 +8,9 @@ from typing import Any
 
 from attrs import evolve
 
-from bloompy.engine.tick_types import TickBatch
-from bloompy.incidents.incident import Incident
+from bloompy.engine.rows.tick_types import TickBatch
 from bloompy.incidents.node_windows import names_of
+from bloompy.recording.incident import Incident
 from bloompy.recording.records import Rows
 from bloompy.recording.replayable_tick_range import Window
 

@@ -10,11 +10,11 @@ from collections.abc import Collection, Iterator
 
 from attrs import Factory, evolve, frozen
 
-from bloompy.engine.incremental_evaluator import Codegen
-from bloompy.engine.tick_types import TickBatch
+from bloompy.engine.incremental.evaluator import Codegen
+from bloompy.engine.rows.tick_types import TickBatch
 from bloompy.errors import InvariantViolation
-from bloompy.incidents.program_lookup import rule_changes_since
 from bloompy.program import Bloom, machine_of
+from bloompy.recording.program_lookup import rule_changes_since
 from bloompy.recording.records import FailedTickRecord, Rows, TickRecord
 from bloompy.recording.replay import compare_tick, start_of
 from bloompy.recording.replayable_tick_range import Window

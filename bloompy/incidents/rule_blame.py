@@ -15,8 +15,8 @@ from bloompy.engine.provenance import why_graph_builder, why_not
 from bloompy.engine.provenance.answers import Derivation, Fact, Message, RuleText, Why, WhyNot
 from bloompy.engine.provenance.derivation_search import Prover
 from bloompy.engine.provenance.replay import Replay
-from bloompy.incidents.program_lookup import RuleChanges
 from bloompy.ir.program import Program
+from bloompy.recording.program_lookup import RuleChanges
 from bloompy.recording.rule_sources import RecordedRuleText
 from bloompy.schema import PlainRow
 

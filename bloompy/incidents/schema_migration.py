@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from attrs import evolve, frozen
 
 from bloompy.base.human_readable_text import did_you_mean
-from bloompy.engine.tick_types import Expiry, KeyChange, TickBatch
+from bloompy.engine.rows.tick_types import Expiry, KeyChange, TickBatch
 from bloompy.errors import UsageError
 from bloompy.ir.program import Program
 from bloompy.recording.header import CollectionShape, RecordingHeader, shapes_of

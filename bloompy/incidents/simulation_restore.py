@@ -16,9 +16,8 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from bloompy.base.source_span import UNKNOWN
-from bloompy.channel_column_matching import all_reordered
 from bloompy.declarations import Channel
-from bloompy.engine.tick_types import Expiry, KeyChange, TickBatch
+from bloompy.engine.rows.tick_types import Expiry, KeyChange, TickBatch
 from bloompy.errors import UsageError
 from bloompy.incidents.consistent_cut import ConsistentCut, InFlightMessages
 from bloompy.incidents.merged_trace import merge_windows
@@ -30,6 +29,7 @@ from bloompy.ir.program import Program
 from bloompy.program import Bloom
 from bloompy.recording.header import RecordingHeader
 from bloompy.recording.replay import instance_of
+from bloompy.schema.column_matching import all_reordered
 from bloompy.sim.core.simulation import SimulationCore
 from bloompy.sim.node_host import IncidentNodeStart, SimHost
 

@@ -9,9 +9,9 @@ Begin with these modules:
 - `comprehension_compiler` compiles the right side of a statement, usually a comprehension.
 - `expression_compiler` compiles the expressions inside a query.
 - `symbol_table` and `query_compiler_base` track the names of a method and the variables of a query.
-- `type_check` rejects values that cannot fit into a typed column.
+- `mistakes/` has the errors and warnings, such as for a value that cannot fit into a typed column.
 
-Most other modules handle one language construct, or one kind of mistake.
+Most other modules handle one language construct.
 
 This statement shows the terms that all modules use:
 

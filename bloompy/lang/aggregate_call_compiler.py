@@ -14,7 +14,7 @@ from bloompy.base.human_readable_text import counted, did_you_mean
 from bloompy.errors import AggregateError
 from bloompy.ir import nodes
 from bloompy.ir.walk import walk
-from bloompy.lang import row_as_scalar_check
+from bloompy.lang.mistakes import rows_as_scalars
 from bloompy.lang.query_compiler_base import QueryBindings
 
 ARGUMENTS: dict[str, tuple[str, ...]] = {
@@ -41,6 +41,7 @@ ARGUMENTS: dict[str, tuple[str, ...]] = {
 """The parameter names of each built-in aggregate."""
 
 _MODULE = "bloompy.agg"
+_STUBS_MODULE = "bloompy.values.aggregate_stubs"
 
 
 def is_module(value: Any) -> bool:
@@ -50,7 +51,7 @@ def is_module(value: Any) -> bool:
 
 def is_builtin(value: Any) -> bool:
     """Return whether the value is a built-in aggregate, such as `agg.sum`."""
-    return getattr(value, "__module__", None) == _MODULE and getattr(value, "__name__", "") in ARGUMENTS
+    return getattr(value, "__module__", None) == _STUBS_MODULE and getattr(value, "__name__", "") in ARGUMENTS
 
 
 def is_aggregate(value: Any) -> bool:
@@ -91,9 +92,9 @@ def builtin(query: QueryBindings, node: ast.Call, name: str) -> nodes.Aggregate:
         )
     arguments = [query.without_aggregates(argument_nodes[parameter]) for parameter in expected]
     if name in ("sum", "avg", "approx_percentile"):
-        row_as_scalar_check.check_number(query, arguments[0], argument_nodes["x"])
+        rows_as_scalars.check_number(query, arguments[0], argument_nodes["x"])
     if name in ("any", "all"):
-        row_as_scalar_check.check_truth(query, arguments[0], argument_nodes["x"])
+        rows_as_scalars.check_truth(query, arguments[0], argument_nodes["x"])
     if name == "rank":
         arguments[1] = _as_tuple(arguments[1], argument_nodes["per"])
     if "q" in argument_nodes:

@@ -22,8 +22,8 @@ from bloompy.ir import nodes
 from bloompy.ir.equality_condition_classes import equal
 from bloompy.ir.lookup_key_expressions import columns_of
 from bloompy.lang import collection_lookup_keys
+from bloompy.lang.mistakes.rows_as_scalars import check_value
 from bloompy.lang.query_compiler_base import QueryBindings
-from bloompy.lang.row_as_scalar_check import check_value
 
 
 @frozen

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from bloompy.errors import RowForValue
 from bloompy.ir import nodes
-from bloompy.lang.suspicious_code_warning import warn_at
+from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.symbol_table import MethodNames
 
 

@@ -16,9 +16,9 @@ from bloompy.errors import ArityError, UnsupportedStatement
 from bloompy.ir import nodes
 from bloompy.ir.lookup_key_expressions import key_of
 from bloompy.lang import query_heads
+from bloompy.lang.mistakes.rows_as_scalars import check_value
+from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.query_compiler_base import QueryBindings
-from bloompy.lang.row_as_scalar_check import check_value
-from bloompy.lang.suspicious_code_warning import warn_at
 from bloompy.lang.symbol_table import shown
 from bloompy.schema import Column
 

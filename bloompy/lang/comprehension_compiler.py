@@ -33,11 +33,11 @@ from bloompy.lang import (
     mixed_aggregates,
     query_heads,
     subquery_variable_renaming,
-    unhashable_value_check,
 )
 from bloompy.lang.expression_compiler import ExpressionCompiler, negation
+from bloompy.lang.mistakes import unhashable_values
+from bloompy.lang.mistakes.rows_as_scalars import check_column, check_exists, check_truth, check_value
 from bloompy.lang.query_compiler_base import Head
-from bloompy.lang.row_as_scalar_check import check_column, check_exists, check_truth, check_value
 from bloompy.lang.symbol_table import MethodNames, shown
 from bloompy.schema import Column
 
@@ -358,7 +358,7 @@ def _literal(names: MethodNames, node: ast.expr, target: nodes.Collection | None
     """
     query = QueryCompiler(names, {}, {})
     # Some lattices accept a set or dict as one value, as `lmap` does. For such a value, we skip `_check_literal`.
-    if target is None or not target.lattice or not unhashable_value_check.is_value(query, node, target.schema.columns[0]):
+    if target is None or not target.lattice or not unhashable_values.is_value(query, node, target.schema.columns[0]):
         _check_literal(names, node)
     elif isinstance(node, ast.DictComp) and any(names.collection(generator.iter) is not None for generator in node.generators):
         suggestion = ast.GeneratorExp(ast.Dict([node.key], [node.value]), node.generators)
@@ -419,7 +419,7 @@ def _checked_against_target(
     """Check the width and the types of the head against the target. Return (select, by_key), as `queries` does."""
     if target is None:
         # Temporaries and invariants declare no columns, so only the checks that need no schema apply.
-        unhashable_value_check.check_head(query, head, None)
+        unhashable_values.check_head(query, head, None)
         if operator == "=":
             for expression, node in head:
                 check_column(query, expression, node, None)
@@ -466,7 +466,7 @@ def _head_arity_error(query: QueryCompiler, select: nodes.Select, head: Head, ta
 
 def _check_types(query: QueryCompiler, head: Head, columns: list[Column]) -> None:
     """Check that each expression of the head can be stored in its column."""
-    unhashable_value_check.check_head(query, head, columns)
+    unhashable_values.check_head(query, head, columns)
     for (expression, node), column in zip(head, columns, strict=True):
         check_value(query, expression, node, column)
 

@@ -37,11 +37,11 @@ from bloompy.lang import (
     collection_lookup_keys,
     keyword_heads,
     operator_operand_splitting,
-    row_as_scalar_check,
     scalar_subqueries,
     singleton_columns,
 )
-from bloompy.lang.impure_calls import hint_against
+from bloompy.lang.mistakes import rows_as_scalars
+from bloompy.lang.mistakes.impure_calls import hint_against
 from bloompy.lang.query_compiler_base import QueryBindings
 from bloompy.lang.symbol_table import MISSING, TICK_VALUES, shown
 from bloompy.lattices import Growth, growth_of
@@ -85,7 +85,7 @@ class ExpressionCompiler(QueryBindings):
             raise UnsupportedStatement(f"{description} is not allowed in a rule", self.span(node), hint=hint)
         return self.python(node)
 
-    def truth(self, node: ast.expr, check: Check = row_as_scalar_check.check_truth) -> nodes.Expression:
+    def truth(self, node: ast.expr, check: Check = rows_as_scalars.check_truth) -> nodes.Expression:
         """Compile an expression that is used as a condition, and pass the result to `check`.
 
         A collection in a condition tests whether there are rows, as in `if x.n > 0 and not self.blocked`.
@@ -100,7 +100,7 @@ class ExpressionCompiler(QueryBindings):
         if isinstance(node, ast.IfExp):
             self.names.tested_for_truth.update(collection_conditions.tested_operands(node.test))
         template, parts = operator_operand_splitting.split(node, self)
-        row_as_scalar_check.check_expression(self, node, parts)
+        rows_as_scalars.check_expression(self, node, parts)
         return nodes.Python(template, parts, self.span(node))
 
     # -- names

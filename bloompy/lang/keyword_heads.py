@@ -21,8 +21,8 @@ from bloompy.errors import AggregateError, ArityError, UnknownColumn, Unsupporte
 from bloompy.ir import nodes
 from bloompy.ir.program import plain_name
 from bloompy.lang.expression_equivalence import QueryEqualities
+from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.query_compiler_base import Head, QueryBindings
-from bloompy.lang.suspicious_code_warning import warn_at
 
 
 @frozen

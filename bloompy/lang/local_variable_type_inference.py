@@ -15,8 +15,8 @@ from bloompy import declarations
 from bloompy.ir import nodes
 from bloompy.ir.ast_templates import hole, parsed
 from bloompy.ir.value_types import declared_types
+from bloompy.lang.mistakes.wrong_types import type_of
 from bloompy.lang.symbol_table import MISSING, MethodNames
-from bloompy.lang.type_check import type_of
 from bloompy.lattices import is_lattice, lbag, lbool, lmap, lset
 from bloompy.schema import Row
 

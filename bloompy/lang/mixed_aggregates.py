@@ -20,8 +20,8 @@ from bloompy.ir import nodes
 from bloompy.ir.walk import has_aggregate, parts, walk
 from bloompy.lang import hidden_temporaries
 from bloompy.lang.correlated_subquery_variables import outer_uses, substituted
+from bloompy.lang.mistakes.wrong_types import type_of
 from bloompy.lang.query_compiler_base import Head, QueryBindings
-from bloompy.lang.type_check import type_of
 from bloompy.schema import Column
 
 # The IR nodes that read a variable of the query, or the rows of a collection.

@@ -19,8 +19,8 @@ from bloompy.errors import ArityError, UnknownColumn, UnknownName, UnsupportedSt
 from bloompy.ir import nodes
 from bloompy.ir.program import plain_name
 from bloompy.lang import keyword_heads
+from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.query_compiler_base import Head, QueryBindings
-from bloompy.lang.suspicious_code_warning import warn_at
 from bloompy.lang.symbol_table import MISSING
 from bloompy.schema import Column, Row
 

@@ -32,8 +32,8 @@ from bloompy.ir.lookup_key_expressions import key_of, row_of
 from bloompy.ir.walk import free_names, walk
 from bloompy.lang import hidden_temporaries, subquery_display_text, subquery_variable_renaming
 from bloompy.lang.correlated_subquery_variables import outer_uses, substituted
+from bloompy.lang.mistakes.wrong_types import type_of
 from bloompy.lang.query_compiler_base import QueryBindings
-from bloompy.lang.type_check import type_of
 from bloompy.schema import Column
 
 BUILTINS = {"len": len, "sum": sum, "min": min, "max": max, "sorted": sorted, "set": set, "frozenset": frozenset}

@@ -23,7 +23,7 @@ from bloompy.ir.ast_templates import filled
 from bloompy.lang import collection_lookup_keys, scalar_subqueries
 from bloompy.lang.local_variable_type_inference import NameKind
 from bloompy.lang.loop_variable_uses import UseClassifier, VariableUse
-from bloompy.lang.suspicious_code_warning import warn_at
+from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.symbol_table import MethodNames
 from bloompy.lang.variable_name_resolution import MarkedExpression
 from bloompy.schema import Schema

@@ -9,7 +9,7 @@ import sys
 import traceback
 from types import FrameType
 
-from bloompy.runtime.health_status import Health
+from bloompy.runtime.observing.health import Health
 
 _SYNC_FUNCTION = ("bloompy.runtime.driver", "_synchronise")
 """The (module, function) that calls a store's fsync.

@@ -19,7 +19,7 @@ from bloompy.monitoring import http_endpoints
 from bloompy.monitoring.hang_diagnosis import diagnose_hang
 from bloompy.monitoring.http_endpoints import health_response
 from bloompy.web.background_server import BackgroundServer
-from bloompy.web.http_requests_and_responses import Answer, HttpRequest, HttpResponse, text
+from bloompy.web.messages import Answer, HttpRequest, HttpResponse, text
 from bloompy.web.server import WebServer
 
 _CHECKS_PER_PATIENCE = 5

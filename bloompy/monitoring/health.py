@@ -3,6 +3,6 @@
 The class is defined in `bloompy.runtime`, because nodes also use it to report their health to the cluster's web page.
 """
 
-from bloompy.runtime.health_status import HEALTHY, Health
+from bloompy.runtime.observing.health import HEALTHY, Health
 
 __all__ = ["HEALTHY", "Health"]

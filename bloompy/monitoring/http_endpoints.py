@@ -23,13 +23,13 @@ from bloompy.monitoring.metrics import TYPE, Metric, exposition, gauge
 from bloompy.monitoring.node_metrics import node_metrics
 from bloompy.monitoring.process_metrics import process_metrics
 from bloompy.program import machine_of
-from bloompy.runtime.health_status import one_line
 from bloompy.runtime.node import Node
+from bloompy.runtime.observing.health import one_line
 from bloompy.transports.addresses import is_loopback, split_address
 from bloompy.transports.credentials import GivenTLS, Secret, credentials_of
 from bloompy.web.access_control import has_password, port_credentials
 from bloompy.web.background_server import BackgroundServer
-from bloompy.web.http_requests_and_responses import HttpRequest, HttpResponse, text
+from bloompy.web.messages import HttpRequest, HttpResponse, text
 from bloompy.web.server import WebServer
 
 if TYPE_CHECKING:

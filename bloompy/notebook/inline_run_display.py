@@ -11,7 +11,7 @@ from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any
 from uuid import uuid4
 
-from bloompy.pictures import html_markup
+from bloompy.base.markup import html_markup
 
 if TYPE_CHECKING:
     from bloompy.notebook.widget import PageWidget

@@ -1,10 +1,9 @@
-"""Draws programs and runs as SVG, text and mermaid. Drawing needs no external tools, and escapes every value.
+"""Draws runs, derivations and tables as SVG, text and mermaid. Drawing needs no external tools, and escapes every value.
 
 Where to begin:
 
 - `spacetime.py`: the space-time diagram of a run. `spacetime_model.py` builds a model from the trace, and `event_selection.py` selects
   the events to show. `spacetime_row_assignment.py` arranges them in lines, which `spacetime_svg.py` and `spacetime_text.py` draw.
-- `dataflow.py`: the dataflow graph of a program.
 - `derivation.py`: the answers of `why` and `why_not`.
 - `tables.py`: the tables of a node.
 

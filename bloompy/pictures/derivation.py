@@ -18,11 +18,11 @@ from typing import TYPE_CHECKING
 from attrs import define, frozen
 
 from bloompy.base.human_readable_text import time_text
-from bloompy.pictures import html_markup, theme
+from bloompy.base.markup import html_markup, theme
+from bloompy.base.markup.svg import document, element, text, text_width, title
+from bloompy.base.markup.value_format import cut, number, one_line
 from bloompy.pictures.spacetime import page
 from bloompy.pictures.spacetime_svg import FONT, head
-from bloompy.pictures.svg import document, element, text, text_width, title
-from bloompy.pictures.value_format import cut, number, one_line
 
 if TYPE_CHECKING:
     from bloompy.engine.provenance.answers import Attempt, Derivation, Fact, Why, WhyNot

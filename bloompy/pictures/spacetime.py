@@ -12,18 +12,18 @@ from collections.abc import Iterable, Mapping
 from html import escape
 from typing import TYPE_CHECKING
 
-from bloompy.pictures import html_markup
+from bloompy.base.markup import html_markup
+from bloompy.base.markup.value_format import number, one_line
 from bloompy.pictures.event_selection import choose
 from bloompy.pictures.spacetime_layout import WIDTH
 from bloompy.pictures.spacetime_model import DiagramModel, build_model
 from bloompy.pictures.spacetime_row_assignment import lines_of
 from bloompy.pictures.spacetime_svg import draw
 from bloompy.pictures.spacetime_text import TextDiagram
-from bloompy.pictures.value_format import number, one_line
 
 if TYPE_CHECKING:
     from bloompy.ir.nodes import Program
-    from bloompy.sim.events import Event, Partition
+    from bloompy.recording.trace_events import Event, Partition
 
 SHOWN_MOMENTS = 120
 """How many moments (ticks, crashes and so on) a picture shows by default."""

@@ -14,9 +14,9 @@ from textwrap import wrap
 from attrs import define, field
 
 from bloompy.base.human_readable_text import time_text
+from bloompy.base.markup.value_format import cut, display_width, number, one_line
 from bloompy.pictures.spacetime_model import DiagramModel
 from bloompy.pictures.spacetime_row_assignment import DiagramLine
-from bloompy.pictures.value_format import cut, display_width, number, one_line
 
 CHARACTER = 7.224
 """The width in pixels of one character of the monospaced 12 px font."""

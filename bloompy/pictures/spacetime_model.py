@@ -14,13 +14,13 @@ from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 from attrs import Factory, define, field, frozen
 
 from bloompy.base.human_readable_text import time_text
+from bloompy.base.markup.value_format import number, one_line, row_text, rows_text
 from bloompy.pictures.mirror_payloads import MirrorPayloads
 from bloompy.pictures.tables import of_interest
-from bloompy.pictures.value_format import number, one_line, row_text, rows_text
 
 if TYPE_CHECKING:
     from bloompy.ir.nodes import Program
-    from bloompy.sim.events import Event, Partition
+    from bloompy.recording.trace_events import Event, Partition
 
 Fate: TypeAlias = Literal["arrived", "lost", "refused", "held", "under way"]
 Kind: TypeAlias = Literal["tick", "arrival", "lost", "send", "start", "crash", "restart", "stop", "fault", "operation", "failure", "begin"]

@@ -13,9 +13,9 @@ from itertools import pairwise
 from attrs import define
 
 from bloompy.base.human_readable_text import StepNumber, time_text
+from bloompy.base.markup.value_format import number
 from bloompy.pictures.event_selection import OmittedMoments
 from bloompy.pictures.spacetime_model import DiagramModel, DiagramMoment, MessageArrow
-from bloompy.pictures.value_format import number
 
 UNDER_WAY_SHOWN = 12
 """Some messages may still be in flight when the run ends. At most this many of them are drawn."""

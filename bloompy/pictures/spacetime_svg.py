@@ -12,14 +12,14 @@ from collections.abc import Iterator
 from attrs import define, evolve, field
 
 from bloompy.base.human_readable_text import counted
-from bloompy.pictures import theme
+from bloompy.base.markup import theme
+from bloompy.base.markup.svg import document, element, text, text_width, title
+from bloompy.base.markup.value_format import one_line
 from bloompy.pictures.label_collisions import CollisionMap, LabelBox, Point
 from bloompy.pictures.spacetime_arrow_routing import ArrowRoute, place_label, route_arrow
 from bloompy.pictures.spacetime_layout import CHARACTER, WIDTH, SpaceTimeLayout, elapsed
 from bloompy.pictures.spacetime_model import ClientCallSpan, DiagramModel, DiagramMoment, MessageArrow, PartitionSpan
 from bloompy.pictures.spacetime_row_assignment import DiagramLine, places
-from bloompy.pictures.svg import document, element, text, text_width, title
-from bloompy.pictures.value_format import one_line
 
 FONT = 12.0
 _HEIGHTS = (28.0, 36.0)

@@ -9,9 +9,9 @@ from textwrap import wrap
 
 from attrs import define, field, frozen
 
+from bloompy.base.markup.value_format import cut, display_width, one_line
 from bloompy.pictures.spacetime_model import DiagramModel, MessageArrow
 from bloompy.pictures.spacetime_row_assignment import DiagramLine
-from bloompy.pictures.value_format import cut, display_width, one_line
 
 _TIME_COLUMNS = 12
 _NOTE_COLUMNS = 24

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 from attrs import field, frozen
 
 from bloompy.analysis.generated_collections import belongs_to_mirror
+from bloompy.base.markup import html_markup
+from bloompy.base.markup.value_format import cut, display_width, number, one_line, value_text
 from bloompy.base.notebook_cells import print_as_text
-from bloompy.engine.tick_types import PlainRow
-from bloompy.pictures import html_markup
-from bloompy.pictures.value_format import cut, display_width, number, one_line, value_text
+from bloompy.engine.rows.tick_types import PlainRow
 
 if TYPE_CHECKING:
     from bloompy.ir.nodes import Collection, Program

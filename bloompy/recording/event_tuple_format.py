@@ -31,7 +31,7 @@ from collections.abc import Mapping
 from typing import Any, TypeAlias
 
 from bloompy.engine.rows.staged_changes import StagedChanges
-from bloompy.engine.tick_types import Expiry, KeyChange
+from bloompy.engine.rows.tick_types import Expiry, KeyChange
 from bloompy.schema import Key
 
 # The tags. Their numbers are stored in files.

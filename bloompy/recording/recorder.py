@@ -23,7 +23,7 @@ from bloompy.base.limits import Limits
 from bloompy.base.os_compat import thread_time
 from bloompy.base.resource_errors import described, is_shortage
 from bloompy.base.throttled_failure_log import only_watches
-from bloompy.engine.tick_types import PlainRow, Tick, TickBatch
+from bloompy.engine.rows.tick_types import PlainRow, Tick, TickBatch
 from bloompy.interfaces import Clock, Timer
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.event_tuple_format import ENDED, FAILED, FRAME_RECEIVED, FRAME_SENT, LEADS, TAG, TICK, WAIT, Note, plain_changes

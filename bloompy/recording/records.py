@@ -7,7 +7,7 @@ from typing import TypeAlias
 
 from attrs import Factory, define
 
-from bloompy.engine.tick_types import TickBatch
+from bloompy.engine.rows.tick_types import TickBatch
 from bloompy.schema import PlainRow
 
 Rows: TypeAlias = Mapping[str, Sequence[PlainRow]]

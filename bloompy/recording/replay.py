@@ -14,7 +14,7 @@ from attrs import frozen
 
 from bloompy.engine.machine import Machine
 from bloompy.engine.provenance.replay import Replay
-from bloompy.engine.tick_types import Tick, TickBatch
+from bloompy.engine.rows.tick_types import Tick, TickBatch
 from bloompy.errors import UsageError
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.header import RecordingHeader

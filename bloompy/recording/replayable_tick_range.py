@@ -10,7 +10,7 @@ from typing import Any, TypeAlias
 
 from attrs import Factory, astuple, define, evolve
 
-from bloompy.engine.tick_types import TickBatch
+from bloompy.engine.rows.tick_types import TickBatch
 from bloompy.recording.event_tuple_format import changes_from_plain, plain_changes
 from bloompy.recording.header import RecordingHeader
 from bloompy.recording.records import FailedTickRecord, FrameRecord, TickRecord, WaitRecord

@@ -14,7 +14,7 @@ from typing import Any
 
 from attrs import evolve
 
-from bloompy.engine.tick_types import TickBatch
+from bloompy.engine.rows.tick_types import TickBatch
 from bloompy.groups.addresses import layout_of
 from bloompy.groups.routing_channels import ROUTING_CHANNELS
 from bloompy.recording.event_tuple_format import (

@@ -5,15 +5,14 @@ Where to begin:
 - `driver.py`: the main loop of a node, from received messages to sent ones. The simulator runs the same code.
 - `node.py`: `Node`, the public class that connects a driver to a transport, a store and an event loop.
   Its base class in `node_lifecycle.py` starts and stops it, from any thread or task.
-- `peer.py` and `client_session.py`: clients, which exchange messages with nodes but run no rules.
+- `clients/`: clients, which exchange messages with nodes but run no rules.
 - `not_running.py`: what callers get from a node, client or cluster that has not started, or has ended.
 - `group_routing.py`, `member_gate.py` and `member_start.py`: how rows reach a group, and what its members do differently.
-  `route_query.py` asks the members what they know. `group_calls.py` lets a call to replicas take effect once.
-- `introspection.py`: how a node answers observers, such as `bloompy ui`.
-- `self_monitor.py`: how a node collects its own statistics and events.
+  `group_calls.py` lets a call to replicas take effect once.
+- `observing/`: how a node collects its own statistics and events, and answers observers such as `bloompy ui`.
 
 This package must not depend on any particular protocol, such as Paxos. The driver uses transports and stores only through
-`bloompy/interfaces.py`. Only `node.py` and the clients choose a concrete transport or store.
+`bloompy.interfaces`. Only `node.py` and the clients choose a concrete transport or store.
 """
 
 from bloompy.base.limits import Limits

@@ -13,7 +13,7 @@ from typing import TypeAlias
 from attrs import frozen
 
 from bloompy.engine.machine import Machine
-from bloompy.engine.tick_types import Expiry, KeyChange, PlainRow, TickBatch
+from bloompy.engine.rows.tick_types import Expiry, KeyChange, PlainRow, TickBatch
 from bloompy.schema import Key
 
 DEAD_LETTER_TABLE = "dead_letter"

@@ -11,7 +11,7 @@ from attrs import define, field
 
 from bloompy.base.human_readable_text import printable
 from bloompy.errors.rule_notes import rule_note
-from bloompy.runtime.tick_rate_history import Pace
+from bloompy.runtime.observing.tick_rates import Pace
 
 _LOG = logging.getLogger("bloompy.node")
 _LOG_EVERY_S = 1.0

@@ -64,8 +64,8 @@ from bloompy.base.limits import Limits
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.engine.coroutine_callbacks import run_callback
 from bloompy.engine.machine import Machine
-from bloompy.engine.on_demand_view_queries import ViewQuestion
-from bloompy.engine.tick_types import Commit, DurableChanges, Expiry, PlainRow, Tick, TickBatch
+from bloompy.engine.questions import ViewQuestion
+from bloompy.engine.rows.tick_types import Commit, DurableChanges, Expiry, PlainRow, Tick, TickBatch
 from bloompy.errors import IncompatibleVersion
 from bloompy.groups.routing_channels import ROUTE, ROUTING_CHANNELS, WHERE, Route
 from bloompy.interfaces import Clock, Codec, Store, StoreFull, TendedStore, Timer, Transport
@@ -74,7 +74,7 @@ from bloompy.runtime.batch_bisection import BatchPart, InputUnit, batch_of, dead
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.erasure_and_full_disk import StoreMaintenance
 from bloompy.runtime.mailbox import Mailbox
-from bloompy.runtime.outgoing_row_batching import Outbox
+from bloompy.runtime.outbox import Outbox
 from bloompy.runtime.pending_asks import PendingAsks
 from bloompy.runtime.reply_matching import PendingCall, PendingCalls, ReplyFuture
 from bloompy.runtime.tick_coalescing import TickCoalescer
@@ -82,7 +82,7 @@ from bloompy.runtime.tick_coalescing import TickCoalescer
 if TYPE_CHECKING:
     from bloompy.groups.membership import Membership
     from bloompy.runtime.member_gate import MemberGate
-    from bloompy.runtime.self_monitor import SelfMonitor
+    from bloompy.runtime.observing.self_monitor import SelfMonitor
 
 _LOG = traceback_logger("bloompy.node")
 _TIMER_SLACK_S = 0.01

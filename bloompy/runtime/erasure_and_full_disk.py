@@ -15,7 +15,7 @@ from collections.abc import Callable
 from bloompy.base.heap_trim import trim_heap
 from bloompy.base.limits import Limits
 from bloompy.engine.machine import Machine
-from bloompy.engine.tick_types import Expiry, KeyChange, PlainRow, TickBatch
+from bloompy.engine.rows.tick_types import Expiry, KeyChange, PlainRow, TickBatch
 from bloompy.interfaces import ERASE_S, Clock, TendedStore, Timer
 from bloompy.runtime.batch_bisection import dead_letter_changes, split_into_units
 from bloompy.schema import Key

@@ -20,13 +20,13 @@ import msgspec
 from attrs import define
 
 from bloompy.base.human_readable_text import printable
-from bloompy.channel_column_matching import marked_names
 from bloompy.errors import GroupSealed, RequestFailed
 from bloompy.groups.routing_channels import ANSWERED, RECEIPT, SEALED, TICKET, UNFIT, CallForm, Receipt, Route, Ticket
 from bloompy.interfaces import Clock, Timer, Unsendable
 from bloompy.runtime.group_routing import GroupRouter, RowsByAddress
 from bloompy.runtime.reply_matching import PendingCall
 from bloompy.schema import PlainRow, Schema
+from bloompy.schema.column_matching import marked_names
 
 REPEAT_S = 0.2
 """A client repeats a request after this long. Later pauses are half as long as the call has taken, up to `LONGEST_REPEAT_S`."""

@@ -19,12 +19,12 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import TypeAlias
 
-from bloompy.channel_column_matching import column_order, marked_names
 from bloompy.errors import WireError
 from bloompy.groups.addresses import Layout
 from bloompy.groups.routing_channels import WHERE, Route
 from bloompy.interfaces import Clock, Timer
 from bloompy.schema import PlainRow, Schema
+from bloompy.schema.column_matching import column_order, marked_names
 from bloompy.values.partition_hash import PartitionKey
 
 SILENCE_S = 0.05

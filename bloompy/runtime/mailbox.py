@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterator
 
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 
 
 class Mailbox:

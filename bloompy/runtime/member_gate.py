@@ -12,7 +12,7 @@ from bloompy.groups.membership import Membership
 from bloompy.groups.program_version import has_other_address
 from bloompy.groups.routing_channels import ROUTE, TICKET, WHERE, Route
 from bloompy.ir.nodes import Collection
-from bloompy.runtime.outgoing_row_batching import Outbox
+from bloompy.runtime.outbox import Outbox
 from bloompy.schema import PlainRow
 
 PEER_CHECK_S = 0.5

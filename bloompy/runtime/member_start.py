@@ -15,10 +15,10 @@ from bloompy.program import Bloom, machine_of
 from bloompy.recording.recorder import Recorder
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver import Driver
-from bloompy.runtime.health_status import Health
 from bloompy.runtime.member_gate import check_same_group, reference_members
+from bloompy.runtime.observing.health import Health
+from bloompy.runtime.observing.server_info import ServerInfo
 from bloompy.runtime.replica_protocol import Replica
-from bloompy.runtime.server_info import ServerInfo
 from bloompy.schema import PlainRow
 
 

@@ -25,6 +25,8 @@ from bloompy.engine.machine import Machine
 from bloompy.errors import AuthenticationError, InvariantViolation, TransportError, UsageError
 from bloompy.errors.rule_notes import rule_note
 from bloompy.explainer.child_process_proxy import Explainer
+from bloompy.explainer.introspection_rpc import PROGRAM as QUESTIONS
+from bloompy.explainer.introspection_rpc import IntrospectionReceiver
 from bloompy.groups.addresses import layout_of
 from bloompy.interfaces import Store, Transport
 from bloompy.program import Bloom, machine_of
@@ -35,21 +37,19 @@ from bloompy.runtime.asyncio_clock import LoopClock
 from bloompy.runtime.batch_option import Batching, limits_for_batching
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver import Driver
-from bloompy.runtime.health_status import Health
-from bloompy.runtime.incident_triggers import IncidentTriggers, make_room
-from bloompy.runtime.introspection import Introspection
-from bloompy.runtime.introspection_rpc import PROGRAM as QUESTIONS
-from bloompy.runtime.introspection_rpc import IntrospectionReceiver
 from bloompy.runtime.node_lifecycle import NodeLifecycle
 from bloompy.runtime.node_requests import ask_node, call_node, checked_messages, send_from_node
+from bloompy.runtime.observing.health import Health
+from bloompy.runtime.observing.incident_triggers import IncidentTriggers, make_room
+from bloompy.runtime.observing.introspection import Introspection
+from bloompy.runtime.observing.self_monitor import SelfMonitor
+from bloompy.runtime.observing.server_info import ServerInfo
+from bloompy.runtime.observing.tick_rates import Pace
 from bloompy.runtime.reply_matching import IDLE_TIMERS
-from bloompy.runtime.self_monitor import SelfMonitor
-from bloompy.runtime.server_info import ServerInfo
 from bloompy.runtime.stdin_reader import start_reading, stdio_inputs
-from bloompy.runtime.tick_rate_history import Pace
 from bloompy.schema import PlainRow
 from bloompy.stores.durable_table_schemas import tables_of
-from bloompy.stores.member_store import open_member_store
+from bloompy.stores.members.member_store import open_member_store
 from bloompy.stores.rehearsal import open_checked, rehearse_if_changed
 from bloompy.transports.client_transport import ClientTransport, SenderTransport, new_return_key
 from bloompy.transports.credentials import GivenTLS, Secret
@@ -586,8 +586,8 @@ def _group_start_of(program: Bloom, address: str | None, member: str | None, joi
 
 async def _ask_peers(start: MemberStart, group: str, secret: Secret) -> None:
     """Ask the members that run already what they know. We ask as a client, so that no rows arrive before the store is checked."""
-    from bloompy.runtime.peer import ProtocolPeer  # imported late, because few nodes need it
-    from bloompy.runtime.route_query import QUERY_CHANNELS, RouteQuery
+    from bloompy.runtime.clients.peer import ProtocolPeer  # imported late, because few nodes need it
+    from bloompy.runtime.clients.route_query import QUERY_CHANNELS, RouteQuery
 
     if not start.peers:
         return

@@ -23,8 +23,8 @@ import anyio
 
 from bloompy.errors import BloomError, NodeStopped, UsageError
 from bloompy.program import Bloom, machine_of
-from bloompy.runtime.blocking_client import LoopEnded, LoopThread, await_in_loop, submit_to_loop, wait_for_loop
 from bloompy.runtime.callback_runner import CallbackRunner
+from bloompy.runtime.clients.blocking_client import LoopEnded, LoopThread, await_in_loop, submit_to_loop, wait_for_loop
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.foreground_server import run_until_signal

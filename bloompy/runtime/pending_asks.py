@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 from bloompy.engine.machine import Machine
-from bloompy.engine.on_demand_view_queries import ViewQuestion
-from bloompy.engine.tick_types import PlainRow, TickBatch
+from bloompy.engine.questions import ViewQuestion
+from bloompy.engine.rows.tick_types import PlainRow, TickBatch
 from bloompy.runtime.reply_matching import ReplyFuture
 
 

@@ -7,7 +7,7 @@ from typing import Any, Protocol
 
 from bloompy.base.limits import Limits
 from bloompy.engine.machine import Machine
-from bloompy.engine.tick_types import Tick, TickBatch
+from bloompy.engine.rows.tick_types import Tick, TickBatch
 from bloompy.interfaces import Codec, Transport
 from bloompy.ir.nodes import Program
 from bloompy.program import Bloom

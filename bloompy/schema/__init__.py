@@ -7,6 +7,8 @@ Users get `Row`s, which are tuples whose columns they can read by name.
 - `columns.py`: `Column`, and the checks that a list of columns must pass.
 - `column_parser.py`: reads columns from text.
 - `row_class_columns.py`: reads columns from the fields of a `Row` class.
+- `type_checks.py`: checks at run time that values fit their columns.
+- `column_matching.py`: matches the columns of a channel that its sender and its receiver declare differently.
 """
 
 from bloompy.schema.column_parser import Resolve as Resolve

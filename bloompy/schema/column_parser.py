@@ -9,10 +9,10 @@ from typing import Any, TypeAlias
 
 from bloompy.base.comma_splitting import between_commas
 from bloompy.base.source_span import Span
-from bloompy.column_type_checks import check_of
 from bloompy.errors import SchemaError
 from bloompy.lattices import NAMES
 from bloompy.schema.columns import Column
+from bloompy.schema.type_checks import check_of
 
 Resolve: TypeAlias = Callable[[str], Any]
 """A function that evaluates the text of a type in the scope of the declaration. It raises whatever `eval` raises, such as NameError."""

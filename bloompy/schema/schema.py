@@ -16,12 +16,12 @@ from attrs import evolve, field, frozen
 from bloompy.base.gc_pause import gc_paused
 from bloompy.base.human_readable_text import counted
 from bloompy.base.source_span import Span
-from bloompy.column_type_checks import Check, check_of, hashable, is_sound, is_union_with, may_be_tuple
 from bloompy.errors import RowError, UnorderableValues
 from bloompy.lattices import Lattice, is_lattice
 from bloompy.schema.column_parser import Resolve, parse_columns, resolver
 from bloompy.schema.columns import Column, check_columns
 from bloompy.schema.row_class_columns import ColumnOrClassAttribute, add_properties, annotations_of, columns_of_fields, key, private
+from bloompy.schema.type_checks import Check, check_of, hashable, is_sound, is_union_with, may_be_tuple
 
 PlainRow: TypeAlias = tuple[Any, ...]
 """A row inside the engine: a plain tuple, without the names of its columns."""

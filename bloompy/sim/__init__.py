@@ -3,12 +3,13 @@
 Begin with `simulation.py`, the public class, and with `core/`, which has most of its methods. Then read by topic:
 
 - Nodes: `node.py` is a node as a test sees it. `node_host.py` runs it, with `clock.py`, `disk.py` and `network.py`.
-- Coroutines: `asyncio_loop.py` is asyncio in virtual time. `tasks.py` runs clients in it, and `running_node.py` is what a `main` gets.
+- Coroutines: `coroutines/` is asyncio in virtual time, and `tasks.py` runs clients in it.
 - Faults: `faults.py` sets their rates. `network.py` and `node_faults.py` draw them at random. `schedule.py` records them for replay.
-- Looking at a run: `trace.py` holds its events, `provenance.py` explains its rows, and `travel.py` goes back in time.
-- Searching for bugs: `search/` runs random campaigns, and `nemesis/` chooses when and where their faults strike.
-  `exploring/` is the model checker. `lineage.py` is lineage-driven fault injection.
-- Tests that check nothing: `vacuity_audit.py` detects them.
+- Looking at a run: `trace.py` holds its events, and `provenance.py` explains its rows.
+- Tests that check nothing: `vacuity/` detects them.
+
+The searches for bugs are in `bloompy/search/`, and the model checker is in `bloompy/checker/`. Here, `search/`, `lineage.py`, `travel.py`
+and `exploring/` only export their public names.
 
 Nodes run the production code, through `bloompy.interfaces`. Nothing here uses sockets, threads or the real clock. See `docs/simulation.md`.
 """
@@ -19,9 +20,9 @@ import sys
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from bloompy.recording.trace_events import Event
     from bloompy.sim.disk import Disk
     from bloompy.sim.evaluator_pool import EvaluatorPool
-    from bloompy.sim.events import Event
     from bloompy.sim.faults import Faults
     from bloompy.sim.node import SimNode
     from bloompy.sim.schedule import Decision, Schedule

@@ -13,9 +13,9 @@ from typing import Any
 
 from attrs import evolve
 
-from bloompy.engine.tick_types import Tick
+from bloompy.engine.rows.tick_types import Tick
+from bloompy.recording.trace_events import Event
 from bloompy.sim.core.simulation import SimulationCore
-from bloompy.sim.events import Event
 from bloompy.sim.trace import Trace
 
 

@@ -14,7 +14,7 @@ from attrs import evolve
 
 from bloompy.analysis.dependencies import references
 from bloompy.engine.machine import Machine
-from bloompy.engine.tick_types import PlainRow, Tick
+from bloompy.engine.rows.tick_types import PlainRow, Tick
 from bloompy.errors import InvariantViolation
 from bloompy.groups.shape import single_node_class
 from bloompy.ir.nodes import Program

@@ -22,18 +22,18 @@ from typing import Any
 from attrs import define, evolve, field
 
 from bloompy.base.human_readable_text import time_text
-from bloompy.channel_column_matching import all_reordered, reordered, reordered_values
 from bloompy.engine.provenance import why_graph_builder
 from bloompy.engine.provenance.answers import Derivation, Fact, Message
 from bloompy.engine.provenance.backward_query import pattern_text
 from bloompy.engine.provenance.derivation_search import Prover
 from bloompy.engine.provenance.replay import Replay, ReplayedFacts
 from bloompy.engine.provenance.timeline import RowsAtTick
-from bloompy.engine.tick_types import PlainRow, Tick, TickBatch
+from bloompy.engine.rows.tick_types import PlainRow, Tick, TickBatch
 from bloompy.errors import UsageError
 from bloompy.ir.nodes import Program
+from bloompy.recording.trace_events import Event
 from bloompy.schema import Schema
-from bloompy.sim.events import Event
+from bloompy.schema.column_matching import all_reordered, reordered, reordered_values
 
 _MAX_MESSAGES_SHOWN = 4
 """The maximum number of undelivered messages that an answer of `why_not` describes."""

@@ -15,13 +15,13 @@ from zlib import crc32
 import msgspec
 
 from bloompy.base.human_readable_text import counted
-from bloompy.engine.tick_types import DurableChanges, PlainRow
+from bloompy.engine.rows.tick_types import DurableChanges, PlainRow
 from bloompy.errors import StoreError
 from bloompy.program import Bloom
 from bloompy.schema import Schema
 from bloompy.stores.canonical_key_bytes import key_bytes
 from bloompy.stores.durable_table_schemas import tables_of
-from bloompy.stores.table_renames import Notes, StoredTable, TableOrigin, plan
+from bloompy.stores.migration.table_renames import Notes, StoredTable, TableOrigin, plan
 from bloompy.transports.row_codec import RowCodec
 
 _Entry: TypeAlias = "tuple[str, bytes, bytes | None]"

@@ -10,12 +10,12 @@ from functools import partial
 from typing import Any
 
 from bloompy.engine.evaluator_protocols import Evaluator
-from bloompy.engine.incremental_evaluator import Codegen
+from bloompy.engine.incremental.evaluator import Codegen
 from bloompy.engine.machine import Machine
-from bloompy.engine.tick_types import Environment, Scope
+from bloompy.engine.rows.tick_types import Environment, Scope
 from bloompy.ir.nodes import Program
 from bloompy.program import create_codegen_evaluator
-from bloompy.sim.asyncio_loop import node_stopped
+from bloompy.sim.coroutines.asyncio_loop import node_stopped
 
 _MAX_UNUSED = 8
 """How many unused evaluators the pool keeps for one program at one address."""

@@ -19,7 +19,7 @@ from bloompy.engine.provenance.answers import Absence
 from bloompy.engine.provenance.derivation_search import Prover
 from bloompy.engine.provenance.timeline import RowsAtTick
 from bloompy.engine.provenance.why_graph_builder import parse_row_or_key
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import UsageError
 from bloompy.ir.nodes import Rule, Scan
 from bloompy.sim.cross_node_provenance import CrossNodeProvenance, TracedFrame

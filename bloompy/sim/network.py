@@ -18,9 +18,9 @@ from attrs import define, evolve, field, frozen
 
 from bloompy.base.human_readable_text import time_text
 from bloompy.errors import UsageError
+from bloompy.recording.trace_events import EventKind, Partition
 from bloompy.sim.argument_checks import check_seconds, check_share
 from bloompy.sim.clock import CallQueue
-from bloompy.sim.events import EventKind, Partition
 from bloompy.sim.faults import NO_FAULTS, Faults, between
 from bloompy.sim.schedule import DecisionLog
 

@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Any, Protocol, cast
 from bloompy.base.human_readable_text import counted, time_text
 from bloompy.errors import NodeStopped, UsageError
 from bloompy.program import Bloom
+from bloompy.recording.trace_events import shown
 from bloompy.runtime.node_requests import begin_asking, checked_messages, send_from_node
 from bloompy.sim.clock import NodeClock
 from bloompy.sim.disk import Disk
-from bloompy.sim.events import shown
 from bloompy.sim.node_host import Make, SimHost
 from bloompy.sim.tasks import Answer
 

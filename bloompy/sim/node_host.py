@@ -22,7 +22,7 @@ from bloompy.base.limits import Limits
 from bloompy.engine.evaluator_protocols import LookaheadEvaluator
 from bloompy.engine.machine import Machine, MachineState
 from bloompy.engine.provenance.replay import store_contents
-from bloompy.engine.tick_types import DurableChanges, PlainRow, Tick, TickBatch
+from bloompy.engine.rows.tick_types import DurableChanges, PlainRow, Tick, TickBatch
 from bloompy.errors import DeadLetter, InvariantViolation, NodeStopped, StoreError, UsageError, WireError
 from bloompy.groups.shape import GroupShape, shape_of
 from bloompy.interfaces import Codec, Letters, Receiver, Refuse, Store, Transport, Unsendable
@@ -31,14 +31,14 @@ from bloompy.program import Bloom, machine_of
 from bloompy.runtime.batch_option import Batching, limits_for_batching
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver import Driver
-from bloompy.runtime.tick_rate_history import Pace
+from bloompy.runtime.observing.tick_rates import Pace
 from bloompy.schema import Schema
-from bloompy.sim.asyncio_loop import SimulatedLoop, node_stopped
 from bloompy.sim.clock import Call, MonotonicNodeClock, NodeClock
+from bloompy.sim.coroutines.asyncio_loop import SimulatedLoop, node_stopped
+from bloompy.sim.coroutines.insert_sites import InsertSites
+from bloompy.sim.coroutines.running_node import RunningNode
 from bloompy.sim.disk import Disk, DiskStore
-from bloompy.sim.insert_sites import InsertSites
 from bloompy.sim.network import SimFrame
-from bloompy.sim.running_node import RunningNode
 from bloompy.sim.tasks import Task
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.transports.frame_codec import FrameCodec

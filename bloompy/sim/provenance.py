@@ -16,14 +16,14 @@ from bloompy.engine.provenance.answers import Derivation, Fact, Message, Why, Wh
 from bloompy.engine.provenance.derivation_search import Prover
 from bloompy.engine.provenance.replay import Replay
 from bloompy.engine.provenance.why_not import why_not as explain_absence
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import UsageError
 from bloompy.groups.membership import RowOwners
 from bloompy.ir.nodes import Program
 from bloompy.program import machine_of
+from bloompy.recording.trace_events import Event
 from bloompy.sim.core.cluster_state import VirtualCluster
 from bloompy.sim.cross_node_provenance import CrossNodeProvenance, TracedIncarnation
-from bloompy.sim.events import Event
 
 
 def why(

@@ -1,7 +1,7 @@
 """Futures and coroutines in virtual time, for the clients of a simulation.
 
 `Answer` is a future that a test can read without an event loop, and that a coroutine can await in any loop of the simulation.
-`Task` runs a coroutine in such a loop (see `asyncio_loop.py`).
+`Task` runs a coroutine in such a loop (see `coroutines/asyncio_loop.py`).
 """
 
 from __future__ import annotations
@@ -12,9 +12,9 @@ from types import CoroutineType
 from typing import Any, NoReturn, TypeAlias, cast
 
 from bloompy.errors import SimulationError, UsageError
-from bloompy.sim.asyncio_loop import SimulatedLoop
-from bloompy.sim.events import shown
-from bloompy.sim.unreached_code import CodeProgress
+from bloompy.recording.trace_events import shown
+from bloompy.sim.coroutines.asyncio_loop import SimulatedLoop
+from bloompy.sim.vacuity.unreached_code import CodeProgress
 
 
 class Answer:

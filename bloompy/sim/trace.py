@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from bloompy.base.human_readable_text import counted, time_text
 from bloompy.ir.nodes import Program
-from bloompy.sim.events import Event, Partition, line
+from bloompy.recording.trace_events import Event, Partition, line
 
 
 class Trace:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from bloompy.engine.tick_types import PlainRow, Tick, TickBatch
+from bloompy.engine.rows.tick_types import PlainRow, Tick, TickBatch
 from bloompy.groups.routing_channels import ROUTING_CHANNELS
+from bloompy.recording.trace_events import Event, EventKind, Rows
 from bloompy.sim.clock import CallQueue
-from bloompy.sim.events import Event, EventKind, Rows
 from bloompy.sim.network import SimFrame
 from bloompy.sim.trace import Trace
 

@@ -15,7 +15,7 @@ from bloompy.engine.provenance.answers import Fact
 from bloompy.engine.provenance.derivation_search import Prover
 from bloompy.engine.provenance.replay import Replay
 from bloompy.engine.provenance.why_graph_builder import SingleNodeWorld
-from bloompy.engine.tick_types import KeyChange, PlainRow, TickBatch
+from bloompy.engine.rows.tick_types import KeyChange, PlainRow, TickBatch
 from bloompy.errors import InvariantViolation
 from bloompy.ir.nodes import Rule
 from bloompy.sim.cluster_invariants import Watchdog

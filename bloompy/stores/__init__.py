@@ -15,8 +15,9 @@ Where to begin:
 - `write_ahead_log.py` makes a commit durable. `checkpoint.py` later copies its rows to `main_file.py`.
 - `recovery.py` replays the log after a crash.
 - `secure_erase.py` removes the bytes of deleted rows from all three files.
-- `table_renames.py` matches the stored tables with the tables of a program that has changed. Every kind of store uses it.
+- `migration/` matches the stored tables with the tables of a program that has changed. Every kind of store uses it.
   `rehearsal.py` tries the first ticks of such a program before the store is changed.
+- `members/` ties a store to its server or group.
 
 This package must not know about nodes, network connections or the event loop.
 """

@@ -16,7 +16,7 @@ from typing import Any, TypeAlias
 from msgspec import Raw
 from msgspec.msgpack import Decoder
 
-from bloompy.engine.tick_types import DurableChanges, PlainRow
+from bloompy.engine.rows.tick_types import DurableChanges, PlainRow
 from bloompy.schema import Key
 from bloompy.stores.canonical_key_bytes import CANONICAL_TYPES, key_bytes
 from bloompy.transports.row_codec import UNSENDABLE, RowCodec, members

@@ -14,7 +14,7 @@ import sys
 from collections.abc import Mapping
 from contextlib import suppress
 
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.interfaces import StoreFull
 from bloompy.stores.canonical_key_bytes import key_bytes
 from bloompy.stores.change_codec import Encoded

@@ -11,7 +11,7 @@ from weakref import WeakKeyDictionary
 from bloompy.collections.durability import TableHistory
 from bloompy.program import Bloom
 from bloompy.schema import Schema
-from bloompy.stores.column_type_parser import plain_text
+from bloompy.stores.migration.type_parser import plain_text
 
 
 class ProgramTables(dict[str, Schema]):

@@ -34,18 +34,18 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 
 from bloompy.base.gc_pause import gc_disabled
-from bloompy.engine.tick_types import DurableChanges, PlainRow
+from bloompy.engine.rows.tick_types import DurableChanges, PlainRow
 from bloompy.errors import BloomError, StoreError
 from bloompy.interfaces import StoreFull
 from bloompy.schema import Schema
-from bloompy.stores.catalog import StoreCatalog
 from bloompy.stores.change_codec import ChangeCodec, Encoded
 from bloompy.stores.checkpoint import ROW_BYTES, Checkpointer
 from bloompy.stores.disk_space import disk_bytes
 from bloompy.stores.durable_table_schemas import ProgramTables
 from bloompy.stores.error_translation import translating_errors
-from bloompy.stores.group_identity import IDENTITY, IDENTITY_SCHEMA, check_single_node
 from bloompy.stores.main_file import MainFile
+from bloompy.stores.members.group_identity import IDENTITY, IDENTITY_SCHEMA, check_single_node
+from bloompy.stores.migration.catalog import StoreCatalog
 from bloompy.stores.path_checks import check_can_open, checked_path
 from bloompy.stores.recovery import open_file, open_without_writing
 from bloompy.stores.replaced_file_detection import OpenStoreFiles

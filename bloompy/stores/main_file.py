@@ -3,7 +3,7 @@
 The file has four SQL tables:
 
 - `rows` holds the encoded rows, by table number and key, each with a checksum;
-- `collections` and `notes` are the catalog (`catalog.py`);
+- `collections` and `notes` are the catalog (`migration/catalog.py`);
 - `seal` holds checksums of the other three tables, and says which records of the store's log must be replayed after a crash
   (`MainFileChecksum`).
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from bloompy.engine.tick_types import DurableChanges, PlainRow
+from bloompy.engine.rows.tick_types import DurableChanges, PlainRow
 from bloompy.errors import StoreError
 from bloompy.schema import Schema
-from bloompy.stores.table_renames import Notes, StoredTable, plan
+from bloompy.stores.migration.table_renames import Notes, StoredTable, plan
 
 
 class MemoryStore:

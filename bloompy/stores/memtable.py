@@ -14,7 +14,7 @@ from functools import partial
 
 from attrs import define, field
 
-from bloompy.engine.tick_types import DurableChanges, PlainRow
+from bloompy.engine.rows.tick_types import DurableChanges, PlainRow
 from bloompy.schema import Key, Schema
 from bloompy.stores.canonical_key_bytes import key_bytes
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from bloompy.engine.machine import Machine
-from bloompy.engine.tick_types import DurableChanges, TickBatch
+from bloompy.engine.rows.tick_types import DurableChanges, TickBatch
 from bloompy.interfaces import Store
 from bloompy.ir.migration_rules import migration_names
 from bloompy.schema import PlainRow, Schema

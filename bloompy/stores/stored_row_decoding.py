@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from struct import Struct
 
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import StoreError
 from bloompy.stores.main_file import Stored
 from bloompy.transports.row_codec import RowCodec

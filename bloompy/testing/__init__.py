@@ -4,17 +4,17 @@ Where to begin in the source:
 
 - `decorators.py` turns a function that drives a simulation into a test that runs it many times.
 - `pytest_plugin.py` connects these tests to pytest.
-- `failure_report.py` writes the report of a failing run.
-- `histories/` checks what clients saw, for example for linearizability.
+- `confluence.py`, `networks.py`, `laws.py` and `incidents.py` are ready-made checks. Only `laws.py` and `strategies.py` need hypothesis.
 
-The searches for failing runs are in `bloompy.sim`, which does not depend on this package. Only `laws` and `strategies` need hypothesis.
+The searches for failing runs are in `bloompy/search/`, and the checkers of histories are in `bloompy/histories/`. Neither depends on this
+package. Here, `histories/` and `clients.py` only export their public names.
 """
 
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from bloompy.sim.search.liveness import must
-    from bloompy.sim.search.running import run_once
+    from bloompy.search.running import run_once
+    from bloompy.sim.core.liveness import must
     from bloompy.testing.centralized_evaluation import together
     from bloompy.testing.decorators import exhaustive, lineage_driven, random_faults
     from bloompy.testing.incidents import Difference, Replayed, replayed

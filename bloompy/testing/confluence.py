@@ -21,18 +21,18 @@ from attrs import define, field, frozen
 from bloompy.analysis.generated_collections import SourceProgram, belongs_to_mirror
 from bloompy.analysis.order import OrderAnalysis, order
 from bloompy.base.human_readable_text import counted, did_you_mean
+from bloompy.base.markup import result_cards
 from bloompy.base.notebook_cells import print_as_text
+from bloompy.base.progress_line import ProgressLine
 from bloompy.engine.machine import Machine
-from bloompy.engine.tick_types import PlainRow, Tick, TickBatch
+from bloompy.engine.rows.tick_types import PlainRow, Tick, TickBatch
 from bloompy.errors import UsageError
 from bloompy.ir.nodes import Parameter
-from bloompy.pictures import result_cards
 from bloompy.program import Bloom, machine_of
 from bloompy.runtime.batch_bisection import BatchPart, batch_of, dead_letter_changes, split_into_units
-from bloompy.sim.discarded_verdicts import warn_if_discarded
-from bloompy.sim.search.evidence import is_example_of_hypothesis
-from bloompy.sim.search.progress_line import ProgressLine
-from bloompy.sim.vacuity_reporting import VacuityChecks
+from bloompy.sim.vacuity.discarded_verdicts import warn_if_discarded
+from bloompy.sim.vacuity.evidence import is_example_of_hypothesis
+from bloompy.sim.vacuity.reporting import VacuityChecks
 
 _ALLOWABLE = ("no inputs", "other addresses", "few runs", "errors", "no results")
 """The names that `allow=` accepts.
@@ -446,7 +446,7 @@ class _ConfluenceExecution:
 
     Call either `follow` or `deliver_randomly` once, and then `run` to get the result.
 
-    This class cannot reuse the nodes of `bloompy.sim.exploring`. There, no time passes, rows with a `ttl_s` never expire, and a message
+    This class cannot reuse the nodes of `bloompy.checker`. There, no time passes, rows with a `ttl_s` never expire, and a message
     from a node to itself arrives at once.
 
     Attributes:

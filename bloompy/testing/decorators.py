@@ -25,19 +25,20 @@ from typing import Any, TypeVar, overload
 from attrs import evolve, frozen
 
 from bloompy.base.human_readable_text import did_you_mean
+from bloompy.base.markup import html_markup, result_cards
 from bloompy.base.notebook_cells import shows_html
+from bloompy.base.progress_line import progress_to
 from bloompy.errors import IncompleteExploration, UsageError
 from bloompy.errors.cell_tracebacks import are_tracebacks_shortened, show_below
-from bloompy.pictures import html_markup, result_cards
+from bloompy.search import failure_report
+from bloompy.search.campaign import Campaign, campaign
+from bloompy.search.running import DECORATED, Outcome, Plan, Test, check_deterministic, plan_of, run_once
+from bloompy.search.shrinking import Shrunk, shrink
 from bloompy.sim.argument_checks import check_count
 from bloompy.sim.faults import Faults, check_faults
-from bloompy.sim.search.campaign import Campaign, campaign
-from bloompy.sim.search.progress_line import progress_to
-from bloompy.sim.search.running import DECORATED, Outcome, Plan, Test, check_deterministic, plan_of, run_once
-from bloompy.sim.search.shrinking import Shrunk, shrink
 from bloompy.sim.simulation import Simulation
-from bloompy.sim.weak_test_warnings import warning_at
-from bloompy.testing import failure_report, regression_file
+from bloompy.sim.vacuity.weak_tests import warning_at
+from bloompy.testing import regression_file
 from bloompy.testing.passed_test_display import showing_pass
 from bloompy.testing.replaying import MODEL_OPTIONS
 from bloompy.testing.runner_session import Session, current
@@ -176,7 +177,7 @@ def lineage_driven(
     def search(test: Test, session: Session, name: str) -> None:
         """Run the lineage-driven search, and raise if it finds a failing run or does not finish."""
         __tracebackhide__ = True
-        from bloompy.sim import lineage  # Imported here, because few tests need it.
+        from bloompy.search.lineage import search as lineage  # Imported here, because few tests need it.
 
         result = lineage.lineage_driven(
             test,
@@ -234,7 +235,7 @@ def exhaustive(
     thorough: bool = False,
     **options: Any,
 ) -> Any:
-    """Check every state that a small cluster can reach (see `bloompy.sim.exploring`).
+    """Check every state that a small cluster can reach (see `bloompy.checker`).
 
         @exhaustive(network="set", states=56)
         def test_two_phase_commit(model):
@@ -257,8 +258,8 @@ def exhaustive(
         def run(arguments: tuple[Any, ...], named: dict[str, Any]) -> None:
             """Let the test build the model, explore all its states, and raise if a property or the number of states is wrong."""
             __tracebackhide__ = True
-            from bloompy.sim.exploring import Model
-            from bloompy.sim.exploring.search.model_search import SearchOptions
+            from bloompy.checker import Model
+            from bloompy.checker.search.model_search import SearchOptions
             from bloompy.testing.exhaustive_runs import ExhaustiveRun
 
             model = Model(**options)

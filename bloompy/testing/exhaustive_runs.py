@@ -8,11 +8,12 @@ from pathlib import Path
 from attrs import evolve, frozen
 
 from bloompy.base.human_readable_text import counted
+from bloompy.checker import Counterexample, Exploration, Model
+from bloompy.checker.reports.replay_token import RecordedRun, is_simulation_token
+from bloompy.checker.search.model_search import SearchOptions
 from bloompy.errors import CounterexampleFound, StatesMiscounted, UsageError
-from bloompy.sim.exploring import Counterexample, Exploration, Model
-from bloompy.sim.exploring.reports.replay_token import RecordedRun, is_simulation_token
-from bloompy.sim.exploring.search.model_search import SearchOptions
-from bloompy.testing import failure_report, regression_file
+from bloompy.search import failure_report
+from bloompy.testing import regression_file
 from bloompy.testing.runner_session import Session
 
 _SUMMARY_COLUMNS = 100

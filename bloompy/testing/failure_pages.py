@@ -10,12 +10,12 @@ from zlib import crc32
 
 from attrs import define, field
 
-from bloompy.sim.search.running import Outcome, Test
-from bloompy.sim.search.shrinking import Shrunk
-from bloompy.testing.failure_report import Report
+from bloompy.search.failure_report import Report
+from bloompy.search.running import Outcome, Test
+from bloompy.search.shrinking import Shrunk
 
 if TYPE_CHECKING:
-    from bloompy.sim.exploring import Counterexample
+    from bloompy.checker import Counterexample
 
 PAGES = 20
 """The most pages that a session writes. The cache also keeps only this many pages, and deletes the oldest."""
@@ -88,7 +88,7 @@ class FailurePages:
         """Write the page of anything that `bloompy.ui.save` takes. Return its path, or "none" and the reason."""
         assert self.folder is not None
         self.written += 1
-        from bloompy.ui.showing import save  # Imported here, because most tests pass.
+        from bloompy.search.pages.showing import save  # Imported here, because most tests pass.
 
         path = self.folder / f"{file_name(report.test)}.html"
         try:

@@ -14,6 +14,7 @@ from typing import Any
 from attrs import field, frozen
 
 from bloompy.base.human_readable_text import counted, printable, time_text
+from bloompy.base.markup import result_cards
 from bloompy.engine.provenance.answers import row_text, value_text
 from bloompy.errors import ReplayDiffers, UsageError
 from bloompy.incidents.merged_trace import merge_windows
@@ -22,12 +23,11 @@ from bloompy.incidents.program_substitution import Programs, Source, Substituted
 from bloompy.incidents.regression_replay import Deviation, WindowRerun
 from bloompy.incidents.rule_blame import Blame, Blamer
 from bloompy.incidents.schema_migration import SchemaEdits
-from bloompy.pictures import result_cards
 from bloompy.program import Bloom
 from bloompy.recording.records import FailedTickRecord, Rows
 from bloompy.recording.replay import instance_of, replay_of
 from bloompy.sim.address_names import AddressNames
-from bloompy.sim.discarded_verdicts import warn_if_discarded
+from bloompy.sim.vacuity.discarded_verdicts import warn_if_discarded
 
 _MAX_SHOWN = 8
 """A list of rows or errors in a message has at most this many entries."""

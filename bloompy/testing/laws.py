@@ -21,7 +21,7 @@ from hypothesis.strategies import SearchStrategy
 
 from bloompy.errors import UsageError
 from bloompy.lattices import Bag, ByType, Lattice, Map, growth_of, lbag, lbool, lmap, lmax, lmin, lpset, lset
-from bloompy.sim.vacuity_reporting import VacuityChecks
+from bloompy.sim.vacuity.reporting import VacuityChecks
 
 EXAMPLES = 250
 """How many examples a check tries by default."""

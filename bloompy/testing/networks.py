@@ -16,7 +16,7 @@ from typing import Any, TypeAlias
 from attrs import frozen
 
 from bloompy.base.human_readable_text import time_text
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import NoProgress, UsageError, ViewsDiffer
 from bloompy.ir.nodes import Parameter
 from bloompy.ir.program import places_of
@@ -25,10 +25,10 @@ from bloompy.schema import Key
 from bloompy.sim.argument_checks import allowed
 from bloompy.sim.faults import Faults
 from bloompy.sim.node import SimNode
-from bloompy.sim.search.evidence import note_check
 from bloompy.sim.simulation import Simulation
-from bloompy.sim.vacuity_reporting import VacuityChecks, hint_for
-from bloompy.sim.weak_test_warnings import warn_doubtful
+from bloompy.sim.vacuity.evidence import note_check
+from bloompy.sim.vacuity.reporting import VacuityChecks, hint_for
+from bloompy.sim.vacuity.weak_tests import warn_doubtful
 from bloompy.testing.centralized_evaluation import global_rules, local_part_name, local_rules_by_view, together, with_local_parts
 from bloompy.testing.decorators import random_faults
 from bloompy.testing.empty_view_causes import EmptyTableFinder

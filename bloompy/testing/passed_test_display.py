@@ -8,8 +8,8 @@ from contextvars import ContextVar
 
 from attrs import evolve
 
+from bloompy.base.markup import result_cards
 from bloompy.base.notebook_cells import ipython_shell, shows_html
-from bloompy.pictures import result_cards
 from bloompy.testing.runner_session import current, install_session
 
 _IS_INSIDE = ContextVar("bloompy inside showing_pass", default=False)

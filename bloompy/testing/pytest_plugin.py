@@ -30,10 +30,10 @@ from bloompy.errors import (
     NothingChecked,
     StatesMiscounted,
 )
-from bloompy.sim.search.failure_comparison import is_failure, kind_of
-from bloompy.sim.search.running import DECORATED, Outcome, Plan, plan_of
+from bloompy.search import failure_report
+from bloompy.search.running import DECORATED, Outcome, Plan, plan_of
 from bloompy.sim.simulation import Simulation
-from bloompy.testing import failure_report
+from bloompy.sim.vacuity.failure_comparison import is_failure, kind_of
 from bloompy.testing.entry import COLLECTED
 from bloompy.testing.failure_pages import FailurePages
 from bloompy.testing.rule_coverage import RuleCoverage, merged, summary

@@ -23,8 +23,8 @@ from pathlib import Path
 
 from attrs import define, field, frozen
 
+from bloompy.base.markup.value_format import one_line
 from bloompy.errors import UsageError
-from bloompy.pictures.value_format import one_line
 from bloompy.sim.schedule import TOKEN_PREFIX
 
 _FILE_HEADER = """\

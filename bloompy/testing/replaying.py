@@ -6,11 +6,11 @@ import inspect
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, overload
 
-from bloompy.sim.search import running
-from bloompy.sim.search.running import DECORATED, Outcome, Test
+from bloompy.search import running
+from bloompy.search.running import DECORATED, Outcome, Test
 
 if TYPE_CHECKING:
-    from bloompy.sim.exploring import Model, ModelReplay
+    from bloompy.checker import Model, ModelReplay
 
 MODEL_OPTIONS = "bloompy_model_options"
 """The name of the attribute in which a test of `@exhaustive` stores its arguments for `Model`."""
@@ -37,7 +37,7 @@ def replay(test: Any, word: str, **settings: Any) -> Outcome | ModelReplay:
     options = getattr(test, MODEL_OPTIONS, None)
     if options is None:
         return running.replay(test, word, **settings)
-    from bloompy.sim.exploring import Model  # Imported here, because most tests have no model.
+    from bloompy.checker import Model  # Imported here, because most tests have no model.
 
     model = Model(**options)
     describe = getattr(test, DECORATED)

@@ -13,8 +13,8 @@ from typing import Any, TypeAlias
 
 from bloompy import Bloom
 from bloompy.base.human_readable_text import counted
-from bloompy.engine import incremental_evaluator
 from bloompy.engine.explain.profile import Profile
+from bloompy.engine.incremental import evaluator
 from bloompy.ir.nodes import Rule
 
 Place: TypeAlias = tuple[str, int, int, str, int, str]
@@ -39,7 +39,7 @@ class RuleCoverage:
     def begin(self) -> None:
         """Make every new instance of a program record its rule firings in the shared profile."""
         original_init = Bloom.__init__
-        original_profile = incremental_evaluator._profile
+        original_profile = evaluator._profile
 
         @functools.wraps(original_init)
         def profiling_init(program: Bloom, *arguments: Any, **options: Any) -> None:
@@ -48,10 +48,10 @@ class RuleCoverage:
 
         def undo() -> None:
             Bloom.__init__ = original_init  # type: ignore[method-assign]
-            incremental_evaluator._profile = original_profile
+            evaluator._profile = original_profile
 
         Bloom.__init__ = profiling_init  # type: ignore[assignment,method-assign]
-        incremental_evaluator._profile = lambda: self._profile
+        evaluator._profile = lambda: self._profile
         self._undo.append(undo)
 
     def end(self) -> None:

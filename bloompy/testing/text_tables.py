@@ -25,12 +25,12 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Any, TypeAlias
 
+from bloompy.base.markup.value_format import display_width, one_line
 from bloompy.base.thread_safe_parse import syntax_tree
-from bloompy.column_type_checks import check_of
 from bloompy.declarations import Collection
 from bloompy.errors import RowError, UsageError
-from bloompy.pictures.value_format import display_width, one_line
 from bloompy.schema import Column, Row, Schema
+from bloompy.schema.type_checks import check_of
 
 Described: TypeAlias = "Collection[Any, *tuple[Any, ...]] | Schema | type[Row]"
 """Anything that defines columns: a collection of a class or of an instance, a schema, or a `Row` class."""
@@ -131,7 +131,7 @@ def assert_rows(rows: Iterable[Any], text: str) -> None:
 
 
 def _warn_of_repeated(name: str, row: tuple[Any, ...]) -> None:
-    from bloompy.sim.weak_test_warnings import warn_doubtful  # Imported here, because a test of tables needs nothing else of the simulator.
+    from bloompy.sim.vacuity.weak_tests import warn_doubtful  # Imported here, because a test of tables needs nothing else of the simulator.
 
     message = f"{name} has the row {_stable_repr(row)} less often than the table says, but assert_rows counts equal rows once"
     warn_doubtful(message, hint="add a column in which they differ; if you intend one row, write it once")

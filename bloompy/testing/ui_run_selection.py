@@ -7,8 +7,8 @@ from collections.abc import Callable
 from typing import Any
 
 from bloompy.errors import UsageError
-from bloompy.sim.search.running import DECORATED, Outcome, Plan, Test, plan_of, run_once
-from bloompy.sim.search.shrinking import Shrunk
+from bloompy.search.running import DECORATED, Outcome, Plan, Test, plan_of, run_once
+from bloompy.search.shrinking import Shrunk
 from bloompy.testing.decorators import OPTIONS
 from bloompy.testing.runner_session import Session, install_session
 

@@ -5,6 +5,7 @@ Where to begin:
 - `commands.py` lists every command and the module that defines it.
 - `command_base.py` has the base classes of all commands.
 - `config_file.py` reads the values of options from `bloompy.toml`.
+- `serving/` starts and stops servers.
 
 The file system, MapReduce and Paxos define their commands in their own packages.
 Commands import slow modules inside their functions, so that `--help` is fast.

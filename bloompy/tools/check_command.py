@@ -64,7 +64,7 @@ def check(target: str, allowed: tuple[str, ...], allow_file: Path | None, changi
     if as_json:
         write_json(report.data() | {"partitioning": _choices_data(choices)})
     elif as_html:
-        from bloompy.pictures.dataflow import Dataflow
+        from bloompy.analysis.dataflow.graph import Dataflow
 
         partitioning = f"<h2>Partitioning</h2><pre>{html.escape(_choices_text(choices))}</pre>"
         picture = Dataflow.of(program.program_ir, report.points).svg()

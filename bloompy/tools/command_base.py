@@ -22,7 +22,7 @@ from bloompy.base.human_readable_text import closest
 from bloompy.errors import BloomError
 from bloompy.tools.config_file import PROGRAM, Configuration, options_of, path_of, variable_of, walk_commands
 from bloompy.tools.output import as_click_error, discard_stdout, escape_unencodable_output
-from bloompy.tools.stop_signals import Terminated
+from bloompy.tools.serving.stop_signals import Terminated
 
 _KEY = "bloompy.configuration"
 """The key under which `click.Context.meta` holds the `Configuration`."""

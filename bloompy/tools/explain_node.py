@@ -74,7 +74,7 @@ def recording_at(path: Path) -> Path:
 def _query_files(directory: Path, class_name: str | None, question: str, arguments: dict[str, str]) -> dict[str, Any]:
     """Answer a query from a recording. `class_name` names the node's class. By default, the class comes from the recording's header."""
     from bloompy.explainer.recording_queries import RecordingQueries
-    from bloompy.incidents.program_lookup import class_of
+    from bloompy.recording.program_lookup import class_of
     from bloompy.recording.reader import RecordingReader
     from bloompy.recording.replay import instance_of
     from bloompy.tools.program_loader import load_class

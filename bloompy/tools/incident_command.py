@@ -19,7 +19,7 @@ from bloompy.tools.command_base import CommandGroup, ConfigurableCommand
 from bloompy.tools.options import secret_option
 
 if TYPE_CHECKING:
-    from bloompy.incidents.incident import Incident
+    from bloompy.recording.incident import Incident
     from bloompy.recording.reader import RecordingReader
 
 LAST_S = 30.0
@@ -85,12 +85,12 @@ def save(
     The file holds all rows that the servers received and stored, so only you get permission to read it.
     A page with --hide-values hides all values in these rows, and cannot explain why a row exists.
     """
-    from bloompy.incidents.incident import Incident
     from bloompy.incidents.recording_merge import (  # Slow imports are deferred, so that --help is fast.
         merge_incidents,
         recordings_at,
         with_recordings,
     )
+    from bloompy.recording.incident import Incident
 
     _check_target(target, hide_values, force or target in sources)
     if not sources and not addresses:
@@ -218,14 +218,14 @@ def _may_have_files(combined: Incident) -> bool:
 
     That is possible unless the server reported that it does not record.
     """
-    from bloompy.incidents.incident import NOT_RECORDING
+    from bloompy.recording.incident import NOT_RECORDING
 
     return not all(why.startswith(NOT_RECORDING) for why in combined.missing.values())
 
 
 def _how_to_record(combined: Incident) -> list[str]:
     """Return a hint on enabling the recording, if any server reported that it does not record."""
-    from bloompy.incidents.incident import NOT_RECORDING
+    from bloompy.recording.incident import NOT_RECORDING
 
     hint = "A server records after a restart without `--set record=0`, if it can write its directory."
     return [hint] if any(why.startswith(NOT_RECORDING) for why in combined.missing.values()) else []

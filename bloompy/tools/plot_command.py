@@ -20,7 +20,7 @@ def plot(target: str, shown_as: str, around: str | None, steps: int) -> None:
 
     MODULE:CLASS names a class, such as bloompy_fs.namenode:NameNode or routes.py:Routes. bloompy imports the module, which runs its code.
     """
-    from bloompy.pictures.dataflow import Dataflow  # Slow imports are deferred, so that --help is fast.
+    from bloompy.analysis.dataflow.graph import Dataflow  # Slow imports are deferred, so that --help is fast.
     from bloompy.tools.program_loader import load_class
 
     with prints_to_stderr():

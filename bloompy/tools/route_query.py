@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 
-from bloompy.runtime.peer import ProtocolPeer
-from bloompy.runtime.route_query import QUERY_CHANNELS, RouteQuery
+from bloompy.runtime.clients.peer import ProtocolPeer
+from bloompy.runtime.clients.route_query import QUERY_CHANNELS, RouteQuery
 from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
 

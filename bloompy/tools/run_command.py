@@ -15,13 +15,13 @@ from bloompy.tools.command_base import ConfigurableCommand
 from bloompy.tools.credential_options import server_secret_option
 from bloompy.tools.options import settings_option, typed
 from bloompy.tools.program_name_completion import ProgramTargetParam
-from bloompy.tools.server_options import ServerOptions, notify_systemd, serving_options
-from bloompy.tools.stop_signals import StopSignal
+from bloompy.tools.serving.options import ServerOptions, notify_systemd, serving_options
+from bloompy.tools.serving.stop_signals import StopSignal
 
 if TYPE_CHECKING:  # Slow imports are deferred, so that --help is fast.
     from bloompy.program import Bloom
     from bloompy.runtime.batch_option import Batching
-    from bloompy.tools.local_group import LocalGroup
+    from bloompy.tools.serving.local_group import LocalGroup
     from bloompy.transports.credentials import Secret
 
 _POLL_S = 0.1
@@ -85,10 +85,10 @@ def run(
         _run_group(target, store, secret, [*options, *["--adopt"] * adopt], serving.name)
         return
 
-    from bloompy.runtime.health_status import HEALTHY
     from bloompy.runtime.node import Node
+    from bloompy.runtime.observing.health import HEALTHY
     from bloompy.stores.embedded import EmbeddedStore
-    from bloompy.tools.private_directories import with_privacy_warning
+    from bloompy.tools.serving.private_directories import with_privacy_warning
     from bloompy.transports.addresses import split_address
 
     if address is not None:
@@ -108,7 +108,7 @@ def check_member_options(
     """Reject options that do not fit the class."""
     from bloompy.groups.membership import partition_of_member
     from bloompy.groups.shape import shape_of
-    from bloompy.tools.group_directory import checked_layout
+    from bloompy.tools.serving.group_directory import checked_layout
 
     shape = shape_of(program_class)
     if shape is None:
@@ -128,7 +128,7 @@ def check_member_options(
 
 def parameters_of(program_class: type[Bloom], settings: dict[str, Any]) -> dict[str, Any]:
     """Convert the texts of --set to the types of the params' defaults."""
-    from bloompy.construction.param_values import param_defaults
+    from bloompy.program.param_values import param_defaults
 
     if "me" in settings:
         raise ParameterError("--set cannot change `me`, which is the address of the program", hint="give --listen, --address or --group")
@@ -159,7 +159,7 @@ def _converted(name: str, text: str, default: Any) -> Any:
 
 def _run_group(target: str, directory: Path | None, secret: Secret, options: list[str], name: str) -> None:
     """Run all members until Ctrl-C or SIGTERM."""
-    from bloompy.tools.local_group import LocalGroup
+    from bloompy.tools.serving.local_group import LocalGroup
 
     if directory is not None and directory.exists() and not directory.is_dir():
         raise click.UsageError(

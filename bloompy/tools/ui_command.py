@@ -15,8 +15,8 @@ import click
 from bloompy.base.human_readable_text import printable
 from bloompy.tools.command_base import ConfigurableCommand
 from bloompy.tools.options import secret_option, typed
-from bloompy.tools.server_log_setup import ServerLog
-from bloompy.tools.stop_signals import StopSignal
+from bloompy.tools.serving.log_setup import ServerLog
+from bloompy.tools.serving.stop_signals import StopSignal
 
 if TYPE_CHECKING:
     from bloompy.transports.credentials import Secret
@@ -99,7 +99,7 @@ def _show_incident(path: str, programs: Sequence[str], listen: str, secret: Secr
 
     The page always requires the access key in the printed URL, because an incident's file is private to its owner.
     """
-    from bloompy.incidents.incident import Incident
+    from bloompy.recording.incident import Incident
     from bloompy.tools.program_loader import load_class
     from bloompy.ui.incident.site import incident_site
 
@@ -118,10 +118,10 @@ def show_run(target: str, word: str | None, listen: str, secret: Secret, opens: 
 
     `word` is the replay token of the run to show, if any. `opens` says whether to open a browser.
     """
-    from bloompy.sim.search.shrinking import Shrunk
+    from bloompy.search.pages.showing import site_of
+    from bloompy.search.shrinking import Shrunk
     from bloompy.testing.ui_run_selection import run_for_inspection
     from bloompy.tools.program_loader import load
-    from bloompy.ui.showing import site_of
 
     loaded = load(target)
     # The page requires an access key only if the secret was given on the command line. A secret from the environment or from `bloompy.toml`

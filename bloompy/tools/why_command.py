@@ -15,8 +15,8 @@ from bloompy.tools.program_name_completion import ProgramTargetParam
 if TYPE_CHECKING:  # Slow imports are deferred, so that --help is fast.
     from bloompy.engine.provenance.answers import Why, WhyNot
     from bloompy.program import Bloom
+    from bloompy.search.running import Outcome
     from bloompy.sim import Simulation
-    from bloompy.sim.search.running import Outcome
 
 _FORMATS = ["text", "html", "svg"]
 
@@ -114,7 +114,7 @@ def _ask_test(
     """Run a test once, or replay a token, and answer the question (node, collection, row) in the resulting simulation."""
     from bloompy.engine.provenance.row_parser import row_of_text, unknown_name_hint
     from bloompy.program import machine_of
-    from bloompy.sim.search.running import replay, run_once
+    from bloompy.search.running import replay, run_once
 
     if len(question) != 3:
         raise click.UsageError("for a test, write TARGET NODE COLLECTION ROW")

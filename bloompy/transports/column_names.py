@@ -21,9 +21,9 @@ from zlib import crc32
 import msgspec
 from msgspec.msgpack import Decoder
 
-from bloompy.channel_column_matching import marked_names
 from bloompy.errors import WireError
 from bloompy.schema import Schema
+from bloompy.schema.column_matching import marked_names
 from bloompy.transports.value_codec import ENCODER
 
 NAMES = "@"

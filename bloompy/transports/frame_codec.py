@@ -15,12 +15,12 @@ from typing import Any
 import msgspec
 from msgspec.msgpack import Decoder
 
-from bloompy.channel_column_matching import SHOWN_CHARACTERS, both_declarations, column_order, keeps_positions, marked_names, shown_names
 from bloompy.errors import BloomError, WireError
 from bloompy.groups.routing_channels import ROUTING_CHANNELS
 from bloompy.interfaces import Letters, Refuse, Unsendable
 from bloompy.ir.program import Program
 from bloompy.schema import PlainRow, Schema
+from bloompy.schema.column_matching import SHOWN_CHARACTERS, both_declarations, column_order, keeps_positions, marked_names, shown_names
 from bloompy.transports import column_names
 from bloompy.transports.column_names import BETWEEN_CHANNELS, CHECKSUM, MALFORMED, NAMES, PAIRS
 from bloompy.transports.decode_limits import MAX_PARTS, check_hashes, has_too_many_parts
@@ -42,7 +42,7 @@ class FrameCodec:
     """Encodes and decodes the frames of a program's channels.
 
     A frame names the columns of its rows. The receiver puts the values into its own column order, or rejects the rows if the columns
-    do not match (`bloompy.channel_column_matching`).
+    do not match (`bloompy.schema.column_matching`).
 
     Args:
         program: the program that declares the channels. Rows of other channels cannot be sent or received.

@@ -10,7 +10,7 @@ This package knows nothing about the file system or MapReduce: a program declare
 Where to begin:
 
 - `request_routing.py` routes the browser's questions to the views.
-- `showing.py` has `save` and `show`.
+- `search/pages/showing.py` has `save` and `show`.
 - `run/`, `cluster/`, `incident/` and `request/` hold the views.
 - `page/` holds the scripts that the browser runs.
 """
@@ -20,8 +20,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from bloompy.ui.showing import save as save
-    from bloompy.ui.showing import show as show
+    from bloompy.search.pages.showing import save as save
+    from bloompy.search.pages.showing import show as show
 
 __all__ = ["save", "show"]
 

@@ -11,7 +11,7 @@ from attrs import Factory, frozen
 
 from bloompy.ui.request_routing import PageSite
 from bloompy.web.access_control import KEY_REQUIRED, PageAccessKeys
-from bloompy.web.http_requests_and_responses import HttpRequest, HttpResponse, as_json
+from bloompy.web.messages import HttpRequest, HttpResponse, as_json
 
 PUBLIC = ("/", "/api/key")
 """The paths that need no authentication: the page without any data, and the key exchange."""

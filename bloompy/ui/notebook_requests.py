@@ -9,7 +9,7 @@ from urllib.parse import parse_qsl
 
 from bloompy.ui.page import page
 from bloompy.ui.request_routing import PageSite
-from bloompy.web.http_requests_and_responses import HttpRequest
+from bloompy.web.messages import HttpRequest
 
 
 def answer(site: PageSite, asked: Mapping[str, Any]) -> dict[str, Any]:

@@ -9,7 +9,7 @@ from functools import cache
 from importlib.resources import files
 from typing import Any
 
-from bloompy.pictures import theme
+from bloompy.base.markup import theme
 
 _SHARED_SCRIPTS = ("dom", "text", "api", "components", "derivation", "server_names", "views")
 """The scripts in `page/common`. All other scripts can use the names that these scripts define."""

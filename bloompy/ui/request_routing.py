@@ -11,7 +11,7 @@ from msgspec import Struct, to_builtins
 
 from bloompy.errors import BloomError
 from bloompy.ui.page import page
-from bloompy.web.http_requests_and_responses import HttpRequest, HttpResponse, as_json
+from bloompy.web.messages import HttpRequest, HttpResponse, as_json
 
 
 class PageView(Protocol):

@@ -3,7 +3,7 @@
 The module also builds the page of a simulation or program that is still running.
 
 This module must not import the fault searches, because that would be an import cycle. The searches import `Simulation`, and `Simulation.ui`
-imports this module. So the pages for search results are in `showing.py`.
+imports this module. So the pages for search results are in `search/pages/showing.py`.
 """
 
 from __future__ import annotations
@@ -15,10 +15,10 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from bloompy.incidents.incident import Incident
 from bloompy.pictures.spacetime import spacetime_html
 from bloompy.pictures.tables import tables_of
 from bloompy.program import Bloom
+from bloompy.recording.incident import Incident
 from bloompy.sim.core.simulation import SimulationCore
 from bloompy.sim.provenance import SimulationProvenance
 from bloompy.ui.browser_launcher import has_screen, open_in_browser

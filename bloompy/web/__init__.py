@@ -3,7 +3,7 @@
 Where to begin:
 
 - `server.py` listens, and calls a handler with each request.
-- `http_requests_and_responses.py` defines requests and responses, and `request_body.py` streams the body of a request.
+- `messages.py` defines requests and responses, and `request_body.py` streams the body of a request.
 - `connection.py` speaks HTTP on one connection, and `https.py` adds TLS.
 - `access_control.py` decides which requests are allowed.
 

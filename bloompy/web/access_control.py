@@ -19,7 +19,7 @@ from functools import lru_cache
 from bloompy.errors import TransportError
 from bloompy.transports.addresses import is_loopback, split_address
 from bloompy.transports.credentials import Credentials, Secret, credentials_of
-from bloompy.web.http_requests_and_responses import HttpRequest, HttpResponse, as_json, text
+from bloompy.web.messages import HttpRequest, HttpResponse, as_json, text
 
 
 class PageAccessKeys:

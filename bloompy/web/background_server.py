@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bloompy.errors import BloomError, ClientClosed
-from bloompy.runtime.blocking_client import BlockingClient
+from bloompy.runtime.clients.blocking_client import BlockingClient
 from bloompy.web.server import WebServer
 
 

@@ -25,8 +25,8 @@ from attrs import frozen
 
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.transports.stream_framing import enable_keepalive
-from bloompy.web.http_requests_and_responses import HttpRequest, HttpResponse, Pieces, text
 from bloompy.web.https import HttpsSession, NotEncrypted
+from bloompy.web.messages import HttpRequest, HttpResponse, Pieces, text
 from bloompy.web.request_body import HELD_BYTES, NO_BODY, Body, ClientGone
 
 if TYPE_CHECKING:

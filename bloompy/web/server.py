@@ -21,8 +21,8 @@ from bloompy.transports.credentials import GivenTLS, Secret, credentials_of
 from bloompy.transports.descriptor_budget import accept_backlog, lengthen_queue
 from bloompy.web.access_control import AccessGuard
 from bloompy.web.connection import HttpConnection
-from bloompy.web.http_requests_and_responses import Answer, HttpRequest, HttpResponse, text
 from bloompy.web.https import HttpsContext
+from bloompy.web.messages import Answer, HttpRequest, HttpResponse, text
 from bloompy.web.request_body import BodyTooLong, ClientGone
 
 _LOG = traceback_logger("bloompy.web")

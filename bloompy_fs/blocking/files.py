@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from bloompy.errors import ClientClosed
-from bloompy.runtime.blocking_wrappers import keep_from_collector
+from bloompy.runtime.clients.blocking_wrappers import keep_from_collector
 from bloompy_fs.blocking.exception_exit_detection import current_exception_id, is_left_by_exception
 from bloompy_fs.errors import ChunkLost
 from bloompy_fs.files import Layout

@@ -29,8 +29,8 @@ import msgspec
 from bloompy.base.os_compat import fdatasync, fsync
 from bloompy.base.resource_errors import is_shortage
 from bloompy.errors import UsageError
-from bloompy.tools.private_directories import private_directory
-from bloompy.tools.server_identity_files import MetadataFileFormat
+from bloompy.tools.serving.identity_files import MetadataFileFormat
+from bloompy.tools.serving.private_directories import private_directory
 from bloompy_fs.chunks.disk_file_writer import ChunkTaken, ChunkWriter
 from bloompy_fs.chunks.file_format import BLOCK_BYTES as BLOCK_BYTES
 from bloompy_fs.chunks.file_format import ChunkDamaged as ChunkDamaged

@@ -17,9 +17,9 @@ from anyio import to_thread
 from attrs import evolve, frozen
 
 from bloompy_fs.client.backoff import DataNodeBackoff
-from bloompy_fs.client.certificate_user import certified_user
 from bloompy_fs.client.namenode_connection import ClientConnection
 from bloompy_fs.client.resend_buffer import ResendBuffer
+from bloompy_fs.dataport.certificate_user import certified_user
 from bloompy_fs.dataport.client import ChainHop, ChainSender, StoredReplicas
 from bloompy_fs.dataport.connection import LOST
 from bloompy_fs.errors import FsError, FsTimeout

@@ -13,8 +13,8 @@ from collections.abc import Sequence
 from itertools import count
 from typing import Any
 
-from bloompy.runtime.introspection_rpc import ANSWER, ASK, MESSAGES
-from bloompy.runtime.peer import ProtocolPeer
+from bloompy.explainer.introspection_rpc import ANSWER, ASK, MESSAGES
+from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Credentials
 from bloompy.transports.greeting import FIRST_VERSION

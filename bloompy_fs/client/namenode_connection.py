@@ -7,11 +7,11 @@ from collections.abc import Sequence
 from typing import Any, Self
 
 from bloompy.transports.credentials import GivenTLS, Secret, credentials_of
-from bloompy_fs.client.certificate_user import acting_user
 from bloompy_fs.client.partition_router import PartitionRouter
 from bloompy_fs.common import namenode_addresses
 from bloompy_fs.common.argument_checks import chunk_size_of, replication_of, seconds_of
 from bloompy_fs.common.operations import CHUNK_BYTES
+from bloompy_fs.dataport.certificate_user import acting_user
 
 
 class ClientConnection:

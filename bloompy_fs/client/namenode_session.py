@@ -10,14 +10,14 @@ import math
 from collections.abc import Sequence
 from typing import Any
 
-from bloompy.runtime.client_session import ClientRetryPolicy, ClientSession, SessionRequest
+from bloompy.runtime.clients.session import ClientRetryPolicy, ClientSession, SessionRequest
 from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
-from bloompy_fs.client.certificate_user import certified_user
 from bloompy_fs.common.client_namenode_schemas import MESSAGES
 from bloompy_fs.common.operations import WRITES
 from bloompy_fs.common.session_names import session_name
 from bloompy_fs.common.tickets import WANTS_TICKETS
+from bloompy_fs.dataport.certificate_user import certified_user
 from bloompy_fs.errors import FsError, FsTimeout, error_of
 
 PATIENCE = ClientRetryPolicy(silent_s=0.2, search_s=0.1, searches=20, slow_search_s=0.5, repeat_s=0.5, longest_repeat_s=4.0, watch_s=0.025)

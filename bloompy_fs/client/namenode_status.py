@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from attrs import evolve
 
-from bloompy.runtime.peer import ProtocolPeer
+from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
 from bloompy_fs.common.client_namenode_schemas import ALONE, MESSAGES

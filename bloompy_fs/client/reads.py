@@ -21,12 +21,12 @@ from bloompy_fs.chunks.file_checksum import checksum_of
 from bloompy_fs.client.admin import AdminOperations
 from bloompy_fs.client.atomic_local_files import atomic_write_async
 from bloompy_fs.client.backoff import DataNodeBackoff, expected_back
-from bloompy_fs.client.certificate_user import holder_of
 from bloompy_fs.client.namespace import NamespaceOperations
 from bloompy_fs.client.writes import Progress
 from bloompy_fs.common.argument_checks import byte_range_of, check_target, path_of
 from bloompy_fs.common.operations import PAGE_LIMIT
 from bloompy_fs.common.paths import name_of
+from bloompy_fs.dataport.certificate_user import holder_of
 from bloompy_fs.errors import ChunkLost, FileChanged, FsError, FsExists, FsNotFound
 from bloompy_fs.files import Checksum, Chunk, Holder, Layout
 

@@ -11,7 +11,7 @@ import click
 from bloompy.tools.credential_options import read_secret
 from bloompy.tools.options import RenamedOption
 from bloompy.tools.output import number_of
-from bloompy.tools.stop_signals import termination
+from bloompy.tools.serving.stop_signals import termination
 from bloompy_fs.commands.error_reports import ErrorReporter
 from bloompy_fs.commands.file_copy import progress_bar, size_of
 from bloompy_fs.commands.group import client_at, connection_options, fs

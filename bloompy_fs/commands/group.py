@@ -16,7 +16,7 @@ import click
 
 from bloompy.tools.command_base import CommandGroup
 from bloompy.tools.options import client_options, shared_option
-from bloompy.tools.stop_signals import termination
+from bloompy.tools.serving.stop_signals import termination
 from bloompy_fs.commands.path_arguments import address_in, remember
 
 if TYPE_CHECKING:  # these modules are slow to import, and --help does not need them
@@ -165,8 +165,8 @@ def _user_arguments(user: str | None, secret: Secret) -> dict[str, Any]:
     # accident.
     if user is None and os.environ.get("BLOOMPY_USER") != "":
         return {}
-    from bloompy_fs.client.certificate_user import certified_user
-    from bloompy_fs.webhdfs.user_authentication import local_groups
+    from bloompy_fs.dataport.certificate_user import certified_user
+    from bloompy_fs.hdfs.user_authentication import local_groups
 
     name, colon, groups = (user or "").partition(":")
     if colon or certified_user(secret) is not None:

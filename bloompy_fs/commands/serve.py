@@ -10,8 +10,8 @@ import click
 from bloompy.tools.credential_options import server_secret_option
 from bloompy.tools.options import settings_option
 from bloompy.tools.output import as_click_error
-from bloompy.tools.server_options import ServerOptions, notify_systemd, serving_options
-from bloompy.tools.stop_signals import StopSignal
+from bloompy.tools.serving.options import ServerOptions, notify_systemd, serving_options
+from bloompy.tools.serving.stop_signals import StopSignal
 from bloompy_fs.commands.group import fs
 from bloompy_fs.commands.servers import hdfs_option, no_authentication_option
 
@@ -54,7 +54,7 @@ def serve(
     `bloompy fs` and Python, http://HOST:PORT for WebHDFS and browsers, and hdfs://HOST:PORT with --hdfs.
     Files and addresses survive a restart. If one of the servers fails, the command restarts it. With --tls, https:// replaces http://.
     """
-    from bloompy_fs.servers.supervisor import ServedDirectory  # slow to import
+    from bloompy_fs.commands.supervisor import ServedDirectory  # slow to import
 
     served = ServedDirectory(
         directory,

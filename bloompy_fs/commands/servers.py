@@ -12,7 +12,7 @@ from click.core import ParameterSource
 from bloompy.errors import BloomError
 from bloompy.tools.credential_options import server_secret_option
 from bloompy.tools.options import RenamedOption, settings_option, typed
-from bloompy.tools.server_options import ServerOptions, address_option, data_address_option, data_listen_option, serving_options
+from bloompy.tools.serving.options import ServerOptions, address_option, data_address_option, data_listen_option, serving_options
 from bloompy_fs import DEFAULT_RACK
 from bloompy_fs.commands.group import fs, namenode_option, require_namenode
 
@@ -160,8 +160,8 @@ def datanode_command(
     """
     from bloompy.runtime.foreground_server import run_until_signal
     from bloompy.transports.addresses import own_address
-    from bloompy_fs.chunks.scanner import check_scanner_settings
     from bloompy_fs.common.namenode_addresses import groups
+    from bloompy_fs.dataport.scanner import check_scanner_settings
     from bloompy_fs.servers import DataNodeServer  # slow to import, because it loads the rules
 
     address = require_namenode(namenode)
@@ -218,7 +218,7 @@ def move(path: Path, places: str | None, token: str | None) -> None:
     If you move a copy, it becomes a separate file system that can run beside the original. If a move is interrupted, run the
     same command again.
     """
-    from bloompy.stores.group_address_change import parse_new_addresses
+    from bloompy.stores.members.address_change import parse_new_addresses
     from bloompy_fs.servers.relocation import move_datanode, move_store  # imported late, because only this command needs it
 
     if path.is_dir():

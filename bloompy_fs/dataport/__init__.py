@@ -1,11 +1,13 @@
 """The data port, through which clients and DataNodes send each other chunks. It deals only with chunk numbers, never with file names.
 
-All peers use the operations and packets of the HDFS data transfer protocol, so begin with `hdfs/packets.py`. Then read:
+All peers use the operations and packets of the HDFS data transfer protocol, so begin with `packets.py`. Then read:
 
-- `server.py` accepts connections at a DataNode, and `hdfs/data_transfer.py` serves their requests.
+- `server.py` accepts connections at a DataNode, and `data_transfer.py` serves their requests.
 - `client.py` reads and writes chunks for bloompy's own clients.
 - `chain.py` forwards the writes of these clients along a chain of DataNodes.
 - `authentication.py` adds a handshake and authenticated records for these clients, and `tls.py` adds encryption.
 - `access_control.py` checks tickets, the access tokens that a user with a TLS certificate needs for each chunk.
 - `connection.py` wraps the socket, with timeouts and cancellation.
+- `hdfs_messages.py` defines the messages of HDFS, and `protobuf.py` encodes them.
+- `scanner.py` looks for lost and damaged chunks in the background.
 """

@@ -35,8 +35,8 @@ from bloompy.transports.tls import TLS
 from bloompy.transports.tls_session import HANDSHAKE, TlsSession
 from bloompy_fs.chunks.file_format import ChunkReader
 from bloompy_fs.dataport.connection import WireFault
+from bloompy_fs.dataport.packets import DATA_LIMIT_BYTES, Buffer, Packet, packet_head
 from bloompy_fs.dataport.tls import TlsStream
-from bloompy_fs.hdfs.packets import DATA_LIMIT_BYTES, Buffer, Packet, packet_head
 
 _PROTOCOL = "data port 2"
 """The protocol version. It is sent in the handshake's `address` field, which Bloom nodes use for their own address.

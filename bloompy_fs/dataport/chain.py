@@ -15,11 +15,11 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 from bloompy_fs.chunks.disk_file_writer import ChunkWriter
+from bloompy_fs.dataport.block_receiver import BlockReceiver
 from bloompy_fs.dataport.client import ChainHop, ChainSender, StoredReplicas
 from bloompy_fs.dataport.connection import LOST, WireFault
-from bloompy_fs.hdfs.block_receiver import BlockReceiver
-from bloompy_fs.hdfs.datanode_context import DataNodeContext
-from bloompy_fs.hdfs.packets import SUCCESS, Buffer, Packet, PacketStream
+from bloompy_fs.dataport.datanode_context import DataNodeContext
+from bloompy_fs.dataport.packets import SUCCESS, Buffer, Packet, PacketStream
 
 
 class ChainReceiver(BlockReceiver):

@@ -15,11 +15,11 @@ from bloompy.transports.addresses import split_address
 from bloompy.transports.credentials import Secret
 from bloompy_fs.chunks.checksums import PIECE_BYTES, matches_checksums, sums_of
 from bloompy_fs.chunks.file_format import BLOCK_BYTES
-from bloompy_fs.client.certificate_user import ticket_of
 from bloompy_fs.dataport.authentication import AuthenticatedStream
+from bloompy_fs.dataport.certificate_user import ticket_of
 from bloompy_fs.dataport.connection import LOST, WireFault
+from bloompy_fs.dataport.packets import APPEND, CHECKSUM, CRC32C, DAMAGED, NEW, READ, SUCCESS, WRITE, Buffer, packet_head
 from bloompy_fs.files import Chunk, Holder
-from bloompy_fs.hdfs.packets import APPEND, CHECKSUM, CRC32C, DAMAGED, NEW, READ, SUCCESS, WRITE, Buffer, packet_head
 
 log = logging.getLogger(__name__)
 _HEARTBEAT = packet_head(-1, 0, 0)

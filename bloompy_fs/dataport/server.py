@@ -29,9 +29,9 @@ from bloompy_fs.chunks.store import ChunkDamaged, ChunkStore
 from bloompy_fs.dataport.authentication import AuthenticatedStream
 from bloompy_fs.dataport.client import ChainHop, ChainSender
 from bloompy_fs.dataport.connection import LOST, WireFault
-from bloompy_fs.hdfs.data_transfer import DataTransferHandler
-from bloompy_fs.hdfs.datanode_context import DataNodeContext
-from bloompy_fs.hdfs.packets import VERSION, PacketStream
+from bloompy_fs.dataport.data_transfer import DataTransferHandler
+from bloompy_fs.dataport.datanode_context import DataNodeContext
+from bloompy_fs.dataport.packets import VERSION, PacketStream
 
 log = traceback_logger(__name__)
 HANDSHAKE_S = Limits().handshake_s

@@ -12,7 +12,7 @@ from collections import deque
 from contextlib import suppress
 
 from bloompy.transports.tls_session import TlsSession, certificate_error
-from bloompy_fs.hdfs.packets import Buffer, PacketStream
+from bloompy_fs.dataport.packets import Buffer, PacketStream
 
 _PIECE_BYTES = 256 * 1024
 """The amount to encrypt or decrypt at once. It fits into the CPU cache, and the peer can decrypt one piece while we encrypt more."""

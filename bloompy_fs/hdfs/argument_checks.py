@@ -5,10 +5,10 @@ from __future__ import annotations
 import errno
 
 from bloompy_fs.common.argument_checks import path_of
+from bloompy_fs.common.java_exceptions import RemoteException
 from bloompy_fs.common.operations import REPLICATION_LIMIT
 from bloompy_fs.common.paths import NAME_LIMIT_BYTES, PATH_LIMIT_BYTES
 from bloompy_fs.errors import FsError, error_of
-from bloompy_fs.webhdfs.java_exceptions import RemoteException
 
 DEPTH_LIMIT = 1_000
 """The maximum number of components in a new path, as in HDFS. This also limits how many directories one call can create."""

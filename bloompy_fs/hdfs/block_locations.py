@@ -7,13 +7,13 @@ import time
 from typing import Any
 
 from bloompy_fs.common.argument_checks import path_of
+from bloompy_fs.common.java_exceptions import RemoteException
 from bloompy_fs.common.operations import PAGE_LIMIT
 from bloompy_fs.common.session_names import user_of
 from bloompy_fs.errors import FsError, FsIsADirectory, FsNotADirectory, FsNotFound
 from bloompy_fs.hdfs import response_builders
 from bloompy_fs.hdfs.rpc_handler_runner import Answer, MessageFields, RpcCall
 from bloompy_fs.hdfs.table_lookups import block_id, path_to
-from bloompy_fs.webhdfs.java_exceptions import RemoteException
 
 _OPEN_BLOCK_WAIT_S = 12.0
 """How long a reader waits for a DataNode to report the length of a block that is still being written.

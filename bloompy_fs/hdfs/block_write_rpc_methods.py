@@ -16,6 +16,7 @@ from typing import Any
 
 from bloompy.transports.addresses import split_address
 from bloompy_fs.common.argument_checks import path_of
+from bloompy_fs.common.java_exceptions import RemoteException
 from bloompy_fs.common.open_chunk_length import UNDER_RECOVERY
 from bloompy_fs.common.operations import NONE
 from bloompy_fs.common.session_names import user_of
@@ -25,7 +26,6 @@ from bloompy_fs.hdfs.lease_numbers import lease_of
 from bloompy_fs.hdfs.lease_recovery_methods import wait_for_recovery
 from bloompy_fs.hdfs.rpc_handler_runner import Answer, MessageFields, RpcCall
 from bloompy_fs.hdfs.table_lookups import block_id, path_to
-from bloompy_fs.webhdfs.java_exceptions import RemoteException
 
 _TRUE = {"result": True}
 _FALSE = {"result": False}

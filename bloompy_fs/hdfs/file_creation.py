@@ -12,6 +12,7 @@ from __future__ import annotations
 import time
 from contextlib import suppress
 
+from bloompy_fs.common.java_exceptions import RemoteException
 from bloompy_fs.common.operations import PERMISSION_LIMIT
 from bloompy_fs.common.paths import ancestors, parent_of
 from bloompy_fs.common.permissions import permission_of_parents
@@ -23,7 +24,6 @@ from bloompy_fs.hdfs.lease_numbers import lease_of
 from bloompy_fs.hdfs.namespace_methods import status_of
 from bloompy_fs.hdfs.rpc_handler_runner import Answer, MessageFields, RpcCall
 from bloompy_fs.hdfs.unsupported_features import check_policies
-from bloompy_fs.webhdfs.java_exceptions import RemoteException
 
 # Flags of the method `create`.
 _CREATE = 0x01

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from bloompy_fs.common.argument_checks import path_of
+from bloompy_fs.common.java_exceptions import RemoteException
 from bloompy_fs.hdfs.rpc_handler_runner import Answer, MessageFields, RpcCall
 from bloompy_fs.hdfs.table_lookups import path_to
-from bloompy_fs.webhdfs.java_exceptions import RemoteException
 
 _RECOVERY_S = 3.0
 """How long a call waits for a recovery to finish. HDFS itself does not wait at all, so its clients are prepared to retry."""

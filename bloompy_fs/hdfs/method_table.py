@@ -6,6 +6,7 @@ from collections.abc import Callable, Coroutine, Mapping
 from functools import partial
 from typing import Any
 
+from bloompy_fs.dataport.hdfs_messages import FEATURE_OF
 from bloompy_fs.hdfs import (
     block_locations,
     block_write_rpc_methods,
@@ -15,7 +16,6 @@ from bloompy_fs.hdfs import (
     namespace_methods,
     unsupported_features,
 )
-from bloompy_fs.hdfs.messages import FEATURE_OF
 from bloompy_fs.hdfs.rpc_handler_runner import Answer, RpcCall
 
 METHODS: Mapping[str, Callable[[RpcCall, Mapping[str, Any]], Coroutine[Any, Any, Answer]]] = {

@@ -11,17 +11,17 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
+from bloompy_fs.common.java_exceptions import RemoteException
 from bloompy_fs.common.operations import PATHS_LIMIT, PERMISSION_LIMIT
 from bloompy_fs.common.paths import is_under, parent_of
 from bloompy_fs.common.quotas import NO_QUOTA, UNCHANGED
+from bloompy_fs.dataport.hdfs_messages import MESSAGES
 from bloompy_fs.errors import FsError, FsExists, FsIsADirectory, FsNotADirectory, FsNotFound, error_of
 from bloompy_fs.files import Status
 from bloompy_fs.hdfs import response_builders
 from bloompy_fs.hdfs.argument_checks import RESERVED, check_replication, new_path, old_path
-from bloompy_fs.hdfs.messages import MESSAGES
 from bloompy_fs.hdfs.rpc_handler_runner import Answer, MessageFields, RpcCall
 from bloompy_fs.hdfs.table_lookups import block_id, listed_chunks
-from bloompy_fs.webhdfs.java_exceptions import RemoteException
 
 PAGE = 1_000
 """The number of directory entries in one response, as in HDFS."""

@@ -9,7 +9,7 @@ from typing import Any
 from bloompy.transports.addresses import split_address
 from bloompy_fs.chunks.checksums import PIECE_BYTES
 from bloompy_fs.common.operations import CHUNK_BYTES
-from bloompy_fs.hdfs.messages import MESSAGES
+from bloompy_fs.dataport.hdfs_messages import MESSAGES
 from bloompy_fs.placement import DEFAULT_RACK
 
 NO_TOKEN: Mapping[str, Any] = {"identifier": b"", "password": b"", "kind": "", "service": ""}

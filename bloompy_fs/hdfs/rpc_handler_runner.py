@@ -16,9 +16,9 @@ from typing import Any, TypeAlias
 from attrs import define, field
 
 from bloompy.base.traceback_logger import traceback_logger
+from bloompy_fs.common.java_exceptions import RemoteException
+from bloompy_fs.dataport.block_tokens import BlockTickets
 from bloompy_fs.errors import error_of
-from bloompy_fs.hdfs.block_tokens import BlockTickets
-from bloompy_fs.webhdfs.java_exceptions import RemoteException
 
 log = traceback_logger("bloompy.server")
 

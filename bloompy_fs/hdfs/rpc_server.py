@@ -20,19 +20,19 @@ from bloompy.runtime.node import Node
 from bloompy.transports.addresses import cannot_listen, is_loopback, join_address, split_address
 from bloompy.transports.connection_admission import AdmissionControl
 from bloompy.transports.descriptor_budget import accept_backlog, lengthen_queue
+from bloompy_fs.common.java_exceptions import RemoteException, as_remote_exception
 from bloompy_fs.common.operations import WRITES
 from bloompy_fs.common.session_names import is_user_name, session_name
-from bloompy_fs.hdfs.block_tokens import BlockTickets
+from bloompy_fs.common.ticket_signing import Keys
+from bloompy_fs.dataport.block_tokens import BlockTickets
+from bloompy_fs.dataport.hdfs_messages import ANSWERED, ASKED, MESSAGES
+from bloompy_fs.dataport.protobuf import delimited, part_at
 from bloompy_fs.hdfs.group_commit import RpcGroupCommit
-from bloompy_fs.hdfs.messages import ANSWERED, ASKED, MESSAGES
+from bloompy_fs.hdfs.leader_check import until_leading
 from bloompy_fs.hdfs.method_table import METHODS
-from bloompy_fs.hdfs.protobuf import delimited, part_at
 from bloompy_fs.hdfs.rpc_handler_runner import Answer, Row, RpcCall, RpcClientState
 from bloompy_fs.hdfs.rpc_port_settings import WITHOUT_AUTHENTICATION, HdfsSettings
-from bloompy_fs.hdfs_access_ticket_signing import Keys
-from bloompy_fs.webhdfs.java_exceptions import RemoteException, as_remote_exception
-from bloompy_fs.webhdfs.leader_check import until_leading
-from bloompy_fs.webhdfs.user_authentication import NOBODY, UserGroupCache
+from bloompy_fs.hdfs.user_authentication import NOBODY, UserGroupCache
 
 log = traceback_logger("bloompy.server")
 

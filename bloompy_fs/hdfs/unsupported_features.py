@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import stat
 
+from bloompy_fs.common.java_exceptions import RemoteException
+from bloompy_fs.dataport.hdfs_messages import FEATURE_OF
 from bloompy_fs.hdfs import response_builders
 from bloompy_fs.hdfs.argument_checks import old_path
-from bloompy_fs.hdfs.messages import FEATURE_OF
 from bloompy_fs.hdfs.namespace_methods import status_of
 from bloompy_fs.hdfs.rpc_handler_runner import Answer, MessageFields, RpcCall
-from bloompy_fs.webhdfs.java_exceptions import RemoteException
 
 _HOT = {"id": 7, "name": "HOT", "kinds": {"kinds": [response_builders.DISK]}}
 """The HDFS storage policy that keeps all replicas on disks. It is the only policy here."""

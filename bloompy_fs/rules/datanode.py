@@ -18,7 +18,7 @@ Only then may the leader trust its count of replicas, and delete surplus ones.
 """
 
 from bloompy import agg, channel, interface, param, periodic, row, rule, scratch, table
-from bloompy_fs.open_chunk_query_protocol import PipelineMessages
+from bloompy_fs.common.open_chunk_queries import PipelineMessages
 from bloompy_fs.placement import DEFAULT_RACK
 from bloompy_fs.protocol import Reporting
 

@@ -5,7 +5,6 @@ This folder is plain Python. The decisions about files and chunks are made by th
 Where to begin:
 
 - `namenode.py` and `datanode.py` each run the rules of one server in a `Node`.
-- `supervisor.py` runs a whole file system on one machine, for `bloompy fs serve`.
 - `backups.py` and `relocation.py` back up, restore and move a file system.
 """
 

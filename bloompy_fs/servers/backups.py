@@ -16,9 +16,9 @@ from bloompy.runtime.event_loop_factory import run
 from bloompy.stores.backup import private_copy
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.stores.embedded import EmbeddedStore
-from bloompy.stores.group_address_change import load_tables
+from bloompy.stores.members.address_change import load_tables
 from bloompy.stores.ownership import is_in_use
-from bloompy.tools.private_directories import private_directory
+from bloompy.tools.serving.private_directories import private_directory
 from bloompy.transports.credentials import Secret
 from bloompy_fs.client import AsyncClient
 from bloompy_fs.client.namenode_status import namenode_statuses

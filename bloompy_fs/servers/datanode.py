@@ -28,23 +28,24 @@ from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import UsageError
 from bloompy.monitoring.health import HEALTHY
 from bloompy.monitoring.http_endpoints import MonitorHandler
-from bloompy.runtime.disk_watch import DiskWatch
-from bloompy.runtime.incident_triggers import make_room
 from bloompy.runtime.node import Node
 from bloompy.runtime.not_running import set_at_start
-from bloompy.runtime.server_info import ServerInfo, checked_name
-from bloompy.tools.private_directories import private_directory, with_privacy_warning
+from bloompy.runtime.observing.disk_watch import DiskWatch
+from bloompy.runtime.observing.incident_triggers import make_room
+from bloompy.runtime.observing.server_info import ServerInfo, checked_name
+from bloompy.tools.serving.private_directories import private_directory, with_privacy_warning
 from bloompy.transports.addresses import cannot_listen, split_address
 from bloompy.transports.credentials import GivenTLS, Secret, credentials_of
 from bloompy.transports.side_ports import SidePort
 from bloompy_fs.chunks.background_error_handling import BackgroundTask
 from bloompy_fs.chunks.open_replicas import PipelineReplicas
-from bloompy_fs.chunks.scanner import ChunkScanner, check_scanner_settings
 from bloompy_fs.chunks.store import ChunkStore, DataNodeIdentity
 from bloompy_fs.common.namenode_addresses import groups
 from bloompy_fs.common.restored_cluster_ids import is_restored_from
 from bloompy_fs.dataport.connection import listening
+from bloompy_fs.dataport.scanner import ChunkScanner, check_scanner_settings
 from bloompy_fs.dataport.server import DataPortEvents, DataPortServer
+from bloompy_fs.hdfs.user_authentication import WebHdfsTickets
 from bloompy_fs.placement import DEFAULT_RACK
 from bloompy_fs.rules.datanode import DataNode
 from bloompy_fs.rules.wings.datanode_key import DataNodeWithKey
@@ -54,7 +55,6 @@ from bloompy_fs.servers.metrics import datanode_health, datanode_metrics
 from bloompy_fs.servers.open_replica_service import ReplicaService
 from bloompy_fs.servers.settings_validation import rack_of
 from bloompy_fs.webhdfs.http_server import HttpSettings, WebHdfsServer
-from bloompy_fs.webhdfs.user_authentication import WebHdfsTickets
 
 log = traceback_logger(__name__)
 _MAX_QUEUED_ORDERS = 10_000

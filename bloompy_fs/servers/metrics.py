@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from bloompy.monitoring.health import HEALTHY, Health
 from bloompy.monitoring.metrics import Metric, counter, gauge
-from bloompy.runtime.health_status import cannot_reach, listed
+from bloompy.runtime.observing.health import cannot_reach, listed
 from bloompy_fs.files import Capacity
 
 if TYPE_CHECKING:

@@ -18,7 +18,7 @@ from pathlib import Path
 from attrs import evolve
 
 from bloompy.stores.main_file_creation import has_data
-from bloompy.tools.server_launchers import free_addresses, wait_for
+from bloompy.tools.serving.launchers import free_addresses, wait_for
 from bloompy.transports.addresses import split_address
 from bloompy_fs.blocking import Client
 from bloompy_fs.chunks.store import identity_in

@@ -6,7 +6,7 @@ import errno
 from collections.abc import Sequence
 
 from bloompy.errors import UsageError
-from bloompy.tools.server_launchers import free_addresses, listener_at
+from bloompy.tools.serving.launchers import free_addresses, listener_at
 from bloompy.transports.addresses import cannot_listen, is_unspecified, join_address, split_address
 
 LOOPBACK = "127.0.0.1:0"

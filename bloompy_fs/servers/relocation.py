@@ -15,12 +15,12 @@ from typing import IO
 
 from attrs import evolve
 
-from bloompy.engine.tick_types import DurableChanges
+from bloompy.engine.rows.tick_types import DurableChanges
 from bloompy.errors import UsageError
 from bloompy.stores.durable_table_schemas import tables_of
-from bloompy.stores.group_address_change import AddressChange, MovableStore, WrongMove, finished_move
 from bloompy.stores.main_file_creation import has_data
-from bloompy.tools.server_launchers import free_addresses
+from bloompy.stores.members.address_change import AddressChange, MovableStore, WrongMove, finished_move
+from bloompy.tools.serving.launchers import free_addresses
 from bloompy_fs.chunks.store import ChunkStore, DataNodeIdentity, identity_in
 from bloompy_fs.servers.saved_addresses import NameNodeLayout
 from bloompy_fs.servers.store_owner import NameNodeStoreOwner, owner_of, program_of, save_owner

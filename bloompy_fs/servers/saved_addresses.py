@@ -15,7 +15,7 @@ from typing import Any
 from attrs import asdict, field, frozen
 
 from bloompy.errors import UsageError
-from bloompy.tools.server_identity_files import MetadataFileFormat
+from bloompy.tools.serving.identity_files import MetadataFileFormat
 from bloompy_fs.common.namenode_addresses import Groups
 from bloompy_fs.servers.store_owner import SUFFIX, owner_of
 

@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import asdict, frozen
 
-from bloompy.stores import server_owner_file
 from bloompy.stores.main_file_creation import has_data
-from bloompy.tools.server_identity_files import MetadataFileFormat
+from bloompy.stores.members import owner_file
+from bloompy.tools.serving.identity_files import MetadataFileFormat
 from bloompy_fs.common.namenode_addresses import Groups
 from bloompy_fs.servers.errors import StoreGone, WrongStore
 
@@ -28,7 +28,7 @@ SUFFIX = ".owner"
 
 
 @frozen
-class NameNodeStoreOwner(server_owner_file.StoreOwner):
+class NameNodeStoreOwner(owner_file.StoreOwner):
     """The NameNode that a store belongs to. A single NameNode has the address "", because it may listen elsewhere at each start.
 
     Attributes:
@@ -79,7 +79,7 @@ def members_text(groups: Groups) -> str:
     return ";".join(map(",".join, groups))
 
 
-def owned_store(path: str | os.PathLike[str], owner: NameNodeStoreOwner) -> server_owner_file.OwnedStore:
+def owned_store(path: str | os.PathLike[str], owner: NameNodeStoreOwner) -> owner_file.OwnedStore:
     """Return a NameNode's durable store, after checking that the store belongs to `owner`.
 
     A store without an owner file is accepted, and gets that file when it is opened.
@@ -101,7 +101,7 @@ def owned_store(path: str | os.PathLike[str], owner: NameNodeStoreOwner) -> serv
         if recorded_owner is None:
             save_owner(Path(path), owner)
 
-    return server_owner_file.OwnedStore(path, REPLACING if promised else "", claim)
+    return owner_file.OwnedStore(path, REPLACING if promised else "", claim)
 
 
 def _check_owner(path: Path, owner: NameNodeStoreOwner, recorded_owner: NameNodeStoreOwner) -> None:
@@ -152,7 +152,7 @@ def _parse_owner(fields: Any) -> NameNodeStoreOwner:
     """Build an owner from the JSON object in an owner file."""
     address = str(fields["address"])
     groups = tuple(tuple(map(str, group)) for group in fields["groups"])
-    return NameNodeStoreOwner(address, groups, **server_owner_file.tokens_in(fields))
+    return NameNodeStoreOwner(address, groups, **owner_file.tokens_in(fields))
 
 
 def save_owner(path: Path, owner: NameNodeStoreOwner) -> None:

@@ -8,8 +8,8 @@ from collections.abc import Sequence
 import msgspec
 
 from bloompy.errors import CallTimeout
-from bloompy.runtime.introspection_rpc import ANSWER, ASK, MESSAGES
-from bloompy.runtime.peer import ProtocolPeer
+from bloompy.explainer.introspection_rpc import ANSWER, ASK, MESSAGES
+from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
 from bloompy.transports.greeting import FIRST_VERSION

@@ -12,10 +12,10 @@ from functools import partial
 from itertools import count
 
 from bloompy.errors import CallTimeout, UsageError
-from bloompy.runtime.blocking_client import BlockingClient
-from bloompy.runtime.introspection_rpc import ANSWER, ASK, MESSAGES
-from bloompy.runtime.peer import ProtocolPeer
-from bloompy.tools.server_launchers import wait_for
+from bloompy.explainer.introspection_rpc import ANSWER, ASK, MESSAGES
+from bloompy.runtime.clients.blocking_client import BlockingClient
+from bloompy.runtime.clients.peer import ProtocolPeer
+from bloompy.tools.serving.launchers import wait_for
 from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from heapq import nsmallest
 from typing import Any
 
-from bloompy.runtime.web_page_data import Read
+from bloompy.explainer.page_data import Read
 from bloompy_fs.common.session_names import user_of
 from bloompy_fs.ui.namespace_tree import NamespaceTree
 

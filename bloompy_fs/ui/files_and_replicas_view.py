@@ -15,7 +15,7 @@ from typing import Any
 
 from attrs import frozen
 
-from bloompy.runtime.web_page_data import Read
+from bloompy.explainer.page_data import Read
 from bloompy.ui.query_params import number
 from bloompy_fs.common.paths import ROOT, name_of, parent_of
 from bloompy_fs.ui.active_clients import clients, writers

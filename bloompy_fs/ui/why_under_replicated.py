@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from bloompy.runtime.web_page_data import Read
+from bloompy.explainer.page_data import Read
 from bloompy.ui.derivation_builder import DerivationBuilder
 from bloompy_fs.rules.replication import Replication
 

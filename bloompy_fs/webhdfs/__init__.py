@@ -8,5 +8,5 @@ Where to begin:
 - `operation_table.py` lists all operations that clients can request.
 - `namenode.py` and `datanode.py` handle a request at each kind of server.
 - `namenode_operations.py` and `datanode_operations.py` implement the operations.
-- `http_server.py` serves the HTTP port, and `user_authentication.py` identifies the user of a request.
+- `http_server.py` serves the HTTP port, and `hdfs/user_authentication.py` identifies the user of a request.
 """

@@ -16,11 +16,11 @@ from attrs import define
 
 from bloompy.runtime.node import Node
 from bloompy.transports.credentials import Secret
-from bloompy.web.http_requests_and_responses import HttpRequest, Pieces
+from bloompy.web.messages import HttpRequest, Pieces
 from bloompy_fs.client import AsyncClient
 from bloompy_fs.common.namenode_addresses import Groups
 from bloompy_fs.files import Chunk, Layout
-from bloompy_fs.webhdfs.user_authentication import User, UserGroupCache, user_certified, user_named
+from bloompy_fs.hdfs.user_authentication import User, UserGroupCache, user_certified, user_named
 
 if TYPE_CHECKING:
     from bloompy_fs.dataport.server import DataPortServer

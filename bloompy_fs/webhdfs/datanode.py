@@ -7,15 +7,15 @@ from collections.abc import Callable
 from attrs import evolve
 
 from bloompy.transports.credentials import Secret
-from bloompy.web.http_requests_and_responses import HttpRequest, HttpResponse
+from bloompy.web.messages import HttpRequest, HttpResponse
 from bloompy.web.request_body import ClientGone
+from bloompy_fs.common.java_exceptions import RemoteException, error_response
 from bloompy_fs.common.namenode_addresses import Groups
 from bloompy_fs.dataport.server import DataPortServer
+from bloompy_fs.hdfs.user_authentication import PARAMETER, User, WebHdfsTickets, user_certified
 from bloompy_fs.webhdfs.client_pool import ShortCircuitClient, UserClientPool
 from bloompy_fs.webhdfs.http_server import WebHdfsServer
-from bloompy_fs.webhdfs.java_exceptions import RemoteException, error_response
 from bloompy_fs.webhdfs.operation_table import parse_request
-from bloompy_fs.webhdfs.user_authentication import PARAMETER, User, WebHdfsTickets, user_certified
 
 
 class DataNodeWebHandler(UserClientPool):

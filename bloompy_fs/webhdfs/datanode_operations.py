@@ -12,13 +12,13 @@ from contextlib import aclosing, suppress
 
 import msgspec
 
-from bloompy.web.http_requests_and_responses import HttpRequest, HttpResponse
+from bloompy.web.messages import HttpRequest, HttpResponse
+from bloompy_fs.common.java_exceptions import RemoteException
 from bloompy_fs.common.paths import ancestors, parent_of
 from bloompy_fs.common.permissions import permission_of_parents
 from bloompy_fs.errors import FsError, FsExists, FsIsADirectory, FsNotADirectory, FsNotFound
 from bloompy_fs.files import Layout
 from bloompy_fs.webhdfs.client_pool import UserClient
-from bloompy_fs.webhdfs.java_exceptions import RemoteException
 from bloompy_fs.webhdfs.namenode_operations import make_directories
 
 log = logging.getLogger(__name__)

@@ -12,10 +12,10 @@ from bloompy.monitoring.http_endpoints import MonitorHandler, public_paths, trus
 from bloompy.transports.addresses import is_loopback, split_address
 from bloompy.transports.credentials import Secret, credentials_of
 from bloompy.web.access_control import PASSWORD_OR_CERTIFICATE_REQUIRED, PASSWORD_REQUIRED, has_password, port_credentials
-from bloompy.web.http_requests_and_responses import Answer, HttpRequest, HttpResponse, text
+from bloompy.web.messages import Answer, HttpRequest, HttpResponse, text
 from bloompy.web.server import WebServer
-from bloompy_fs.webhdfs.java_exceptions import RemoteException, error_response
-from bloompy_fs.webhdfs.user_authentication import WebHdfsTickets
+from bloompy_fs.common.java_exceptions import RemoteException, error_response
+from bloompy_fs.hdfs.user_authentication import WebHdfsTickets
 
 _LOG = logging.getLogger("bloompy.server")
 FILES = "/webhdfs/"

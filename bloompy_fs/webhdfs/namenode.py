@@ -13,16 +13,16 @@ import msgspec
 
 from bloompy.runtime.node import Node
 from bloompy.transports.credentials import Secret, credentials_of
-from bloompy.web.http_requests_and_responses import HttpRequest, HttpResponse
+from bloompy.web.messages import HttpRequest, HttpResponse
 from bloompy_fs.client.backoff import DataNodeBackoff
+from bloompy_fs.common.java_exceptions import RemoteException, error_response
 from bloompy_fs.common.namenode_addresses import Groups
+from bloompy_fs.hdfs.leader_check import accepts_connections, until_leading
+from bloompy_fs.hdfs.user_authentication import PARAMETER, WebHdfsTickets, user_certified
 from bloompy_fs.webhdfs.client_pool import TIMEOUT_S, UserClient, UserClientPool
 from bloompy_fs.webhdfs.datanode_operations import BYTES, JSON, size_from
 from bloompy_fs.webhdfs.group_commit import WebGroupCommit
-from bloompy_fs.webhdfs.java_exceptions import RemoteException, error_response
-from bloompy_fs.webhdfs.leader_check import accepts_connections, until_leading
 from bloompy_fs.webhdfs.operation_table import parse_request
-from bloompy_fs.webhdfs.user_authentication import PARAMETER, WebHdfsTickets, user_certified
 
 _PRINTABLE = "".join(map(chr, range(33, 127)))
 """The printable ASCII characters, except the space. A redirect leaves them unchanged, so the client's own escapes stay intact."""

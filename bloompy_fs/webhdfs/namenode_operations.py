@@ -11,13 +11,13 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
+from bloompy_fs.common.java_exceptions import RemoteException
 from bloompy_fs.common.paths import parent_of
 from bloompy_fs.common.permissions import permission_of_parents
 from bloompy_fs.errors import FsError, FsExists, FsIsADirectory, FsNotADirectory, FsNotFound
 from bloompy_fs.files import Chunk, Member, Summary
 from bloompy_fs.webhdfs import json_responses
 from bloompy_fs.webhdfs.client_pool import UserClient
-from bloompy_fs.webhdfs.java_exceptions import RemoteException
 
 _TRUE = {"boolean": True}
 _FALSE = {"boolean": False}

@@ -7,10 +7,10 @@ from typing import Any
 
 from attrs import frozen
 
-from bloompy.web.http_requests_and_responses import HttpRequest
+from bloompy.web.messages import HttpRequest
 from bloompy_fs.common.argument_checks import path_of
+from bloompy_fs.common.java_exceptions import RemoteException
 from bloompy_fs.webhdfs import datanode_operations, namenode_operations
-from bloompy_fs.webhdfs.java_exceptions import RemoteException
 from bloompy_fs.webhdfs.query_parameters import (
     ACTIONS,
     BOOLEAN,

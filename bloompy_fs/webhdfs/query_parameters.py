@@ -8,7 +8,7 @@ from typing import Any
 from attrs import frozen
 
 from bloompy_fs.common.argument_checks import path_of
-from bloompy_fs.webhdfs.java_exceptions import RemoteException
+from bloompy_fs.common.java_exceptions import RemoteException
 
 REQUIRED: Any = object()
 """The `default` of a parameter that the client must supply."""

@@ -10,7 +10,7 @@ import click
 
 from bloompy.tools.credential_options import server_secret_option
 from bloompy.tools.options import typed
-from bloompy.tools.server_options import ServerOptions, address_option, serving_options
+from bloompy.tools.serving.options import ServerOptions, address_option, serving_options
 from bloompy_mr.commands.command_group import mr, require_secret
 from bloompy_mr.commands.scheduler_options import scheduling_options
 from bloompy_mr.credentials import ClusterSecret, tls_in
@@ -56,8 +56,8 @@ def jobtracker_command(
     With --group, one member leads, and the others are hot standbys. Give TaskTrackers and clients the group's address as --jobtracker.
     """
     from bloompy.monitoring.health import Health
-    from bloompy.tools.private_directories import with_privacy_warning
     from bloompy.tools.run_command import check_member_options
+    from bloompy.tools.serving.private_directories import with_privacy_warning
     from bloompy.transports.addresses import is_unspecified, split_address
     from bloompy.transports.side_ports import told_host
     from bloompy_mr.node import jobtracker_node

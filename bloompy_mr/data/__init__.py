@@ -4,7 +4,7 @@ Nothing here depends on jobs or on the files of users. Where to begin:
 
 - `sorted_run_format`: the file format of sorted keys with their values.
 - `map_output_files`: the files that a map task writes.
-- `shuffle_server_and_fetcher`: the protocol by which reduce tasks fetch map output.
+- `shuffle_transfer`: the protocol by which reduce tasks fetch map output.
 - `run_merge`: merges the fetched runs, and groups the values by key.
 - `key_order`, `partition` and `serialization`: how keys are sorted, assigned to reduce tasks, and encoded.
 

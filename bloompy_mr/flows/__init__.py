@@ -4,8 +4,9 @@ Where to begin:
 
 - `flow`: what users call.
 - `evaluation`: the loop that evaluates small inputs in this process, and submits jobs for large inputs.
-- `shared_scan_job_builder` and `work`: how a job is put together, and what its tasks do.
-- `read_sets` and `shuffle_collectors_and_reducers`: which columns the tasks read, and how their rows reach a collection.
+- `shared_scans` and `work`: how a job is put together, and what its tasks do.
+- `read_sets` and `shuffle`: which columns the tasks read, and how their rows reach a collection.
+- `columns`: compiles a rule for whole columns, and applies it.
 - `columnar_steps`: the steps that go wholly by columns, in threads or on a cluster.
 - `formats`: the readers and writers of data sets.
 

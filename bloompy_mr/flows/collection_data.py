@@ -11,7 +11,7 @@ from typing import Any
 
 from attrs import define, field, frozen
 
-from bloompy.engine.per_split_rule_evaluation import unique
+from bloompy.engine.split_evaluation import unique
 from bloompy.ir.nodes import Collection
 from bloompy.schema import PlainRow
 from bloompy_mr.credentials import FsSecret

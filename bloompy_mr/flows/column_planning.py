@@ -11,23 +11,23 @@ from functools import partial
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar
 
-from bloompy.engine.per_split_rule_evaluation import JoinInputs
-from bloompy.engine.tick_types import Environment
+from bloompy.engine.rows.tick_types import Environment
+from bloompy.engine.split_evaluation import JoinInputs
 from bloompy.ir.nodes import Global, Rule
 from bloompy.ir.rewrite import rebuild
 from bloompy.schema import PlainRow
-from bloompy_mr.columns.return_types import declared_return_type, is_python_function
 from bloompy_mr.credentials import FsSecret
+from bloompy_mr.flows.columns.return_types import declared_return_type, is_python_function
 from bloompy_mr.flows.formats.reader import Bad
 from bloompy_mr.flows.job_fingerprints import uses_randomness
 from bloompy_mr.flows.records.order_preserving_shuffle import ColumnCopyEmission, RecordEmission
-from bloompy_mr.flows.shuffle_collectors_and_reducers import DistinctEmission, GroupEmission, RepartitionEmission
+from bloompy_mr.flows.shuffle import DistinctEmission, GroupEmission, RepartitionEmission
 from bloompy_mr.io.file_systems import TaskFileSystem, files_of
 from bloompy_mr.io.splits import Split
 
 if TYPE_CHECKING:
-    from bloompy_mr.columns.join_tables import JoinTable, LargeInput
-    from bloompy_mr.columns.rule_plans import ColumnPlan
+    from bloompy_mr.flows.columns.join_tables import JoinTable, LargeInput
+    from bloompy_mr.flows.columns.rule_plans import ColumnPlan
     from bloompy_mr.flows.work import JobRule, LargeJoinInput, MapInput, RuleWork
 
 NO_PYARROW = "pyarrow is not installed (pip install 'bloompy[parquet]')"
@@ -69,8 +69,8 @@ def plan_columns(
     # Return before importing pyarrow, because many tasks take less time than that import.
     if len(by_rows) == len(work.rules):
         return by_rows
-    from bloompy_mr.columns.join_tables import JoinTable, LargeInput, RowTable
-    from bloompy_mr.columns.reader_dispatch import kinds_of
+    from bloompy_mr.flows.columns.files.reader_dispatch import kinds_of
+    from bloompy_mr.flows.columns.join_tables import JoinTable, LargeInput, RowTable
 
     partners = dict[str, JoinTable | LargeInput]()
     for load in work.large_loads:
@@ -101,9 +101,9 @@ def plan_columns(
 
 def _in_memory(load: LargeJoinInput, kinds: Mapping[int, Any], secret: FsSecret) -> JoinTable:
     """Read files of columns into one table. Raises `RowFallback` if a column has several types in them."""
-    from bloompy_mr.columns.array_conversion import concatenated, from_python
-    from bloompy_mr.columns.join_tables import JoinTable
-    from bloompy_mr.columns.reader_dispatch import tables
+    from bloompy_mr.flows.columns.array_conversion import concatenated, from_python
+    from bloompy_mr.flows.columns.files.reader_dispatch import tables
+    from bloompy_mr.flows.columns.join_tables import JoinTable
 
     pieces = [table for split in load.splits for _, table in tables(load.reader, files_of(split.path, secret), split, kinds, Bad())]
     columns = {i: concatenated([table.column(i) for table in pieces] or [from_python([], kind)]) for i, kind in kinds.items()}
@@ -135,8 +135,8 @@ def row_wise_call(rule: Rule, environment: Environment) -> str:
 
 def _plan_rule(work: RuleWork, number: int, kinds: Mapping[int, Any] | None, environment: Environment, partner: Partners) -> PlanOrReason:
     """Return the columnar plan of one rule, or the reason why it has none. `kinds` is None if the input has no columnar reader."""
-    from bloompy_mr.columns.expressions import NotColumnar
-    from bloompy_mr.columns.rule_planner import ColumnPlanContext, plan_of
+    from bloompy_mr.flows.columns.expressions import NotColumnar
+    from bloompy_mr.flows.columns.rule_planner import ColumnPlanContext, plan_of
 
     job_rule = work.rules[number]
     if kinds is None:
@@ -155,7 +155,7 @@ def _plan_rule(work: RuleWork, number: int, kinds: Mapping[int, Any] | None, env
 
 def global_lookup(environment: Environment, name: str) -> Callable[[str], Any]:
     """Return a function that looks up a global name for the rules of scope `name`. It raises NotColumnar for unknown names."""
-    from bloompy_mr.columns.expressions import NotColumnar
+    from bloompy_mr.flows.columns.expressions import NotColumnar
 
     scope = environment.scopes.get(name)
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from bloompy.schema import PlainRow
 from bloompy_mr.flows.column_planning import first_rows
 from bloompy_mr.flows.formats.reader import Bad
-from bloompy_mr.flows.shuffle_collectors_and_reducers import Collector, DistinctEmission, GroupEmission
+from bloompy_mr.flows.shuffle import Collector, DistinctEmission, GroupEmission
 from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs import task_context
 from bloompy_mr.jobs.work_interface import TaskContext
@@ -50,10 +50,10 @@ def apply_by_columns(
     plans = {i: plan for i, plan in plans.items() if isinstance(work.emissions[work.rules[i].emission], GroupEmission | DistinctEmission)}
     if not plans:
         return frozenset()
-    from bloompy_mr.columns.array_conversion import RowFallback, warn_if_unexpected
-    from bloompy_mr.columns.group_accumulator import GroupAccumulator, gather
-    from bloompy_mr.columns.group_by import merged
-    from bloompy_mr.columns.group_to_row_conversion import rows_of, states_of
+    from bloompy_mr.flows.columns.array_conversion import RowFallback, warn_if_unexpected
+    from bloompy_mr.flows.columns.group_accumulator import GroupAccumulator, gather
+    from bloompy_mr.flows.columns.group_by import merged
+    from bloompy_mr.flows.columns.group_rows import rows_of, states_of
 
     rules = {i: GroupAccumulator(plan) for i, plan in plans.items()}
     skipped = Bad()

@@ -14,9 +14,9 @@ from typing import Any
 import click
 
 from bloompy.base.human_readable_text import closest, counted, printable
+from bloompy.base.markup.value_format import cut, display_width, one_line, value_text
 from bloompy.declarations import Collection, Param
 from bloompy.errors import BloomError
-from bloompy.pictures.value_format import cut, display_width, one_line, value_text
 from bloompy.program import machine_of
 from bloompy.tools.program_loader import load_class
 from bloompy_mr.data.key_order import place

@@ -29,7 +29,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, evolve, field
 
 from bloompy.base.gc_pause import gc_slowed
-from bloompy.engine.tick_types import Environment, TickBatch
+from bloompy.engine.rows.tick_types import Environment, TickBatch
 from bloompy.errors import InvariantViolation
 from bloompy.ir.nodes import Collection, Field, Program, RowVariable, Rule, Scan, Select
 from bloompy.ir.rewrite import rebuild
@@ -48,8 +48,8 @@ from bloompy_mr.flows.records.set_rewrite import holds_records
 from bloompy_mr.flows.report import LITTLE_INPUT, WITH_EARLY, Ran, Run, root
 from bloompy_mr.flows.rule_normalization import INVARIANT, READ, CollectionRules, NormalForm
 from bloompy_mr.flows.run_context import FlowRunContext
-from bloompy_mr.flows.shared_scan_job_builder import DrivenRule, JobBuilder
-from bloompy_mr.flows.shuffle_collectors_and_reducers import RepartitionEmission
+from bloompy_mr.flows.shared_scans import DrivenRule, JobBuilder
+from bloompy_mr.flows.shuffle import RepartitionEmission
 from bloompy_mr.flows.shuffle_joins import (
     ShuffleJoin,
     alias_large_reads,
@@ -582,7 +582,7 @@ def _evaluated(
     Args:
         inputs: the declaration and rows of each other collection that the heads read, by name.
     """
-    from bloompy.engine.incremental_evaluator import Codegen  # Imported late, because jobs do not need it.
+    from bloompy.engine.incremental.evaluator import Codegen  # Imported late, because jobs do not need it.
 
     heads = list(heads)
     collections = [evolve(collection, name=name, kind="table") for name, (collection, _) in inputs.items()]

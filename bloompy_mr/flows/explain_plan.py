@@ -18,12 +18,12 @@ from typing import NamedTuple
 from attrs import define, evolve, frozen
 
 from bloompy.base.human_readable_text import counted
+from bloompy.base.markup import html_markup
+from bloompy.base.markup.value_format import display_width, one_line
 from bloompy.engine.explain.explanation import duration
 from bloompy.ir.nodes import Aggregate
 from bloompy.ir.program import plain_name
 from bloompy.ir.walk import walk
-from bloompy.pictures import html_markup
-from bloompy.pictures.value_format import display_width, one_line
 from bloompy.schema import PlainRow
 from bloompy_fs.commands.byte_sizes import human
 from bloompy_mr.data.map_output_files import read_index
@@ -38,8 +38,8 @@ from bloompy_mr.flows.records.order_preserving_shuffle import RecordEmission
 from bloompy_mr.flows.report import LITTLE_INPUT, Ran, Run, root
 from bloompy_mr.flows.rule_normalization import INVARIANT, NEXT, READ, CollectionRules, NormalForm, groups_of
 from bloompy_mr.flows.run_context import FlowRunContext
-from bloompy_mr.flows.shared_scan_job_builder import JobBuilder
-from bloompy_mr.flows.shuffle_collectors_and_reducers import Emission, RepartitionEmission
+from bloompy_mr.flows.shared_scans import JobBuilder
+from bloompy_mr.flows.shuffle import Emission, RepartitionEmission
 from bloompy_mr.flows.skipped_record_counts import SKIPPED
 from bloompy_mr.flows.work import MapInput, RuleWork
 from bloompy_mr.io.file_systems import TaskFileSystem

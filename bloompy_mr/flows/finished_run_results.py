@@ -12,7 +12,7 @@ from operator import itemgetter
 from typing import Any
 
 from bloompy.base.gc_pause import gc_paused
-from bloompy.engine.tick_types import Commit, Environment, PlainRow, Tick, TickBatch
+from bloompy.engine.rows.tick_types import Commit, Environment, PlainRow, Tick, TickBatch
 from bloompy.errors import InvariantViolation, UsageError
 from bloompy.schema import Key
 from bloompy_mr.data.sorted_row_map import SortedRowMap, in_order

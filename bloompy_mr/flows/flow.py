@@ -25,14 +25,14 @@ from bloompy.analysis.lint import counted_once
 from bloompy.analysis.null_joins import find_null_joins
 from bloompy.base.human_readable_text import closest
 from bloompy.base.notebook_cells import file_for_warnings
-from bloompy.construction.instance_setup import rule_scopes
 from bloompy.declarations import Collection, ModuleDeclaration, Param
-from bloompy.engine.per_split_rule_evaluation import unique
-from bloompy.engine.tick_types import Tick
+from bloompy.engine.rows.tick_types import Tick
+from bloompy.engine.split_evaluation import unique
 from bloompy.errors import ParameterError, ReservedName, UsageError
 from bloompy.groups.addresses import members_of
 from bloompy.ir import nodes
 from bloompy.program import Bloom, machine_of
+from bloompy.program.instance_setup import rule_scopes
 from bloompy.transports.addresses import is_loopback, split_address
 from bloompy_mr.data.default_sizes import SMALL_BYTES, SPLIT_BYTES
 from bloompy_mr.data.named_zones import as_instant
@@ -62,8 +62,8 @@ if TYPE_CHECKING:
     from bloompy_mr.flows.finished_run_results import FlowResults
     from bloompy_mr.flows.job_runner import FlowJobRunner
     from bloompy_mr.flows.run_context import FinishedFlowJob, FlowRunContext, Submit
+    from bloompy_mr.flows.snapshots import Snapshot, SnapshotPublisher
     from bloompy_mr.flows.tick_loop import FlowTickLoop
-    from bloompy_mr.online.snapshots import Snapshot, SnapshotPublisher
 
 _TEMPORARY_PREFIX = "bloompy-flow-"
 _REFUSED = {"channel": "channels", "loopback": "channels", "periodic": "timers", "expired": "timers", "stdio": "terminals"}
@@ -394,7 +394,7 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
 
     def _snapshot_publisher(self, early: Callable[[Snapshot], object], place: WorkDirectory) -> SnapshotPublisher:
         """Return a publisher that calls `early` with snapshots of the partial results."""
-        from bloompy_mr.online.snapshots import SnapshotPublisher
+        from bloompy_mr.flows.snapshots import SnapshotPublisher
 
         outputs = frozenset(collection.name for collection in machine_of(self).program.collections if collection.kind == "output")
         return SnapshotPublisher(outputs, frozenset(self._data_sets), lambda held, share: self._snapshot(held, share, place), early)
@@ -412,7 +412,7 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
         `share` gives, for each output, the fraction of the input that it reflects. Large outputs that go to files are left out.
         """
         from bloompy_mr.flows.finished_run_results import FlowResults
-        from bloompy_mr.online.snapshots import Snapshot
+        from bloompy_mr.flows.snapshots import Snapshot
 
         other = object.__new__(type(self))
         Flow.__init__(other, **self._parameters)

@@ -31,7 +31,7 @@ import attrs
 import cloudpickle  # type: ignore[import-untyped]
 
 from bloompy.analysis.dependencies import expressions
-from bloompy.engine.tick_types import Environment
+from bloompy.engine.rows.tick_types import Environment
 from bloompy.ir.nodes import Aggregate, Collection, Global, Method, Parameter, Python, Rule, TickValue
 from bloompy.program import Bloom
 from bloompy_mr.credentials import FsSecret

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Self
 
 from attrs import evolve
 
-from bloompy.engine.tick_types import Environment
+from bloompy.engine.rows.tick_types import Environment
 from bloompy_mr.client import Client, JobStatus, ListedAttempt
 from bloompy_mr.errors import JobFailed
 from bloompy_mr.flows.collection_data import WorkDirectory

@@ -17,7 +17,7 @@ from attrs import define, field
 
 from bloompy.analysis.dependencies import expressions
 from bloompy.base.source_span import Span
-from bloompy.engine.tick_types import Scope
+from bloompy.engine.rows.tick_types import Scope
 from bloompy.ir import nodes
 from bloompy.ir.ast_templates import hole, parsed
 from bloompy.ir.lookup_key_expressions import columns_of

@@ -10,11 +10,11 @@ from pathlib import Path
 
 from attrs import astuple, frozen
 
-from bloompy.engine.per_split_rule_evaluation import PartitionedRule
+from bloompy.engine.split_evaluation import PartitionedRule
 from bloompy.ir.nodes import Collection
 from bloompy.schema import Column, PlainRow, schema_of
 from bloompy_mr.flows.formats.reader import Bad, BadRecord
-from bloompy_mr.flows.shuffle_collectors_and_reducers import Collector, Emission, KeyGroups
+from bloompy_mr.flows.shuffle import Collector, Emission, KeyGroups
 
 # One row for each data set: its name, its numbers of bad and good records, and its first bad records.
 SKIPPED = Collection("'skipped", "scratch", schema_of([Column("name"), *(Column(name, key=False) for name in ("count", "good", "first"))]))

@@ -11,14 +11,14 @@ from pathlib import Path
 
 from attrs import evolve, frozen
 
-from bloompy.engine.per_split_rule_evaluation import PartitionedRule
 from bloompy.engine.rows.pending_changes import PendingChanges
+from bloompy.engine.split_evaluation import PartitionedRule
 from bloompy.ir.nodes import Collection, Rule, Scan, Select, Variable
 from bloompy.schema import Column, PlainRow, schema_of
 from bloompy_mr.flows.collection_data import CollectionData
 from bloompy_mr.flows.rule_normalization import NEXT
-from bloompy_mr.flows.shared_scan_job_builder import DrivenRule, JobBuilder
-from bloompy_mr.flows.shuffle_collectors_and_reducers import Collector, Emission, KeyGroups
+from bloompy_mr.flows.shared_scans import DrivenRule, JobBuilder
+from bloompy_mr.flows.shuffle import Collector, Emission, KeyGroups
 
 
 @frozen

@@ -12,13 +12,13 @@ from attrs import evolve, frozen
 from bloompy.analysis.dependencies import references
 from bloompy.engine.rows.pending_changes import PendingChanges
 from bloompy.ir.nodes import Program, Rule
-from bloompy_mr.columns.table_cache import TableCache
 from bloompy_mr.flows.collection_data import CollectionData
+from bloompy_mr.flows.columns.table_cache import TableCache
 from bloompy_mr.flows.evaluation import FlowEvaluation
 from bloompy_mr.flows.records.rule_inlining import inline_records
 from bloompy_mr.flows.rule_normalization import BEFORE, NEXT, READ, NormalForm, normalize
 from bloompy_mr.flows.run_context import FlowRunContext
-from bloompy_mr.flows.shared_scan_job_builder import JobBuilder
+from bloompy_mr.flows.shared_scans import JobBuilder
 from bloompy_mr.flows.table_updates import add_table_update
 
 

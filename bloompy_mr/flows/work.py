@@ -1,7 +1,7 @@
 """The MapReduce job that evaluates one step of a flow, and the code that its tasks run.
 
 A map task feeds its split to the rules, which may join it with other inputs. The task loads those inputs into memory.
-Each derived row goes to a `Collector`, which buffers rows for the shuffle (see `shuffle_collectors_and_reducers`).
+Each derived row goes to a `Collector`, which buffers rows for the shuffle (see `shuffle`).
 Each reduce task writes one file of one collection.
 """
 
@@ -16,7 +16,7 @@ from typing import Any, BinaryIO, ClassVar
 
 from attrs import define, field, frozen
 
-from bloompy.engine.per_split_rule_evaluation import JoinInputs, PartitionedRule
+from bloompy.engine.split_evaluation import JoinInputs, PartitionedRule
 from bloompy.ir.nodes import Collection, Rule, Scan
 from bloompy.program import Bloom, machine_of
 from bloompy.schema import PlainRow
@@ -27,12 +27,12 @@ from bloompy_mr.flows.column_planning import PlanOrReason, plan_columns
 from bloompy_mr.flows.columnar_map import apply_by_columns
 from bloompy_mr.flows.formats.intermediate_rows import IntermediateReader
 from bloompy_mr.flows.formats.reader import Bad, Reader
-from bloompy_mr.flows.shuffle_collectors_and_reducers import Emission
+from bloompy_mr.flows.shuffle import Emission
 from bloompy_mr.flows.skipped_record_counts import BadRecordCollector
 from bloompy_mr.io.file_systems import files_of
 from bloompy_mr.io.splits import Split
+from bloompy_mr.jobs.crash_breadcrumbs import CrashBreadcrumb
 from bloompy_mr.jobs.work_interface import TaskContext, Work
-from bloompy_mr.worker.crash_breadcrumbs import CrashBreadcrumb
 from bloompy_mr.worker.reduce_task import FetchedRuns
 
 MAX_PARTITIONS = 1_024

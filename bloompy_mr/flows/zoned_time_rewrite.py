@@ -16,12 +16,12 @@ from typing import Any
 
 from attrs import evolve, frozen
 
-from bloompy.construction.instance_setup import rule_scopes
 from bloompy.ir.nodes import Aggregate, Expression, Global, Method, Program, Python, Rule
 from bloompy.ir.rewrite import STAGE, replaced
+from bloompy.program.instance_setup import rule_scopes
 from bloompy.stages.generated_rule_helper_calls import calling
-from bloompy_mr.columns.return_types import declared_return_type, is_python_function
 from bloompy_mr.data.named_zones import as_instant, depends_on_fold
+from bloompy_mr.flows.columns.return_types import declared_return_type, is_python_function
 from bloompy_mr.flows.formats.type_conversion import without_none
 
 _ZONE_METHODS = ("_0.astimezone", "_0.fromtimestamp")

@@ -12,8 +12,8 @@ from typing import Any
 
 from bloompy.errors import BloomError, CallTimeout, ClientClosed, WireError
 from bloompy.groups.addresses import members_of
-from bloompy.runtime.blocking_client import BlockingClient
-from bloompy.runtime.client_session import ClientRetryPolicy, ClientSession, SessionRequest
+from bloompy.runtime.clients.blocking_client import BlockingClient
+from bloompy.runtime.clients.session import ClientRetryPolicy, ClientSession, SessionRequest
 from bloompy.transports.greeting import Greeting
 from bloompy_mr.credentials import ClusterSecret
 from bloompy_mr.jobs.client_protocol import OLDEST_SERVER, QUESTIONS

@@ -4,5 +4,6 @@ This package is optional: it is loaded only when a client asks for partial resul
 
 - `early`: the client's side, which collects partial results while it waits for a job.
 - `partial_result_writer`: the code with which reduce tasks write partial results.
-- `snapshots`: turns partial results into outputs of a flow.
+
+`bloompy_mr/flows/snapshots.py` turns partial results into outputs of a flow.
 """

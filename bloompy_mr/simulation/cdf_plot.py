@@ -10,10 +10,10 @@ from math import ceil, floor, log10
 
 from attrs import field, frozen
 
+from bloompy.base.markup import html_markup, theme
+from bloompy.base.markup.svg import document, element, label, text_width, title
+from bloompy.base.markup.value_format import cut
 from bloompy.errors import UsageError
-from bloompy.pictures import html_markup, theme
-from bloompy.pictures.svg import document, element, label, text_width, title
-from bloompy.pictures.value_format import cut
 
 # All sizes are in pixels. `_COLUMNS` is the maximum number of panels in a row.
 _WIDTH = 840

@@ -10,9 +10,9 @@ from typing import Any
 from attrs import asdict, frozen
 
 from bloompy.base.human_readable_text import counted
+from bloompy.base.markup import html_markup
+from bloompy.base.markup.value_format import cut, display_width
 from bloompy.errors import UsageError
-from bloompy.pictures import html_markup
-from bloompy.pictures.value_format import cut, display_width
 from bloompy_mr.rules.relations import Relations
 from bloompy_mr.simulation.cdf_plot import Picture, cdfs
 from bloompy_mr.simulation.results import JobResult

@@ -22,12 +22,12 @@ from typing import IO, Any, Self
 
 from bloompy.errors import BloomError
 from bloompy.groups.addresses import members_of
-from bloompy.runtime.disk_watch import DiskWatch
-from bloompy.runtime.health_status import Health, cannot_reach
 from bloompy.runtime.node import Node
 from bloompy.runtime.not_running import set_at_start
-from bloompy.runtime.server_info import ServerInfo
-from bloompy.tools.private_directories import private_directory
+from bloompy.runtime.observing.disk_watch import DiskWatch
+from bloompy.runtime.observing.health import Health, cannot_reach
+from bloompy.runtime.observing.server_info import ServerInfo
+from bloompy.tools.serving.private_directories import private_directory
 from bloompy.transports.addresses import cannot_listen, own_address
 from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy.transports.greeting import Greeting
@@ -35,7 +35,7 @@ from bloompy.transports.side_ports import SidePort
 from bloompy.transports.tcp import TcpTransport
 from bloompy_mr.credentials import check_tracker_credentials, cluster_secret_of, fs_secret_of
 from bloompy_mr.data.map_output_files import index_path, map_output_path
-from bloompy_mr.data.shuffle_server_and_fetcher import ShuffleServer
+from bloompy_mr.data.shuffle_transfer import ShuffleServer
 from bloompy_mr.io.output_commit import JobOutput
 from bloompy_mr.io.temp_directories import own, remove_orphans
 from bloompy_mr.jobs.client_protocol import FINAL, OLDEST_SERVER

@@ -37,7 +37,7 @@ from msgspec.structs import replace
 
 from bloompy.base import os_compat
 from bloompy.base.traceback_logger import traceback_logger
-from bloompy.tools.private_directories import private_directory
+from bloompy.tools.serving.private_directories import private_directory
 from bloompy_mr.credentials import ClusterSecret
 from bloompy_mr.io.file_systems import FS_SCHEME
 from bloompy_mr.io.resource_error_context import memory_notes

@@ -13,7 +13,7 @@ from math import inf, isfinite
 from statistics import median
 from typing import Any
 
-from bloompy.runtime.web_page_data import Read
+from bloompy.explainer.page_data import Read
 from bloompy.ui.derivation_builder import rules_of
 from bloompy.ui.query_params import number
 from bloompy_mr.jobs.client_protocol import ANSWERED, WAITING

@@ -27,18 +27,18 @@ from typing import TYPE_CHECKING, Any, BinaryIO
 
 from bloompy_mr.data.map_output_files import map_output_path
 from bloompy_mr.data.private_files import make_private
-from bloompy_mr.data.shuffle_server_and_fetcher import ASKED_AT_ONCE, ShuffleFetcher
+from bloompy_mr.data.shuffle_transfer import ASKED_AT_ONCE, ShuffleFetcher
 from bloompy_mr.errors import DataError, FetchFailed
 from bloompy_mr.io.output_commit import JobOutput, NamedOutputs
 from bloompy_mr.io.resource_error_context import TaskOutputFile, note_full_disk, note_full_memory, reporting_write_errors
 from bloompy_mr.jobs import task_context
+from bloompy_mr.jobs.crash_breadcrumbs import CrashBreadcrumb
 from bloompy_mr.jobs.jobfile import JobFile, JobSettings, load
 from bloompy_mr.jobs.sidefiles import SideFileCache
 from bloompy_mr.jobs.task_progress import TaskProgress
 from bloompy_mr.jobs.work_interface import TaskContext, Work
 from bloompy_mr.worker import tracker_protocol
 from bloompy_mr.worker.attempt_start_permits import TicketPipe
-from bloompy_mr.worker.crash_breadcrumbs import CrashBreadcrumb
 from bloompy_mr.worker.failure_messages import reason
 from bloompy_mr.worker.job_adapter import work_of
 from bloompy_mr.worker.reduce_task import FetchedRuns

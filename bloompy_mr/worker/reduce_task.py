@@ -17,9 +17,9 @@ from bloompy_mr.data.run_merge import Group, RunMerge, limit_fan_in
 from bloompy_mr.data.sorted_run_format import SortedRunReader, Source
 from bloompy_mr.errors import DataError, FetchFailed
 from bloompy_mr.jobs import task_context
+from bloompy_mr.jobs.crash_breadcrumbs import CrashBreadcrumb
 from bloompy_mr.jobs.job import Job, Pair
 from bloompy_mr.jobs.task_progress import TaskProgress
-from bloompy_mr.worker.crash_breadcrumbs import CrashBreadcrumb
 from bloompy_mr.worker.failure_messages import name_line
 from bloompy_mr.worker.map_task import emitted
 from bloompy_mr.worker.output_pairs import yielding

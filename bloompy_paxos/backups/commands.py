@@ -11,7 +11,7 @@ import click
 from bloompy.base.human_readable_text import counted
 from bloompy.tools.command_base import ConfigurableCommand
 from bloompy.tools.options import typed
-from bloompy.tools.stop_signals import termination
+from bloompy.tools.serving.stop_signals import termination
 from bloompy_paxos.backups.command_helpers import addresses_in, print_origin, quoted
 from bloompy_paxos.cli_connection_options import connection_options, replicas_at, with_client
 

@@ -27,7 +27,7 @@ from bloompy.base.version import version
 from bloompy.errors import RowError, WireError
 from bloompy.schema import PlainRow, Schema
 from bloompy.stores.atomic_files import new_file
-from bloompy.stores.table_renames import StoredTable, plan
+from bloompy.stores.migration.table_renames import StoredTable, plan
 from bloompy.transports.value_codec import ENCODER, encoded, unpack
 from bloompy_paxos.backups.errors import BadBackup
 from bloompy_paxos.backups.snapshot_data_types import Backup, BackupOrigin, unknown_tables

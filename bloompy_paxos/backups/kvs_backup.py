@@ -13,9 +13,9 @@ from bloompy.runtime.event_loop_factory import run
 from bloompy.stores.backup import private_copy
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.stores.embedded import EmbeddedStore
-from bloompy.stores.group_address_change import load_tables
-from bloompy.tools.private_directories import private_directory
-from bloompy.tools.server_launchers import free_addresses
+from bloompy.stores.members.address_change import load_tables
+from bloompy.tools.serving.launchers import free_addresses
+from bloompy.tools.serving.private_directories import private_directory
 from bloompy.transports.credentials import Secret
 from bloompy_paxos import replica_address_file as local
 from bloompy_paxos.backups.errors import BackupFailed, WrongRestore

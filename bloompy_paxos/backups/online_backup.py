@@ -16,9 +16,9 @@ from attrs import evolve, frozen
 
 from bloompy.base.version import version
 from bloompy.errors import BloomError
+from bloompy.explainer import introspection_rpc
 from bloompy.program import Bloom
-from bloompy.runtime import introspection_rpc
-from bloompy.runtime.peer import ProtocolPeer
+from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.schema import PlainRow
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.transports.client_transport import ClientTransport

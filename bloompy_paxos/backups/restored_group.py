@@ -16,14 +16,14 @@ from pathlib import Path
 
 from attrs import frozen
 
-from bloompy.engine.tick_types import DurableChanges
+from bloompy.engine.rows.tick_types import DurableChanges
 from bloompy.errors import UsageError
 from bloompy.program import Bloom
 from bloompy.schema import PlainRow
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.stores.embedded import EmbeddedStore
-from bloompy.stores.group_address_change import rewrite
 from bloompy.stores.main_file_creation import SUFFIX
+from bloompy.stores.members.address_change import rewrite
 from bloompy.transports.addresses import is_unspecified, split_address
 from bloompy_paxos.backups.errors import WrongRestore
 from bloompy_paxos.backups.snapshot_data_types import Backup, Tables

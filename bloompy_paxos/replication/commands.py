@@ -48,7 +48,7 @@ def _connected(work: Callable[[OperatorClient], Awaitable[T]], address: str, sec
 
 def _address_of(text: str) -> str:
     """Return the address of a group, which the user has given as an address or as a directory."""
-    from bloompy.tools.group_directory import GROUP_FILE, GroupDirectory, checked_layout
+    from bloompy.tools.serving.group_directory import GROUP_FILE, GroupDirectory, checked_layout
 
     if ":" in text and not Path(text[:200]).is_dir():
         checked_layout(text)
@@ -118,7 +118,7 @@ def _problems(members: list[dict[str, Any]]) -> list[str]:
 async def _describe_members(client: OperatorClient) -> list[dict[str, Any]]:
     """Return a description of each current member. The first members stand in for a partition of which none answers."""
     from bloompy.groups.program_version import version_name
-    from bloompy.tools.group_directory import checked_layout
+    from bloompy.tools.serving.group_directory import checked_layout
     from bloompy_paxos.rules.sequencer import ReplicaStatus
 
     routes = await client.routes()
@@ -196,7 +196,7 @@ def backup(target: str, directory: Path, **connection: Any) -> None:
     The backup has everything that the group has acknowledged so far.
     `restore` makes a new group from the backup. Each partition is copied at a moment of its own.
     """
-    from bloompy.tools.private_directories import private_directory
+    from bloompy.tools.serving.private_directories import private_directory
     from bloompy_paxos.replication.repartitioning import write_backup
 
     program = _group_class(target)
@@ -270,7 +270,7 @@ def restore(settings: dict[str, Any], **arguments: Any) -> None:
 def _make_group(target: str, sources: tuple[Path, ...], into: Path, new_group: str | None, partitions: int | None, **options: Any) -> None:
     """Do the work of `repartition` and `restore`. `options` are those of `repartitioning.repartition`."""
     from bloompy.groups.shape import shape_of
-    from bloompy.tools.group_directory import GroupDirectory, checked_layout, local_address
+    from bloompy.tools.serving.group_directory import GroupDirectory, checked_layout, local_address
     from bloompy_paxos.replication import repartitioning
 
     program = _group_class(target)

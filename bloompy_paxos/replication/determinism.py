@@ -20,10 +20,10 @@ from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 
 from bloompy.analysis.dependencies import expressions
-from bloompy.construction.instance_setup import bound_helpers, rule_scopes
-from bloompy.construction.param_values import param_values
 from bloompy.ir.nodes import Expression, Global, Method, Python, Rule
 from bloompy.program import Bloom
+from bloompy.program.instance_setup import bound_helpers, rule_scopes
+from bloompy.program.param_values import param_values
 from bloompy_paxos.replication.errors import NotReplicable
 
 _CLOCK = "reads the clock of its own machine", "use self.now, which is the same at all replicas"

@@ -15,8 +15,8 @@ import msgspec
 
 from bloompy.base.human_readable_text import counted
 from bloompy.engine.machine import StagedRow, staged_rows
-from bloompy.engine.on_demand_view_queries import ViewQuestion
-from bloompy.engine.tick_types import Commit, PlainRow, Tick, TickBatch
+from bloompy.engine.questions import ViewQuestion
+from bloompy.engine.rows.tick_types import Commit, PlainRow, Tick, TickBatch
 from bloompy.errors import (
     GroupMismatch,
     IncompatibleVersion,

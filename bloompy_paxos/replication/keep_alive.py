@@ -17,8 +17,8 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 
 from bloompy.interfaces import Transport
+from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.runtime.driver import Driver
-from bloompy.runtime.peer import ProtocolPeer
 from bloompy.schema import PlainRow
 from bloompy.transports.tcp import TcpTransport
 from bloompy_paxos.rules.sequencer import LOG, ReplicaLog

@@ -7,7 +7,7 @@ from itertools import count
 from typing import Any, NamedTuple
 
 from bloompy.engine.machine import Machine
-from bloompy.engine.tick_types import DurableChanges
+from bloompy.engine.rows.tick_types import DurableChanges
 from bloompy.schema import Key, PlainRow
 from bloompy_paxos.replication.log_reader import Decree
 from bloompy_paxos.replication.state.checkpoints import CheckpointWriter, Progress

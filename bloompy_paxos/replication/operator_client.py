@@ -17,7 +17,7 @@ from bloompy.errors import CallTimeout, GroupMismatch, UsageError
 from bloompy.groups.addresses import members_of
 from bloompy.groups.program_version import has_other_address
 from bloompy.groups.routing_channels import Route
-from bloompy.runtime.route_query import RouteQuery
+from bloompy.runtime.clients.route_query import RouteQuery
 from bloompy.schema import PlainRow
 from bloompy.tools.route_query import route_query
 from bloompy.transports.credentials import Secret

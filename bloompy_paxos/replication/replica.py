@@ -16,8 +16,8 @@ from attrs import evolve, frozen
 
 from bloompy.analysis.transient_collections import reads
 from bloompy.base.limits import Limits
-from bloompy.engine.incremental_evaluator import Codegen
-from bloompy.engine.tick_types import DurableChanges, PlainRow
+from bloompy.engine.incremental.evaluator import Codegen
+from bloompy.engine.rows.tick_types import DurableChanges, PlainRow
 from bloompy.errors import StoreError, UsageError
 from bloompy.groups.membership import Membership
 from bloompy.interfaces import Codec, Transport

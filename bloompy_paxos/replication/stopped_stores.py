@@ -21,7 +21,7 @@ from bloompy.schema import PlainRow
 from bloompy.stores.backup import private_copy
 from bloompy.stores.durable_table_schemas import ProgramTables, tables_of
 from bloompy.stores.embedded import EmbeddedStore
-from bloompy.stores.group_identity import IDENTITY, IDENTITY_SCHEMA, GroupIdentity, identity_in, partition_column
+from bloompy.stores.members.group_identity import IDENTITY, IDENTITY_SCHEMA, GroupIdentity, identity_in, partition_column
 from bloompy.stores.ownership import is_in_use
 from bloompy_paxos.replication.classes import BOOTSTRAPPED
 from bloompy_paxos.replication.errors import ReplicaDiverged

@@ -6,7 +6,7 @@ asks `c` for its vote. Two of the three members that `a` knows of are a majority
 """
 
 from bloompy import Bloom, bootstrap, channel, interface, param, row, rule, scratch, table
-from bloompy.sim.exploring import Model
+from bloompy.checker import Model
 from bloompy.testing import exhaustive
 
 ALL = ("a", "b", "c", "d")

@@ -10,11 +10,11 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any
 
+from bloompy.checker import Counterexample, Model
 from bloompy.errors import CounterexampleFound, InvariantViolation
 from bloompy.pictures.spacetime import SpaceTime
-from bloompy.sim.exploring import Counterexample, Model
-from bloompy.sim.search.running import replay
-from bloompy.testing.failure_report import REPORT
+from bloompy.search.failure_report import REPORT
+from bloompy.search.running import replay
 
 BUGS = Path(__file__).parents[1] / "bugs"
 FOUND = BUGS / "found.txt"

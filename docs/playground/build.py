@@ -6,7 +6,7 @@ import fcntl
 import shutil
 from pathlib import Path
 
-from bloompy.pictures import theme
+from bloompy.base.markup import theme
 from bloompy.ui.page import page
 from docs.playground.examples import EXAMPLES, write_examples
 from docs.playground.toolchain import HERE, NODE_MODULES, ROOT, TOOLS, WHEELS, BuildError, fetch_tools, is_current, remaking, run_tool

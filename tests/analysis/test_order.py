@@ -12,7 +12,7 @@ from bloompy.analysis.order import order
 from bloompy.analysis.point_of_order_explanations import remedy, what, why
 from bloompy.testing.confluence import check_confluence
 from tests.analysis import carts
-from tests.meaning.telling import parts, program, rows, told
+from tests.meaning.story_runner import parts, program, rows, told
 
 
 def points(program, changing=()):

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from attrs import frozen
 
-from bloompy.sim.search.running import replay
+from bloompy.search.running import replay
 from tests.campaigns.cpu_limit import campaign_within
 
 NAMES = sorted(f"{path.parent.name}.{path.stem}" for path in Path(__file__).parent.glob("*/*.py"))

@@ -6,8 +6,8 @@ import math
 import time
 from typing import Any
 
-from bloompy.sim.search.campaign import Campaign, campaign
-from bloompy.sim.search.running import Test
+from bloompy.search.campaign import Campaign, campaign
+from bloompy.search.running import Test
 
 
 class _OutOfCpuError(Exception):

@@ -6,9 +6,11 @@ from pkgutil import resolve_name
 from typing import Any
 
 
-def imported(current: str, former: str) -> Any:
-    """Import `module:name`. If the release in this process lacks the current name, take the former one."""
+def imported(current: str, *former: str) -> Any:
+    """Import `module:name`. If the release in this process lacks the current name, take the first former one that it has."""
     try:
         return resolve_name(current)
     except (ImportError, AttributeError):
-        return resolve_name(former)
+        if not former:
+            raise
+        return imported(*former)

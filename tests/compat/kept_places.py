@@ -13,9 +13,11 @@ from bloompy_fs.cluster import QUICK
 from bloompy_fs.servers import DataNodeServer, namenode_server
 
 try:
-    from bloompy.tools.server_launchers import ThreadServer
+    from bloompy.tools.serving.launchers import ThreadServer
 except ImportError:  # an earlier release runs this file
-    from bloompy.tools.servers import ThreadServer
+    from former_names import imported
+
+    ThreadServer = imported("bloompy.tools.server_launchers:ThreadServer", "bloompy.tools.servers:ThreadServer")
 
 STORES = Path(__file__).with_name("stores")
 SECRET = "a secret that is no secret"

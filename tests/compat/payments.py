@@ -9,7 +9,7 @@ from bloompy import Bloom, Node, channel, interface, row, rule, table
 from bloompy.transports import MemoryNetwork
 
 try:
-    from bloompy.tools.server_launchers import wait_for
+    from bloompy.tools.serving.launchers import wait_for
 except ImportError:  # an earlier release runs this file
     from bloompy.tools.servers import wait_for
 

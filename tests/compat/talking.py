@@ -18,8 +18,8 @@ from former_names import imported
 from bloompy import Bloom, Node, channel, rule
 from bloompy.transports import TcpTransport, UdpTransport
 
-ProtocolPeer = imported("bloompy.runtime.peer:ProtocolPeer", "bloompy.runtime.peer:Peer")
-introspection_rpc = imported("bloompy.runtime.introspection_rpc", "bloompy.runtime.questions")
+ProtocolPeer = imported("bloompy.runtime.clients.peer:ProtocolPeer", "bloompy.runtime.peer:ProtocolPeer", "bloompy.runtime.peer:Peer")
+introspection_rpc = imported("bloompy.explainer.introspection_rpc", "bloompy.runtime.introspection_rpc", "bloompy.runtime.questions")
 ANSWER, ASK, MESSAGES = introspection_rpc.ANSWER, introspection_rpc.ASK, introspection_rpc.MESSAGES
 
 SECRET = "a secret that is no secret"

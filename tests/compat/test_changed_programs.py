@@ -14,7 +14,7 @@ import pytest
 
 from bloompy import Bloom, Node, lattice, migration, module, table
 from bloompy.errors import StoreError
-from bloompy.tools.server_launchers import wait_for
+from bloompy.tools.serving.launchers import wait_for
 from tests.compat import kept_programs
 from tests.compat.kept_places import unpacked
 from tests.compat.kept_programs import COUNTS, MERGED, ROWS, SEEN, Counter, Ledger, Named

@@ -13,12 +13,12 @@ import pytest
 from bloompy import Node
 from bloompy.errors import CallTimeout, GroupMismatch
 from bloompy.tools.program_loader import load_class
-from bloompy.tools.server_launchers import wait_for
+from bloompy.tools.serving.launchers import wait_for
 from bloompy_paxos.replication.errors import ReplicaDiverged
 from tests.compat.releases import running, sources_of
 from tests.groups.served_groups import ITEMS, UNRECORDED, Group, status_of
 from tests.groups.served_programs import Messages
-from tests.paxos.disasters import done
+from tests.paxos.backups.disasters import done
 
 pytestmark = pytest.mark.slow
 

@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 import bloompy_fs.cluster
-from bloompy.tools.server_launchers import free_addresses
+from bloompy.tools.serving.launchers import free_addresses
 from bloompy_fs.servers import namenode_server
 from bloompy_paxos import Client, LocalCluster
 from bloompy_paxos.backups.json_export import items_in
-from tests.paxos.disasters import done, restore_group, serving
+from tests.paxos.backups.disasters import done, restore_group, serving
 
 BACKUPS = Path(__file__).with_name("backups")
 KEPT = sorted(BACKUPS.iterdir())

@@ -21,14 +21,14 @@ from bloompy.errors import CallTimeout, GroupMismatch
 from bloompy.groups.program_version import ProgramVersion, rules_checksum
 from bloompy.std import LeaseServer
 from bloompy.stores.backup import check
-from bloompy.tools.group_directory import GroupDirectory
+from bloompy.tools.serving.group_directory import GroupDirectory
 from bloompy.transports.memory import MemoryNetwork
 from bloompy_paxos import replicated
 from tests.compat.kept_group_programs import Forms, Partitions, Replicas, Shelf
 from tests.compat.kept_places import STORES, unpacked
 from tests.groups.served_groups import UNRECORDED, Group
 from tests.groups.served_programs import Messages
-from tests.paxos.disasters import done
+from tests.paxos.backups.disasters import done
 
 PROGRAMS = "tests.compat.kept_group_programs"
 RELEASES = sorted(path.parent.name for path in STORES.glob("*/groups.tar.xz"))

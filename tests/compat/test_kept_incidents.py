@@ -13,7 +13,7 @@ from attrs import evolve
 from bloompy import Bloom, Node, channel, interface, rule, table
 from bloompy.incidents import Incident
 from bloompy.incidents.recording_merge import recordings_at, with_recordings
-from bloompy.tools.server_launchers import wait_for
+from bloompy.tools.serving.launchers import wait_for
 from bloompy.ui.incident.view import IncidentView
 from tests.recording.recorded import first_difference
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from bloompy import Bloom, channel, interface, invariant, periodic, rule, table
-from bloompy.sim.exploring import Model
+from bloompy.checker import Model
 
 KEPT = sorted(Path(__file__).with_name("model_tokens").glob("*.txt"))
 VALUES = (None, True, 2**40, 0.5, 2.0, "é", b"\0", (1, ("a",)), frozenset({"x", "y"}))

@@ -13,10 +13,10 @@ from bloompy.errors import InjectedNothing
 from bloompy.stores.backup import check
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.stores.embedded import EmbeddedStore
-from bloompy.stores.group_address_change import load_tables
+from bloompy.stores.members.address_change import load_tables
 from bloompy.testing.runner_session import Session, install_session
 from bloompy.tools.program_loader import load
-from bloompy.tools.server_launchers import wait_for
+from bloompy.tools.serving.launchers import wait_for
 from bloompy_fs.blocking import Client as FsClient
 from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.replicated import ReplicatedNameNode

@@ -19,8 +19,8 @@ import pytest
 from bloompy.base.version import version
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.stores.embedded import EmbeddedStore
-from bloompy.stores.group_address_change import load_tables
-from bloompy.tools.server_launchers import free_addresses, wait_for
+from bloompy.stores.members.address_change import load_tables
+from bloompy.tools.serving.launchers import free_addresses, wait_for
 from bloompy.transports.addresses import split_address
 from bloompy_fs import Client as Files
 from bloompy_fs.common.log_entry_compatibility import PIPELINES

@@ -9,7 +9,7 @@ class Shop(Bloom):
 
 _COMMIT = """
 from bloompy import Bloom, channel, interface, param, rule, row, table
-from bloompy.sim.exploring import Model
+from bloompy.checker import Model
 from bloompy.testing import exhaustive
 class Manager(Bloom):
     rms = param(())
@@ -186,10 +186,10 @@ asyncio.run(main())
 program = Echo()
 SAMPLE
 """,
-    "bloompy.runtime.peer.ProtocolPeer": """
+    "bloompy.runtime.clients.peer.ProtocolPeer": """
 import asyncio
 from bloompy import Bloom, Node, channel, rule, row
-from bloompy.runtime.peer import ProtocolPeer
+from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.transports import MemoryNetwork
 class Server(Bloom):
     ask = channel("@node: str, client: str, no: int")
@@ -214,7 +214,7 @@ asyncio.run(main())
 """,
     "bloompy.web.server.WebServer": """
 import asyncio
-from bloompy.web.http_requests_and_responses import text
+from bloompy.web.messages import text
 from bloompy.web.server import WebServer
 async def answer(request):
     return text("hello")
@@ -223,10 +223,10 @@ async def main():
 asyncio.run(main())
 """,
     "bloompy.stores.embedded.EmbeddedStore": f"{_SHOP}\n    item = table('name', durable=True)\nfrom bloompy.stores import EmbeddedStore\nprogram = Shop()\nSAMPLE\n",
-    "bloompy.sim.exploring.model.Model": f"{_COMMIT}\nSAMPLE\n",
-    "bloompy.sim.exploring.model.Model.eventually_always": """
+    "bloompy.checker.model.Model": f"{_COMMIT}\nSAMPLE\n",
+    "bloompy.checker.model.Model.eventually_always": """
 from bloompy import Bloom, bootstrap, table
-from bloompy.sim.exploring import Model
+from bloompy.checker import Model
 class Alone(Bloom):
     leader = table("name")
     @bootstrap
@@ -246,7 +246,7 @@ class Store(Bloom):
     put = interface.input("key -> value")
 SAMPLE
 """,
-    "bloompy.testing.clients": f"""{_STORE}
+    "bloompy.search.clients": f"""{_STORE}
 sim = Simulation()
 sim.add(KeyValueServer, "server")
 Protocol = KeyValueClient
@@ -257,9 +257,9 @@ def ask(client, number, function, argument):
     return Ask("request", (number, "server", function, key, value), "response", lambda row: row.value)
 SAMPLE
 """,
-    "bloompy.testing.histories.history.History": f"{_STORE}\nSAMPLE\n",
-    "bloompy.testing.histories.models": f"{_STORE}\nSAMPLE\n",
-    "bloompy.testing.histories.recorder.Recorder": f"""{_STORE}
+    "bloompy.histories.history.History": f"{_STORE}\nSAMPLE\n",
+    "bloompy.histories.models": f"{_STORE}\nSAMPLE\n",
+    "bloompy.histories.recorder.Recorder": f"""{_STORE}
 import asyncio
 from types import SimpleNamespace
 class client:
@@ -274,7 +274,7 @@ asyncio.run(main())
     "bloompy.testing.text_tables": f"{_GRAPH}\nSAMPLE\n",
     "bloompy.ui": f"{_STORE}\nsim = Simulation()\nsim.add(Store, 'a')\nsim.settle()\nSAMPLE\n",
     "bloompy.ui.derivation_builder.DerivationBuilder": f"{_GRAPH}\nfrom bloompy.ui.derivation_builder import DerivationBuilder\nSAMPLE\n",
-    "bloompy.ui.showing.save": f"{_STORE}\nsim = Simulation()\nsim.add(Store, 'a')\nsim.settle()\nSAMPLE\n",
+    "bloompy.search.pages.showing.save": f"{_STORE}\nsim = Simulation()\nsim.add(Store, 'a')\nsim.settle()\nSAMPLE\n",
     "bloompy_fs.blocking.Client": """
 from pathlib import Path
 from bloompy_fs.cluster import LocalCluster

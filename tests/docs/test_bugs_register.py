@@ -8,11 +8,12 @@ import pytest
 
 from bloompy import interface, invariant, row, rule, table
 from bloompy.errors import CounterexampleFound
+from bloompy.histories import models
+from bloompy.search.campaign import campaign
+from bloompy.search.clients import Ask
 from bloompy.sim import Faults, Simulation
 from bloompy.sim.exploring import Model, View
-from bloompy.sim.search.campaign import campaign
-from bloompy.testing.clients import Ask
-from bloompy.testing.histories import linearizable, models
+from bloompy.testing.histories import linearizable
 from docs.bugs import read
 from tests.campaigns.seeds import Seeds
 

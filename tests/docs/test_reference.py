@@ -18,7 +18,7 @@ from docs.making.errors import codes, example_of, raised_by
 from docs.making.names import marked, with_tables
 from docs.making.programs import load
 from tests.docs.pages import ROOT, blocks
-from tests.errors.reading import made, source, source_of
+from tests.errors.case_files import made, source, source_of
 from tests.errors.test_cases import CASES
 
 PACKAGES = ("bloompy", "bloompy_fs", "bloompy_mr", "bloompy_paxos")

@@ -12,7 +12,7 @@ import pytest
 from bloompy.engine.columnar.lazy_relation import LazyRelation
 from bloompy.errors import KeyConflict
 from bloompy.program import machine_of
-from tests.engine.bulk import CLOSURES, PROGRAMS, filled, look, pairs, program, tables
+from tests.engine.columnar_programs import CLOSURES, PROGRAMS, filled, look, pairs, program, tables
 from tests.random.compare import lowered
 
 pytest.importorskip("numpy")

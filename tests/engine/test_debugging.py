@@ -10,7 +10,7 @@ import coverage
 import pytest
 
 from bloompy import exec_source
-from tests.engine.written import after, written
+from tests.engine.text_programs import after, written
 
 PROGRAM = textwrap.dedent(
     """

@@ -10,7 +10,7 @@ import pytest
 from bloompy import Bloom, agg, bootstrap, channel, interface, invariant, param, periodic, rule, scratch, stdio, table
 from bloompy.engine.explain.explanation import Explanation
 from bloompy.errors import BloomError, ReservedName, UsageError
-from tests.engine.written import after, written
+from tests.engine.text_programs import after, written
 from tests.random.compiling import compiled
 from tests.random.programs import random_source, random_views
 

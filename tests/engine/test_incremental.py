@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from tests.engine.written import written
+from tests.engine.text_programs import written
 from tests.random.compare import THRESHOLDS, compare_classes, lowered
 from tests.random.source import Declared, Source
 from tests.random.streams import Writer

@@ -7,7 +7,7 @@ from functools import cache
 import pytest
 
 from bloompy import Bloom, agg, interface, lattice, rule, scratch, table
-from tests.engine.written import after
+from tests.engine.text_programs import after
 
 CALLS: list[object] = []
 SIZES = (60, 600)

@@ -9,7 +9,7 @@ from collections.abc import Callable
 import pytest
 
 from bloompy import Bloom
-from tests.engine.written import after, written
+from tests.engine.text_programs import after, written
 
 ROWS = 10_000
 ROW_BYTES = 64

@@ -8,10 +8,10 @@ import time
 import pytest
 
 from bloompy import Bloom, Node, Row, agg, exec_source, param, rule, scratch, table
-from bloompy.engine.incremental_evaluator import Codegen
+from bloompy.engine.incremental.evaluator import Codegen
 from bloompy.errors import UsageError
 from bloompy.program import machine_of
-from tests.engine.written import after, written
+from tests.engine.text_programs import after, written
 
 STORIES = """
 # messages, timers, and what `<+` asked for

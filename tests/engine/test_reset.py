@@ -7,11 +7,11 @@ from collections import Counter
 import pytest
 
 from bloompy import BloomError
-from bloompy.engine import incremental_evaluator
-from bloompy.engine.incremental_evaluator import Codegen
+from bloompy.engine.incremental import evaluator as incremental_evaluator
+from bloompy.engine.incremental.evaluator import Codegen
 from bloompy.program import machine_of
 from tests.campaigns.seeds import Seeds
-from tests.engine.written import written
+from tests.engine.text_programs import written
 from tests.random.campaign import case
 from tests.random.compare import _Side
 from tests.random.compiling import compiled

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from bloompy import errors
-from tests.errors.reading import cases, check, check_said, made, read
+from tests.errors.case_files import cases, check, check_said, made, read
 from tests.stories import stories
 
 HERE = Path(__file__).parent

@@ -9,8 +9,8 @@ from importlib import import_module
 import pytest
 
 from bloompy import Bloom
-from bloompy.construction.program_assembly import all_collections, compile_rule_methods
 from bloompy.lang.rule_decorators import RuleMethod
+from bloompy.program.assembly import all_collections, compile_rule_methods
 from tests.errors.test_codes import PACKAGES, ROOT
 
 _METHOD = re.compile(r"^    @(rule|invariant|bootstrap|migration)\b", re.MULTILINE)

@@ -18,7 +18,7 @@ from bloompy.explainer.program_pickling import ProgramRecipe
 from bloompy.explainer.recording_queries import RecordingQueries
 from bloompy.recording import writer
 from bloompy.recording.reader import RecordingReader
-from tests.explainer.asked import Shop, asking, process_of
+from tests.explainer.sample_node import Shop, asking, process_of
 from tests.recording.recorded import ROOMY, Stepped
 from tests.runtime.waiting import until
 

@@ -13,11 +13,11 @@ from bloompy import Node
 from bloompy.recording.program_origin import is_own
 from bloompy.tools.commands import main
 from bloompy_mr.policies import make_jobtracker
-from tests.explainer.asked import Shop
+from tests.explainer.sample_node import Shop
 from tests.recording.recorded import Stepped
 from tests.runtime.waiting import until_sync
 
-SHOP = "tests.explainer.asked:Shop"
+SHOP = "tests.explainer.sample_node:Shop"
 
 
 def explain(*words: Any, status: int = 0) -> str:
@@ -90,7 +90,7 @@ def test_a_class_that_a_function_joined_is_found_again(tmp_path: Path) -> None:
     assert "after tick 1" in explain(tmp_path, "--at", 1)
     origin = node.tape.files()[0].header.origin
     assert not is_own((*origin[:2], (("os", "system"),), (), ()))
-    assert not is_own((*origin[:4], (("bloompy.tools.parent_watchdog", "main"),)))
+    assert not is_own((*origin[:4], (("bloompy.tools.serving.parent_watchdog", "main"),)))
 
 
 def test_a_running_node_is_asked() -> None:

@@ -25,7 +25,7 @@ __all__ = ["in_process"]
 pyarrow = pytest.importorskip("pyarrow")
 parquet = pytest.importorskip("pyarrow.parquet")
 
-from tests.flows.test_columns import in_process  # noqa: E402
+from tests.flows.columns.test_same_as_rows import in_process  # noqa: E402
 
 CHANGES = {
     "Europe/Berlin": ["2024-10-27T01:00Z", "2024-03-31T01:00Z", "1893-03-31T23:06:32Z", "2050-10-30T01:00Z"],

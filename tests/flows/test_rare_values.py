@@ -27,7 +27,7 @@ __all__ = ["in_process"]
 pyarrow = pytest.importorskip("pyarrow")
 parquet = pytest.importorskip("pyarrow.parquet")
 
-from tests.flows.test_columns import in_process  # noqa: E402
+from tests.flows.columns.test_same_as_rows import in_process  # noqa: E402
 
 KINDS = {"i": "int", "j": "int", "x": "float", "y": "float", "s": "str", "ok": "bool", "m": "Decimal", "t": "datetime", "d": "date"}
 USUAL: dict[str, list[Any]] = {
@@ -254,7 +254,7 @@ def compare_ways(seed: int, joins: bool, directory: Path, monkeypatch: pytest.Mo
     Return whether the threads finished it.
     """
     monkeypatch.setattr("bloompy_mr.flows.work._MAX_TRIED_ROWS", 1)
-    monkeypatch.setattr("bloompy_mr.columns.hash_partitions.HELD_BYTES", 0 if seed % 2 else 1 << 20)  # With 0, partitions wait in files.
+    monkeypatch.setattr("bloompy_mr.flows.columns.hash_partitions.HELD_BYTES", 0 if seed % 2 else 1 << 20)  # With 0, partitions wait in files.
     case = RareCase(Random(seed), joins)
     path = directory / f"{seed}.{case.format}"
     others_path = directory / f"{seed}.others.{case.format}"

@@ -25,8 +25,8 @@ from bloompy_mr import Flow, files
 from bloompy_mr.errors import FlowRefused, JobError, TooLarge
 from bloompy_mr.flows.read_sets import only_splits
 from bloompy_mr.flows.work import RuleWork
+from bloompy_mr.jobs.crash_breadcrumbs import CrashBreadcrumb
 from bloompy_mr.jobs.work_interface import TaskContext
-from bloompy_mr.worker.crash_breadcrumbs import CrashBreadcrumb
 from tests.campaigns.seeds import Seeds
 from tests.flows.inprocess import InProcess
 from tests.flows.tasks import HappyEndings, PageRank

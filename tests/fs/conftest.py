@@ -14,12 +14,6 @@ from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.commands import fs as commands
 
 
-@pytest.fixture
-def anyio_backend() -> str:
-    """Where asynchronous tests run."""
-    return "asyncio"
-
-
 @pytest.fixture(scope="module")
 def cluster(request: pytest.FixtureRequest) -> Iterator[LocalCluster]:
     """Servers in threads. A test file says what they are like by `CLUSTER`, options of `LocalCluster`; there is one DataNode by default."""

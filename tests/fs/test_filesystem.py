@@ -26,7 +26,7 @@ from fsspec.tests.abstract import (
 )
 
 from bloompy.errors import UsageError
-from bloompy.tools.server_launchers import free_addresses
+from bloompy.tools.serving.launchers import free_addresses
 from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.filesystem import BloompyFileSystem
 from bloompy_fs.fsspec_files import AdaptiveReadAhead

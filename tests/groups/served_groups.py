@@ -15,10 +15,10 @@ from bloompy.base.limits import Limits
 from bloompy.errors import CallTimeout
 from bloompy.groups.addresses import group_address
 from bloompy.stores.backup import check
-from bloompy.tools.group_directory import GroupDirectory
-from bloompy.tools.server_launchers import free_addresses, wait_for
+from bloompy.tools.serving.group_directory import GroupDirectory
+from bloompy.tools.serving.launchers import free_addresses, wait_for
 from tests.groups.served_programs import Messages
-from tests.paxos.disasters import run
+from tests.paxos.backups.disasters import run
 
 PROGRAMS = "tests.groups.served_programs"
 ITEMS = {f"key{number}": number for number in range(12)}

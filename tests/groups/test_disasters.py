@@ -9,14 +9,14 @@ import pytest
 
 from bloompy import Node
 from bloompy.errors import GroupMismatch, NoMajority, RequestFailed
-from bloompy.tools.local_group import LocalGroup
-from bloompy.tools.server_launchers import wait_for
+from bloompy.tools.serving.launchers import wait_for
+from bloompy.tools.serving.local_group import LocalGroup
 from bloompy.transports.credentials import credentials_of
 from bloompy_paxos.replication import driver
-from tests.certificates import Certificates
+from tests.certificates.issuing import Certificates
 from tests.groups import served_programs as programs
 from tests.groups.served_groups import ITEMS, PROGRAMS, UNRECORDED, Group, refused, status_of
-from tests.paxos.disasters import all_bytes, done, run
+from tests.paxos.backups.disasters import all_bytes, done, run
 
 
 def leaders_of(address, *options):

@@ -6,12 +6,12 @@ import pytest
 
 from bloompy.errors import UsageError
 from bloompy.pictures.spacetime import spacetime_svg
+from bloompy.search.failure_report import report_of
+from bloompy.search.pages.what_if import WhatIfRuns
+from bloompy.search.running import run_once
 from bloompy.sim import Decision, Schedule, Simulation
-from bloompy.sim.search.running import run_once
-from bloompy.testing.failure_report import report_of
 from bloompy.ui import save
 from bloompy.ui.run.controls import SimulationControls
-from bloompy.ui.run.what_if import WhatIfRuns
 from tests.groups.shop import SHAPES, Buyer, Shop, as_group, key_of_partition
 
 SECOND = key_of_partition(1)

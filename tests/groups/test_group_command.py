@@ -13,14 +13,14 @@ import pytest
 from bloompy import Node
 from bloompy.errors import GroupMismatch
 from bloompy.tools.route_query import route_query
-from bloompy.tools.server_launchers import free_addresses, wait_for
+from bloompy.tools.serving.launchers import free_addresses, wait_for
 from bloompy.transports.credentials import credentials_of
 from bloompy_paxos.replication import repartitioning
 from bloompy_paxos.replication.replica import LogReplica
-from tests.certificates import Certificates
+from tests.certificates.issuing import Certificates
 from tests.groups import served_programs as programs
 from tests.groups.served_groups import ITEMS, PROGRAMS, UNRECORDED, Group, client_of, refused, status_of
-from tests.paxos.disasters import all_bytes, done, run
+from tests.paxos.backups.disasters import all_bytes, done, run
 
 
 @pytest.fixture

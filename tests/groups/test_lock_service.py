@@ -13,12 +13,12 @@ from typing import Any
 import pytest
 
 from bloompy import Node
+from bloompy.search.campaign import campaign
 from bloompy.sim import Faults, Simulation
-from bloompy.sim.search.campaign import campaign
 from bloompy.stages import partitioned
 from bloompy.std import LeaseHolder, LeaseServer
-from bloompy.tools.local_group import LocalGroup
 from bloompy.tools.route_query import route_query
+from bloompy.tools.serving.local_group import LocalGroup
 from bloompy_paxos import replicated
 from tests.campaigns.seeds import Seeds
 

@@ -15,14 +15,14 @@ from bloompy.errors import UsageError
 from bloompy.explainer.program_pickling import ProgramRecipe, pack_program
 from bloompy.incidents import Incident
 from bloompy.incidents.merged_trace import merge_windows
-from bloompy.incidents.program_lookup import class_of
 from bloompy.incidents.provenance import IncidentProvers
 from bloompy.recording.header import RecordingHeader
+from bloompy.recording.program_lookup import class_of
 from bloompy.sim import Simulation
 from bloompy.std import LeaseServer
 from bloompy.testing import replayed
 from bloompy.tools.commands import main
-from bloompy.tools.local_group import LocalGroup
+from bloompy.tools.serving.local_group import LocalGroup
 from bloompy.transports import MemoryNetwork
 from bloompy.ui import save
 from bloompy.ui.cluster.site import cluster_site

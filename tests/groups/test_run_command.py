@@ -22,14 +22,15 @@ from urllib.request import urlopen
 import pytest
 
 from bloompy import Node
-from bloompy.testing.histories import Recorder, linearizable, models
-from bloompy.tools.local_group import LocalGroup
-from bloompy.tools.server_launchers import are_free, free_addresses, wait_for
+from bloompy.histories import models
+from bloompy.testing.histories import Recorder, linearizable
+from bloompy.tools.serving.launchers import are_free, free_addresses, wait_for
+from bloompy.tools.serving.local_group import LocalGroup
 from tests.campaigns.seeds import Seeds
-from tests.certificates import Certificates
+from tests.certificates.issuing import Certificates
 from tests.groups import served_programs as programs
 from tests.groups.served_groups import ITEMS, PROGRAMS, UNRECORDED, Group, client_of, refused, status_of
-from tests.paxos.disasters import done
+from tests.paxos.backups.disasters import done
 
 ROOT = Path(__file__).parents[2]
 FILE = str(Path(__file__).with_name("served_programs.py"))

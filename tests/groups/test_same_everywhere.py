@@ -8,14 +8,16 @@ import pytest
 
 from bloompy import rule
 from bloompy.errors import InvariantViolation, OutcomeMissing, UsageError
-from bloompy.sim import Decision, Faults, Schedule, travel
-from bloompy.sim.lineage import expect, lineage_driven
-from bloompy.sim.search.campaign import campaign
-from bloompy.sim.search.running import replay, run_once
+from bloompy.histories import models
+from bloompy.search import time_travel
+from bloompy.search.campaign import campaign
+from bloompy.search.clients import Ask, Clients
+from bloompy.search.lineage.search import expect, lineage_driven
+from bloompy.search.running import replay, run_once
+from bloompy.sim import Decision, Faults, Schedule
 from bloompy.sim.violation_witnesses import witnesses_of
 from bloompy.std import Coordinator, Fence, LeaseHolder, LeaseServer, Participant
-from bloompy.testing.clients import Ask, Clients
-from bloompy.testing.histories import linearizable, models
+from bloompy.testing.histories import linearizable
 from tests.campaigns.seeds import Seeds
 from tests.groups.shop import SHAPES, Buyer, Shop, ShopMessages, WatchedShop, as_group, key_of_partition
 from tests.mutants import leases, two_phase_commit
@@ -286,9 +288,9 @@ def test_travel_goes_to_the_ticks_of_the_user(shape, node):
     assert outcome.error is None
     sim = outcome.sim
     step = sim.why("shop", "put", ("shop", "buyer", 1, SECOND)).root.tick
-    assert "stock" in str(travel.changed(sim, node, step, step + 1))
-    assert isinstance(travel.fork(test, outcome, travel.before(sim, node, step), then=lambda sim: sim.partition(node)).error, OutcomeMissing)
-    assert travel.fork(test, outcome, (node, step), then=lambda sim: sim.partition(node)).error.asked[0] == "buyer"
+    assert "stock" in str(time_travel.changed(sim, node, step, step + 1))
+    assert isinstance(time_travel.fork(test, outcome, time_travel.before(sim, node, step), then=lambda sim: sim.partition(node)).error, OutcomeMissing)
+    assert time_travel.fork(test, outcome, (node, step), then=lambda sim: sim.partition(node)).error.asked[0] == "buyer"
     if node != "shop":
         with pytest.raises(UsageError, match="each partition of shop has its own ticks"):
-            travel.at(sim, "shop")
+            time_travel.at(sim, "shop")

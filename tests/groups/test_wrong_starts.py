@@ -15,8 +15,8 @@ from bloompy.errors import GroupMismatch, StoreError
 from bloompy.groups.addresses import group_address
 from bloompy.stages import partitioned
 from bloompy.stores.backup import check
-from bloompy.tools.group_directory import GROUP_FILE, GroupDirectory
-from bloompy.tools.server_launchers import free_addresses, wait_for
+from bloompy.tools.serving.group_directory import GROUP_FILE, GroupDirectory
+from bloompy.tools.serving.launchers import free_addresses, wait_for
 from tests.groups import served_programs as programs
 from tests.groups.served_groups import ITEMS, PROGRAMS, UNRECORDED, Group, fingerprint, refused
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from bloompy import Bloom, Node, channel, interface, invariant, rule, table
 from bloompy.incidents import Incident
 from bloompy.incidents.recording_merge import recordings_at, with_recordings
-from bloompy.tools.server_launchers import wait_for
+from bloompy.tools.serving.launchers import wait_for
 
 
 def label(item):

@@ -15,10 +15,10 @@ from attrs import evolve
 from bloompy import Bloom, interface, rule, table
 from bloompy.errors import UsageError
 from bloompy.incidents import Incident
-from bloompy.incidents.incident import MAGIC
-from bloompy.incidents.program_lookup import rule_changes_since
 from bloompy.lang.one_line_source import rule_source_text
 from bloompy.recording import rule_sources
+from bloompy.recording.incident import MAGIC
+from bloompy.recording.program_lookup import rule_changes_since
 from bloompy.recording.values import dumps, loads
 from tests.recording.recorded import Stepped, first_difference
 

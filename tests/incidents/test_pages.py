@@ -22,7 +22,7 @@ from bloompy.incidents.merged_trace import merge_windows
 from bloompy.incidents.provenance import IncidentProvers
 from bloompy.recording.reader import RecordingReader
 from bloompy.tools.commands import main
-from bloompy.tools.server_launchers import wait_for
+from bloompy.tools.serving.launchers import wait_for
 from bloompy.ui import save, show
 from bloompy.ui.cluster.site import cluster_site
 from bloompy.ui.incident.view import IncidentView

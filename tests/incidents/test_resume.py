@@ -14,14 +14,14 @@ from bloompy.errors import DeadLetter, InvariantViolation, UsageError
 from bloompy.incidents import Incident
 from bloompy.incidents.merged_trace import merge_windows
 from bloompy.incidents.recording_merge import recordings_at, with_recordings
+from bloompy.search.lineage.search import expect
+from bloompy.search.time_travel import at, fork
 from bloompy.sim import Faults, Simulation
-from bloompy.sim.lineage import expect
-from bloompy.sim.travel import at, fork
 from bloompy.testing import lineage_driven, replayed, run_once
 from bloompy.ui import save
 from bloompy.ui.cluster.simulation_source import SimulationSource
 from tests.incidents.simulated import EPOCH, recorded
-from tests.recording.test_private import SECRET, Login
+from tests.recording.test_redaction import SECRET, Login
 
 
 class Ring(Bloom):

@@ -18,12 +18,12 @@ from click.testing import CliRunner
 from bloompy import Bloom, Node, agg, channel, interface, invariant, param, rule, scratch, table
 from bloompy.errors import InvariantViolation
 from bloompy.runtime import Limits
+from bloompy.search.campaign import campaign
+from bloompy.search.failure_report import REPORT
 from bloompy.sim import Faults, Simulation
-from bloompy.sim.search.campaign import campaign
 from bloompy.testing import random_faults, replayed
-from bloompy.testing.failure_report import REPORT
 from bloompy.tools.incident_command import incident
-from bloompy.tools.server_launchers import free_addresses, wait_for
+from bloompy.tools.serving.launchers import free_addresses, wait_for
 from bloompy.ui import save
 from tests.campaigns.seeds import Seeds
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from bloompy import exec_source
-from tests.errors.reading import read
+from tests.errors.case_files import read
 from tests.lang.corpus import METHODS, RULES, program_of
 from tests.lang.printing import written
 

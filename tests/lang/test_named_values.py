@@ -11,7 +11,7 @@ from types import SimpleNamespace
 import pytest
 
 from bloompy import BloomError, exec_source
-from tests.errors.reading import made, read, source
+from tests.errors.case_files import made, read, source
 
 PROGRAM = """
 from bloompy import *

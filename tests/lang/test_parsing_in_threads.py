@@ -148,7 +148,7 @@ import hypothesis.strategies  # It parses, but only a test imports it.
 ast.parse = noting
 for path in sorted(pathlib.Path().glob("bloompy*/**/*.py")):
     name = ".".join(path.with_suffix("").parts).removesuffix(".__init__")
-    if path.name != "__main__.py" and not name.startswith("bloompy_mr.columns"):  # The columns need pyarrow, and run in tasks.
+    if path.name != "__main__.py" and not name.startswith("bloompy_mr.flows.columns"):  # The columns need pyarrow, and run in tasks.
         importlib.import_module(name)
 """
 
@@ -175,7 +175,7 @@ OUTSIDE_OUR_THREADS = {
     "bloompy/base/thread_safe_parse.py": "is the safe parse",
     "bloompy/base/traceback_logger.py": "is the safe traceback",
     "bloompy/tools/run_command.py": "reads the command line",
-    "bloompy/tools/server_log_setup.py": "runs in a server's own process",
+    "bloompy/tools/serving/log_setup.py": "runs in a server's own process",
     "bloompy/tools/tour/fault_trial.py": "runs in the main thread of a command",
     "bloompy_mr/flows/command_helpers.py": "reads the command line",
     "bloompy_mr/mrjob/protocol.py": "runs in the main thread of a task or a command",

@@ -14,34 +14,34 @@ ROOT = Path(__file__).parents[2]
 # Lowest first. A module may import from its own layer and from those above it in this list.
 LAYERS = [
     ["bloompy.base"],
-    ["bloompy.pictures.value_format", "bloompy.pictures.theme", "bloompy.pictures.html_markup", "bloompy.pictures.result_cards"],  # how all that is shown looks
+    ["bloompy.base.markup.value_format", "bloompy.base.markup.theme", "bloompy.base.markup.html_markup", "bloompy.base.markup.result_cards"],  # how all that is shown looks
     ["bloompy.errors"],
     ["bloompy.values"],
     ["bloompy.lattices"],
-    ["bloompy.column_type_checks"],
+    ["bloompy.schema.type_checks"],
     ["bloompy.schema"],
-    ["bloompy.channel_column_matching"],
+    ["bloompy.schema.column_matching"],
     ["bloompy.collections"],
     [f"bloompy.groups.{name}" for name in ("__init__", "addresses", "routing_channels")],  # all that a client knows of groups
     ["bloompy.ir"],
     ["bloompy.declarations", "bloompy.agg"],
     ["bloompy.lang", "bloompy.analysis"],
     [f"bloompy.pictures.{name}" for name in ("svg", "layered_layout", "dataflow_graph_types", "dataflow", "dataflow_svg", "dataflow_mermaid_graphviz")],  # others draw runs
-    ["bloompy.engine.tick_types"],
+    ["bloompy.engine.rows.tick_types"],
     ["bloompy.engine.rows"],
     ["bloompy.engine.planning"],
     ["bloompy.engine.names"],
     ["bloompy.engine.rule_codegen"],
     ["bloompy.engine.columnar"],
     ["bloompy.engine.views"],
-    ["bloompy.engine.tick_delta"],
-    ["bloompy.engine.tick_function_binding"],
+    ["bloompy.engine.incremental.tick_delta"],
+    ["bloompy.engine.incremental.tick_binding"],
     ["bloompy.engine.explain"],
     ["bloompy.engine.evaluator_protocols"],
-    ["bloompy.engine.reference", "bloompy.engine.incremental_evaluator"],
+    ["bloompy.engine.reference", "bloompy.engine.incremental.evaluator"],
     ["bloompy.engine"],  # the machine, and provenance on it
     ["bloompy.stages"],
-    ["bloompy.inheritance", "bloompy.construction"],
+    ["bloompy.program.inheritance", "bloompy.program"],
     ["bloompy.program"],
     ["bloompy.groups"],
     ["bloompy.stages.catalog", "bloompy.stages.__init__"],  # stages in rules are programs themselves
@@ -51,7 +51,7 @@ LAYERS = [
     ["bloompy.transports", "bloompy.stores", "bloompy.runtime", "bloompy.explainer"],
     ["bloompy.web", "bloompy.certificates"],
     ["bloompy"],  # the public names
-    ["bloompy.sim.events"],  # plain records of a run, which pictures draw
+    ["bloompy.recording.trace_events"],  # plain records of a run, which pictures draw
     ["bloompy.pictures"],
     ["bloompy.notebook"],
     ["bloompy.sim"],  # `SimulationCore`, and all that only receives a simulation
@@ -62,13 +62,13 @@ LAYERS = [
     # These modules create simulations, and tests must get the public class from them.
     [
         *(f"bloompy.sim.{name}" for name in ("nemesis.simulation", "travel", "lineage", "fault_enumeration", "state_fingerprints")),
-        *(f"bloompy.sim.search.{name}" for name in ("running", "shrinking", "campaign", "run_display")),
-        *(f"bloompy.sim.search.{name}" for name in ("run_plans", "run_summary", "parallel_runs")),
-        *(f"bloompy.sim.search.{name}" for name in ("archive", "archive_file", "continuation")),
-        *(f"bloompy.sim.search.worker_{name}" for name in ("channel", "process", "pool")),
+        *(f"bloompy.search.{name}" for name in ("running", "shrinking", "campaign", "run_display")),
+        *(f"bloompy.search.{name}" for name in ("run_plans", "run_summary", "parallel_runs")),
+        *(f"bloompy.search.{name}" for name in ("archive", "archive_file", "continuation")),
+        *(f"bloompy.search.worker_{name}" for name in ("channel", "process", "pool")),
     ],
     [f"bloompy.ui.{name}" for name in ("__init__", "showing", "run.outcome_conversion", "run.what_if")],  # pages that run a test again
-    ["bloompy.testing.clients", "bloompy.testing.failure_report"],
+    ["bloompy.search.clients", "bloompy.search.failure_report"],
     ["bloompy.sim.exploring"],  # a model has clients, histories and reports, as a simulation has
     ["bloompy.testing"],
     ["bloompy.std"],
@@ -146,7 +146,7 @@ def test_an_upward_import_would_be_found(tmp_path: Path) -> None:
 
 def test_what_runs_a_node_and_what_carries_its_messages_meet_in_three_files_only() -> None:
     parts = ("bloompy.transports", "bloompy.runtime", "bloompy.stores")
-    meeting = ("bloompy.runtime.node", "bloompy.runtime.peer", "bloompy.runtime.client_session")
+    meeting = ("bloompy.runtime.node", "bloompy.runtime.clients.peer", "bloompy.runtime.clients.session")
     for module, path in modules().items():
         own = next((part for part in parts[:2] if within(module, part)), None)
         if own is not None and module not in meeting:

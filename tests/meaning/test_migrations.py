@@ -13,7 +13,7 @@ from bloompy.errors import StoreError
 from bloompy.ir.printer import rule_text
 from bloompy.sim import Simulation
 from bloompy.stores import MemoryStore
-from tests.runtime.lives import StoredLife, life
+from tests.stores.lives import StoredLife, life
 
 
 class First(Bloom):

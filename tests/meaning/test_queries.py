@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from bloompy import Bloom, exec_source, rule, scratch, table
-from tests.meaning.telling import rows, same
+from tests.meaning.story_runner import rows, same
 
 PROGRAM = """
 from statistics import median

@@ -13,7 +13,7 @@ from bloompy.errors import ParameterError, UsageError
 from bloompy.program import machine_of
 from bloompy.sim import Simulation
 from tests.campaigns.seeds import Seeds
-from tests.meaning.telling import program, told
+from tests.meaning.story_runner import program, told
 
 EVALUATORS = ("codegen", "naive")
 

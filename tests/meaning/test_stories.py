@@ -1,4 +1,4 @@
-"""What programs mean, told as text: `stories/` says what comes of each tick, and `telling.py` how to read it."""
+"""What programs mean, told as text: `stories/` says what comes of each tick, and `story_runner.py` how to read it."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.meaning.telling import play, told
+from tests.meaning.story_runner import play, told
 
 STORIES = {f"{path.stem}: {title}": story for path in sorted(Path(__file__).parent.glob("stories/*.txt")) for title, story in told(path).items()}
 

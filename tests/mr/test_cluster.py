@@ -333,7 +333,7 @@ def test_a_job_with_a_begin_and_an_end_side_files_named_outputs_and_logs(
     def unreachable(*arguments: object) -> None:
         raise OSError("a firewall")
 
-    monkeypatch.setattr("bloompy_mr.data.shuffle_server_and_fetcher.ShuffleFetcher._connect", unreachable)
+    monkeypatch.setattr("bloompy_mr.data.shuffle_transfer.ShuffleFetcher._connect", unreachable)
     assert not list(cluster.client.logs(status.jobid))
     assert caplog.text.count("whose data port must be reachable: a firewall") == 2  # once for each tracker: neither said nor waited for at each task
 

@@ -15,7 +15,7 @@ from tests.mr.common import until
 SERVER = """
 import os, pathlib, resource, sys, threading
 from bloompy_mr.executor.call_handout_server import CallServer
-from bloompy_mr.data.shuffle_server_and_fetcher import ShuffleServer
+from bloompy_mr.data.shuffle_transfer import ShuffleServer
 
 kind, lacking = sys.argv[1:]
 port = ShuffleServer(pathlib.Path("."), b"s").port if kind == "shuffle" else CallServer("127.0.0.1:0", "127.0.0.1:1", b"s", print).work.port

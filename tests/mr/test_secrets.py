@@ -12,7 +12,7 @@ import pytest
 from bloompy.errors import CallTimeout
 from bloompy_mr import Client, TaskTracker
 from bloompy_mr.credentials import cluster_secret_of
-from bloompy_mr.data.shuffle_server_and_fetcher import ShuffleFetcher, ShuffleServer
+from bloompy_mr.data.shuffle_transfer import ShuffleFetcher, ShuffleServer
 from bloompy_mr.errors import FetchFailed
 from bloompy_mr.examples import wordcount
 from bloompy_mr.jobs.job_signing import countersigned, is_signed, sign

@@ -23,7 +23,7 @@ from bloompy_fs.cluster import LocalCluster as FsCluster
 from bloompy_mr import Client, Flow, Job, JobTracker, LocalCluster, TaskTracker, files
 from bloompy_mr.commands import mr
 from bloompy_mr.credentials import cluster_secret_of
-from bloompy_mr.data.shuffle_server_and_fetcher import ShuffleFetcher
+from bloompy_mr.data.shuffle_transfer import ShuffleFetcher
 from bloompy_mr.errors import FetchFailed, JobError, JobFailed, UnknownJob
 from bloompy_mr.examples import wordcount
 from bloompy_mr.executor.authenticated_worker_connection import ExecutorConnection
@@ -34,9 +34,9 @@ from bloompy_mr.jobs.client_protocol import REQUESTS
 from bloompy_mr.mrjob.job import MRJob
 from bloompy_mr.node import jobtracker_node
 from bloompy_mr.policies import make_jobtracker
-from tests.certificates import Certificates
+from tests.certificates.issuing import Certificates
 from tests.mr.common import MR, TEXT, counts_of, until
-from tests.mr.test_hosted import Here
+from tests.mr.hosted.test_ray_and_dask import Here
 
 WORD = "confidential"
 

@@ -7,7 +7,7 @@ minutes. Rows of "MultiPaxos" alone are put to random faults, and so is the righ
 from __future__ import annotations
 
 from bloompy.sim import Faults
-from tests.paxos import stage
+from tests.paxos.rules import scenarios
 
 from .mutant import Subject
 
@@ -26,6 +26,6 @@ PROGRESS = ("progress", "caught up")
 ANY = (*SAFETY, *PROGRESS)
 
 SUBJECTS = (
-    Subject(name="MultiPaxos", modules=MODULES, test=stage.store(), faults=FAULTS),
-    *(Subject(name=f"MultiPaxos, {name}", modules=MODULES, test=stage.told(name), faults=Faults(), runs=1) for name in stage.STORIES),
+    Subject(name="MultiPaxos", modules=MODULES, test=scenarios.store(), faults=FAULTS),
+    *(Subject(name=f"MultiPaxos, {name}", modules=MODULES, test=scenarios.told(name), faults=Faults(), runs=1) for name in scenarios.STORIES),
 )

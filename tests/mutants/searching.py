@@ -7,8 +7,8 @@ from typing import Any
 
 from attrs import frozen
 
-from bloompy.sim.search.campaign import campaign
-from bloompy.sim.search.running import Outcome, replay
+from bloompy.search.campaign import campaign
+from bloompy.search.running import Outcome, replay
 from tests.campaigns.cpu_limit import campaign_within
 
 from .mutant import Mutant

@@ -14,8 +14,8 @@ FIRST_CELL = """\
 import asyncio, json, sys
 from bloompy import Bloom, Node, bootstrap, channel, interface, invariant, rule, table
 from bloompy.sim import Faults, Simulation, lineage
-from bloompy.sim.exploring import Model
-from bloompy.sim.search.campaign import campaign
+from bloompy.checker import Model
+from bloompy.search.campaign import campaign
 from bloompy.testing import exhaustive, random_faults, run_once
 
 class Divide(Bloom):

@@ -93,7 +93,7 @@ class Known(Bloom):
         self.known <= ((f.to, f.node) for f in self.friend)
 check_global(Known, lambda network: None, nodes="ab", runs=2, faults=Faults())""",
     "rerun": """\
-from bloompy.sim.search.failure_comparison import kind_of
+from bloompy.sim.vacuity.failure_comparison import kind_of
 get_ipython().compile._filename_map[hear.__code__.co_filename] = 99  # A kernel does this when the cell runs again.
 again = run_once(lambda sim: hear(sim, "rude"))
 "cell [99]" in Tell.program_ir.rules[0].place, kind_of(again.error) == kind_of(rude.error)""",

@@ -5,15 +5,17 @@ from __future__ import annotations
 import pytest
 
 from bloompy import Bloom, channel, interface, rule, table
+from bloompy.base import progress_line
+from bloompy.base.progress_line import progress_to
 from bloompy.errors import DoubtfulTest, IncompleteExploration
-from bloompy.sim import Faults, lineage
-from bloompy.sim.search import campaign as campaign_module
-from bloompy.sim.search import progress_line
-from bloompy.sim.search.campaign import campaign
-from bloompy.sim.search.progress_line import progress_to
+from bloompy.histories import models
+from bloompy.search import campaign as campaign_module
+from bloompy.search.campaign import campaign
+from bloompy.search.lineage import search
+from bloompy.sim import Faults
 from bloompy.testing import random_faults
 from bloompy.testing.confluence import check_confluence
-from bloompy.testing.histories import History, Operation, linearizable, models, sequentially_consistent
+from bloompy.testing.histories import History, Operation, linearizable, sequentially_consistent
 from bloompy.tools.tour.fault_trial import TrialFailed, run_trial
 
 
@@ -32,13 +34,13 @@ def hear(sim):
     sim.add(Tell, "b")
     sim.add(Tell, "a").say.insert("hi")
     sim.settle()
-    lineage.expect(sim, "b", "heard", ("hi",))
+    search.expect(sim, "b", "heard", ("hi",))
 
 
 HISTORY = History([Operation("ann", "write", 1, start_s=0, end_s=1), Operation("bob", "read", result=1, start_s=0.5, end_s=2)])
 
 SEARCHES = {
-    "searching by lineage: 0 of at most 1,000 runs": lambda: lineage.lineage_driven(hear, end_of_faults_s=1),
+    "searching by lineage: 0 of at most 1,000 runs": lambda: search.lineage_driven(hear, end_of_faults_s=1),
     "comparing orders: 1 of 5 runs": lambda: check_confluence(Tell, {"say": [("x",), ("y",)]}, nodes=("a", "b"), runs=5),
     "ordering a history: 0 of at most 99 configurations": lambda: linearizable(HISTORY, models.register(), configurations=99),
     "ordering a history: 0 of at most 77 configurations": lambda: sequentially_consistent(HISTORY, models.register(), configurations=77),

@@ -18,7 +18,7 @@ from pathlib import Path
 import yaml
 from attrs import define, field
 
-from bloompy.tools.server_launchers import free_addresses
+from bloompy.tools.serving.launchers import free_addresses
 
 FILES = Path(__file__).parents[2] / "docs" / "operating"
 SECRET = "a secret of the tests"

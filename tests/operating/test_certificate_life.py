@@ -21,7 +21,7 @@ from bloompy.monitoring import Monitor
 from bloompy.monitoring.metrics import exposition
 from bloompy.monitoring.node_metrics import node_metrics
 from bloompy.tools.commands import main
-from bloompy.tools.server_launchers import wait_for
+from bloompy.tools.serving.launchers import wait_for
 from bloompy.transports import TLS, tcp, tls_files, tls_renewal
 from bloompy.transports.revocations import Revocations
 from tests.groups.shop import Shop, ShopMessages

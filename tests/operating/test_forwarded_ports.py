@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from bloompy.errors import AuthenticationError, UsageError
-from bloompy.tools.server_launchers import free_addresses, wait_for
+from bloompy.tools.serving.launchers import free_addresses, wait_for
 from bloompy.transports.side_ports import SidePort
 from bloompy_paxos import Client
 from bloompy_paxos.server import replica_server

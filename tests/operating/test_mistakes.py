@@ -9,13 +9,13 @@ import bloompy_fs.cluster
 import bloompy_paxos
 from bloompy.errors import AuthenticationError, CertificateError
 from bloompy.tools.commands import main
-from bloompy.tools.server_launchers import ThreadServer, free_addresses
+from bloompy.tools.serving.launchers import ThreadServer, free_addresses
 from bloompy.transports import TcpTransport, addresses
 from bloompy_fs.servers import DataNodeServer
 from bloompy_fs.webhdfs.http_server import HttpSettings
 from bloompy_paxos.server import replica_server
 from bloompy_paxos.status import Status, different_groups
-from tests.certificates import Certificates
+from tests.certificates.issuing import Certificates
 
 
 def run(*words):

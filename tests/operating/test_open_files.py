@@ -23,9 +23,9 @@ import pytest
 from bloompy import Node
 from bloompy.base.limits import Limits
 from bloompy.errors import BloomError, CallTimeout
-from bloompy.runtime.introspection_rpc import ANSWER, ASK, MESSAGES
-from bloompy.runtime.peer import ProtocolPeer
-from bloompy.tools.server_launchers import free_addresses, wait_for
+from bloompy.explainer.introspection_rpc import ANSWER, ASK, MESSAGES
+from bloompy.runtime.clients.peer import ProtocolPeer
+from bloompy.tools.serving.launchers import free_addresses, wait_for
 from bloompy.transports.addresses import split_address
 from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.descriptor_budget import BUDGET
@@ -33,7 +33,7 @@ from bloompy.transports.greeting import FIRST_VERSION, Greeting
 from bloompy.transports.tcp import TcpTransport
 from bloompy_paxos import AsyncClient
 from tests.campaigns.seeds import Seeds
-from tests.explainer.asked import Shop
+from tests.explainer.sample_node import Shop
 from tests.incidents.shops import Trader
 
 SECRET = "a secret of the tests"
@@ -83,11 +83,6 @@ def limited(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Limited
     for process in found.started:
         process.kill()
         process.wait()
-
-
-@pytest.fixture
-def anyio_backend() -> str:
-    return "asyncio"
 
 
 def listens(address: str) -> bool:
@@ -187,7 +182,7 @@ def test_a_full_server_can_be_watched(limited: Limited) -> None:
 def test_server_commands_raise_their_limit() -> None:
     script = """
 import click, resource
-from bloompy.tools.server_options import serving_options
+from bloompy.tools.serving.options import serving_options
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (64, 200))
 click.command("serve")(serving_options(lambda serving: print(resource.getrlimit(resource.RLIMIT_NOFILE))))()

@@ -9,11 +9,6 @@ import pytest
 
 
 @pytest.fixture
-def anyio_backend() -> str:
-    return "asyncio"
-
-
-@pytest.fixture
 def nobody() -> Iterator[str]:
     """An address of this test's own, at which nobody listens, and nobody else can."""
     with socket.socket() as held:

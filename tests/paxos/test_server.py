@@ -14,9 +14,10 @@ import pytest
 from click.testing import CliRunner
 
 from bloompy.errors import AuthenticationError, StoreError, UsageError
+from bloompy.histories import models
 from bloompy.stores.main_file_creation import has_data
-from bloompy.testing.histories import Recorder, linearizable, models
-from bloompy.tools.server_launchers import free_addresses, wait_for
+from bloompy.testing.histories import Recorder, linearizable
+from bloompy.tools.serving.launchers import free_addresses, wait_for
 from bloompy_paxos.client import AsyncClient, Client
 from bloompy_paxos.cluster import LocalCluster
 from bloompy_paxos.commands import paxos
@@ -116,7 +117,7 @@ async def test_five_replicas_of_which_two_at_a_time_are_down_and_whose_members_c
 async def test_idle_processes_hold_no_election(seeds: Seeds, tmp_path: Path) -> None:
     """A busy machine can stop the leader for longer than the default `election_s`, and an election is right then.
 
-    So this test allows more silence. `test_simulated.py` checks the defaults.
+    So this test allows more silence. `test_simulation.py` checks the defaults.
     """
     for idle_s in seeds.cases([1, 90]):
         with LocalCluster(3, tmp_path / str(idle_s), processes=True, election_s=3.0) as cluster:

@@ -8,8 +8,8 @@ from collections.abc import Collection
 from itertools import combinations, pairwise
 from xml.etree import ElementTree
 
+from bloompy.base.markup.svg import text_width
 from bloompy.pictures.label_collisions import LabelBox, Point
-from bloompy.pictures.svg import text_width
 
 SVG = "{http://www.w3.org/2000/svg}"
 

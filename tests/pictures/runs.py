@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from bloompy.engine.tick_types import Tick
-from bloompy.sim.events import Event
+from bloompy.engine.rows.tick_types import Tick
+from bloompy.recording.trace_events import Event
 
 
 class Run:

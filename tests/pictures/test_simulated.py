@@ -8,6 +8,7 @@ from xml.etree import ElementTree
 
 import pytest
 
+from bloompy.base.markup.value_format import display_width
 from bloompy.pictures.derivation import DerivationPicture, derivation_svg
 from bloompy.pictures.event_selection import choose
 from bloompy.pictures.spacetime import SpaceTime
@@ -15,7 +16,6 @@ from bloompy.pictures.spacetime_layout import SpaceTimeLayout
 from bloompy.pictures.spacetime_model import DiagramModel, build_model
 from bloompy.pictures.spacetime_row_assignment import lines_of
 from bloompy.pictures.spacetime_svg import SpaceTimeDrawing, draw
-from bloompy.pictures.value_format import display_width
 from bloompy.sim import Decision, Faults, Schedule, Simulation
 from tests.campaigns.seeds import Seeds
 from tests.pictures.geometry import faults

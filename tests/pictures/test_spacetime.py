@@ -11,13 +11,13 @@ from attrs import evolve
 from hypothesis import given
 from hypothesis import strategies as st
 
+from bloompy.base.markup.value_format import display_width
 from bloompy.pictures.event_selection import OmittedMoments, choose
 from bloompy.pictures.spacetime import SpaceTime, spacetime_html, spacetime_svg, spacetime_text
 from bloompy.pictures.spacetime_model import DiagramMoment, build_model
 from bloompy.pictures.spacetime_row_assignment import lines_of
 from bloompy.pictures.spacetime_svg import draw
-from bloompy.pictures.value_format import display_width
-from bloompy.sim.events import Partition
+from bloompy.recording.trace_events import Partition
 from tests.pictures.geometry import SVG, faults, labels
 from tests.pictures.runs import Run, broadcast, long_run
 

@@ -191,7 +191,7 @@ for source, questions in json.load(sys.stdin):
     for question in questions:
         answer = json.loads(bridge.answer(json.dumps(question)))
         assert answer["ok"], (question, answer)
-import bloompy.ui.showing
+import bloompy.search.pages.showing
 print(json.dumps([module.__file__ for name, module in sys.modules.items() if name.startswith("bloompy")]))
 """
 

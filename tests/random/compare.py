@@ -12,7 +12,7 @@ from attrs import define, field
 
 from bloompy import Bloom, BloomError
 from bloompy.engine.machine import Machine
-from bloompy.engine.tick_types import DurableChanges, Tick
+from bloompy.engine.rows.tick_types import DurableChanges, Tick
 from bloompy.program import machine_of
 from tests.random.changing import change
 from tests.random.compiling import compiled
@@ -195,7 +195,7 @@ THRESHOLDS: dict[str, dict[str, int]] = {
     "small groups": {"bloompy.engine.views.aggregation.SMALL": 0},
     "sorted lists": {"bloompy.engine.rows.aggregate_bag._LONG": 3},
     "columns": {"bloompy.engine.views.numpy_threshold.MIN_ROWS": 0, "bloompy.engine.views.numpy_threshold.MIN_ROWS_TO_IMPORT": 0, **_FOLLOWING},
-    "whole ticks": {"bloompy.engine.incremental_evaluator.WARM": 1},
+    "whole ticks": {"bloompy.engine.incremental.evaluator.WARM": 1},
     "deadlines": {"bloompy.engine.rows.deadlines.SMALL": 0},
     "changes followed": _FOLLOWING,
     "pages": {"bloompy.engine.rows.packed_pages.LEAST": 1, "bloompy.engine.rows.packed_pages.ROWS": 4, "bloompy.engine.rows.packed_pages.OPEN": 1},

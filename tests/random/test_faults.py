@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from bloompy.engine import tick_delta
+from bloompy.engine.incremental import tick_delta
 from bloompy.engine.names.change_detection import NameWatch
 from bloompy.engine.planning import rule_lowering
 from bloompy.engine.rows.deadlines import Deadlines

@@ -12,12 +12,11 @@ import pytest
 
 from bloompy import Node
 from bloompy.base.limits import Limits
-from bloompy.incidents import autosave
-from bloompy.recording import disk_quota, file_ring, recorder, writer
+from bloompy.recording import autosave, disk_quota, file_ring, recorder, writer
 from bloompy.recording.file_ring import NoRoom, files_of
 from bloompy.recording.reader import RecordingReader
-from bloompy.runtime.incident_triggers import make_room
-from bloompy.tools.server_launchers import wait_for
+from bloompy.runtime.observing.incident_triggers import make_room
+from bloompy.tools.serving.launchers import wait_for
 from tests.recording.recorded import Stepped, first_difference
 from tests.recording.test_files import Shelf, run, size
 

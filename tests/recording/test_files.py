@@ -13,7 +13,7 @@ import pytest
 
 from bloompy import Bloom, interface, param, rule, table
 from bloompy.base.limits import Limits
-from bloompy.engine.tick_types import TickBatch
+from bloompy.engine.rows.tick_types import TickBatch
 from bloompy.errors import UsageError
 from bloompy.recording import file_ring, writer
 from bloompy.recording.file_ring import FileRing, files_of

@@ -18,7 +18,7 @@ from bloompy.recording.reader import RecordingReader
 from bloompy.recording.replay import instance_of
 from bloompy.tools.commands import main
 from bloompy.tools.options import settings_option
-from bloompy.tools.server_launchers import wait_for
+from bloompy.tools.serving.launchers import wait_for
 from bloompy_paxos.cluster import LocalCluster
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
 from tests.recording.recorded import check_replays

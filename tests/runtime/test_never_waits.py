@@ -12,11 +12,11 @@ import bloompy_fs
 import bloompy_paxos
 from bloompy import Bloom, Node, channel, interface, module, table
 from bloompy.errors import ClientClosed, TransportError, UsageError
-from bloompy.runtime.blocking_client import LoopThread
-from bloompy.runtime.client_session import ClientSession
-from bloompy.runtime.peer import ProtocolPeer
+from bloompy.runtime.clients.blocking_client import LoopThread
+from bloompy.runtime.clients.peer import ProtocolPeer
+from bloompy.runtime.clients.session import ClientSession
 from bloompy.stores.memory import MemoryStore
-from bloompy.tools.server_launchers import free_addresses
+from bloompy.tools.serving.launchers import free_addresses
 from bloompy.transports.memory import MemoryNetwork
 from bloompy.transports.outbound_connection import OutboundConnection
 from bloompy.transports.tcp import TcpTransport

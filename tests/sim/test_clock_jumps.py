@@ -7,9 +7,9 @@ import pytest
 
 from bloompy import Bloom, invariant, periodic, rule, table
 from bloompy.errors import InvariantViolation, UsageError
+from bloompy.search.campaign import campaign
+from bloompy.search.running import plan_of, run_once
 from bloompy.sim import Decision, Faults, Schedule, Simulation
-from bloompy.sim.search.campaign import campaign
-from bloompy.sim.search.running import plan_of, run_once
 
 JUMPS = Faults(skew_s=60, clock_jumps=3)
 

@@ -12,7 +12,7 @@ from attrs import evolve
 from bloompy import Bloom, agg, bootstrap, channel, exec_source, interface, invariant, lattice, module, scratch, table
 from bloompy import rule as rule
 from bloompy.analysis.checking import check
-from bloompy.engine.incremental_evaluator import WARM
+from bloompy.engine.incremental.evaluator import WARM
 from bloompy.errors import BloomError, InvariantViolation
 from bloompy.ir.nodes import Program
 from bloompy.monitoring import counts

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from bloompy.search.campaign import campaign
+from bloompy.search.running import replay
 from bloompy.sim import Faults, Simulation
-from bloompy.sim.search.campaign import campaign
-from bloompy.sim.search.running import replay
 from bloompy.std import AccrualFailureDetector, Membership
 from tests.campaigns.seeds import Seeds
 from tests.mutants import failure_detector, ids_and_timers, leases, mirror, two_phase_commit, voting

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.std.stage import begin
+from tests.std.story_runner import begin
 from tests.stories import live, stories
 
 STORIES = {f"{path.stem}: {title}": lines for path in sorted(Path(__file__).parent.glob("stories/*.txt")) for title, lines in stories(path).items()}

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from bloompy import Bloom
+from bloompy.search.campaign import campaign
+from bloompy.search.running import Test
 from bloompy.sim import Faults
-from bloompy.sim.search.campaign import campaign
-from bloompy.sim.search.running import Test
 from bloompy.testing import check_global
 from bloompy.testing.networks import Changes, network_test
 from tests.campaigns.seeds import Seeds

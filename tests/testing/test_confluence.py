@@ -10,7 +10,7 @@ from bloompy import Bloom, channel, interface, lattice, loopback, periodic, rule
 from bloompy.errors import DoubtfulTest, RowError
 from bloompy.testing.confluence import check_confluence, runs_of
 from tests.analysis import carts
-from tests.meaning.telling import program
+from tests.meaning.story_runner import program
 
 
 class Gossip(Bloom):

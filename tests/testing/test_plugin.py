@@ -12,7 +12,7 @@ import pytest
 
 import bloompy
 from bloompy import Bloom
-from bloompy.engine import incremental_evaluator
+from bloompy.engine.incremental import evaluator
 from bloompy.sim import Decision, Schedule
 
 pytest_plugins = ["pytester"]
@@ -373,7 +373,7 @@ WATCHED = [(True, [], True), (True, ["-q"], False), (False, [], False), (False, 
 @pytest.mark.parametrize(("terminal", "options", "told"), WATCHED)
 def test_long_campaigns_and_explorations_say_how_far_they_are_where_somebody_waits(run, pytester, monkeypatch, terminal, options, told):
     monkeypatch.setattr("bloompy.testing.pytest_plugin.PROGRESS_S", 0.0)
-    monkeypatch.setattr("bloompy.sim.exploring.search.model_search.PROGRESS_S", 0.0)
+    monkeypatch.setattr("bloompy.checker.search.model_search.PROGRESS_S", 0.0)
     pytester.makeconftest(f"""
 import pytest
 @pytest.hookimpl(trylast=True)
@@ -490,13 +490,13 @@ BY_HAND = "def test_it():\n    program = Broadcast()\n    program.log.insert((20
 
 
 def test_rules_that_never_fired_are_shown_and_counting_ends(run):
-    before = Bloom.__init__, incremental_evaluator._profile
+    before = Bloom.__init__, evaluator._profile
     rule = "self.late <= ((one.id,) for one in self.log if one.id > 100)"
     line = PROGRAM.strip().splitlines().index(f"        {rule}") + 1
     told = ["*bloompy: rules that never fired*", "Broadcast (test_it.py): 2 of 3 rules fired", f"  test_it.py:{line}: Broadcast.all: {rule}"]
     run(COVERED, "--bloompy-coverage").stdout.fnmatch_lines(told)
     run(BY_HAND, "--bloompy-coverage").stdout.fnmatch_lines(["Broadcast (test_it.py): * of 3 rules fired"])
-    assert (Bloom.__init__, incremental_evaluator._profile) == before
+    assert (Bloom.__init__, evaluator._profile) == before
     assert "never fired" not in run(COVERED).stdout.str()
 
 

@@ -12,7 +12,7 @@ from click.testing import CliRunner
 
 from bloompy.errors import BloomError
 from bloompy.tools.commands import main
-from bloompy.tools.server_launchers import ProcessServer
+from bloompy.tools.serving.launchers import ProcessServer
 from bloompy.transports.credentials import Secret, credentials_of
 from bloompy.transports.tcp import TcpTransport
 

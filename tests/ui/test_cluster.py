@@ -12,9 +12,9 @@ import pytest
 from bloompy import Bloom, Node, table
 from bloompy.errors import StoreError, UsageError
 from bloompy.program import machine_of
-from bloompy.runtime import introspection
-from bloompy.runtime.blocking_client import BlockingClient
-from bloompy.runtime.peer import ProtocolPeer
+from bloompy.runtime.clients.blocking_client import BlockingClient
+from bloompy.runtime.clients.peer import ProtocolPeer
+from bloompy.runtime.observing import introspection
 from bloompy.sim import Simulation
 from bloompy.transports.tcp import TcpTransport
 from bloompy.ui.cluster import simulation_source

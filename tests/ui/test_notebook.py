@@ -10,12 +10,12 @@ import pytest
 from IPython.core.formatters import DisplayFormatter
 
 from bloompy.errors import UsageError
+from bloompy.search.pages.showing import site_of
 from bloompy.sim import Simulation
 from bloompy.ui.notebook_requests import answer
 from bloompy.ui.run.controls import RUN_S, SimulationControls
 from bloompy.ui.run_page_serving import _picture
-from bloompy.ui.showing import site_of
-from tests.sim.exploring.models.two_phase import Hasty, two_phase
+from tests.checker.models.two_phase import Hasty, two_phase
 from tests.sim.programs import Beat, Broadcast
 
 

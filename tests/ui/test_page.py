@@ -14,6 +14,7 @@ import pytest
 from msgspec import to_builtins
 
 from bloompy import Bloom, Node, interface, periodic, rule, table
+from bloompy.search.pages.showing import site_of
 from bloompy.sim import Simulation
 from bloompy.tools.tour.protocols.network import wired
 from bloompy.ui import save, show
@@ -22,16 +23,15 @@ from bloompy.ui.cluster.site import cluster_site
 from bloompy.ui.notebook_requests import answer
 from bloompy.ui.page import page as html
 from bloompy.ui.request_routing import EmptyView, PageSite
-from bloompy.ui.showing import site_of
 from bloompy.web.background_server import BackgroundServer
 from bloompy.web.server import WebServer
-from tests.sim.exploring.models.two_phase import Hasty, two_phase
-from tests.sim.lineage.programs.routes import joined
+from tests.checker.models.two_phase import Hasty, two_phase
+from tests.search.lineage.programs.routes import joined
 from tests.sim.programs import Broadcast
 from tests.ui.browser import Page, browser, expect
 from tests.ui.cluster import Clerk, Porter, running
 from tests.ui.run.orders import LAMP, lost, ordering
-from tests.ui.stage import START, Stage, shop
+from tests.ui.scripted_servers import START, Stage, shop
 
 
 @pytest.fixture(scope="module")
@@ -563,8 +563,8 @@ def test_a_large_program_counts_new_rows_after_a_click(page: Page, monkeypatch: 
         def beating(self):
             self.last <+- ((self.step,) for _ in self.beat)
 
-    monkeypatch.setattr("bloompy.engine.incremental_evaluator.WARM", 0)
-    monkeypatch.setattr("bloompy.runtime.introspection.FEW_RULES", 0)
+    monkeypatch.setattr("bloompy.engine.incremental.evaluator.WARM", 0)
+    monkeypatch.setattr("bloompy.runtime.observing.introspection.FEW_RULES", 0)
     with Node(Large(), "127.0.0.1:0") as node, closing(cluster_site([node.address])) as site, BackgroundServer(WebServer(site)) as server:
         page.goto(server.url)
         page.get_by_role("button", name=re.compile(f", {node.address}$")).click()

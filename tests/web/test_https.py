@@ -14,9 +14,9 @@ import pytest
 
 from bloompy.errors import CertificateError
 from bloompy.web.background_server import BackgroundServer
-from bloompy.web.http_requests_and_responses import HttpRequest, HttpResponse, text
+from bloompy.web.messages import HttpRequest, HttpResponse, text
 from bloompy.web.server import WebServer
-from tests.certificates import Certificates, trust
+from tests.certificates.issuing import Certificates, trust
 
 
 async def again(request: HttpRequest) -> AsyncGenerator[bytes, None]:

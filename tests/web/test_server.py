@@ -14,7 +14,7 @@ import pytest
 
 from bloompy.errors import AuthenticationError, TransportError
 from bloompy.web.background_server import BackgroundServer
-from bloompy.web.http_requests_and_responses import HttpRequest, HttpResponse, as_json, text
+from bloompy.web.messages import HttpRequest, HttpResponse, as_json, text
 from bloompy.web.request_body import Body
 from bloompy.web.server import WebServer
 

@@ -15,7 +15,7 @@ from bloompy.engine.columnar.compile import CompiledPipelines, compile_pipelines
 from bloompy.engine.columnar.unsupported import ColumnarUnsupported
 from bloompy.engine.planning.query_planner import Layouts
 from bloompy.engine.planning.rule_lowering import LoweredRule
-from bloompy.engine.tick_types import Environment
+from bloompy.engine.rows.tick_types import Environment
 
 if TYPE_CHECKING:
     from bloompy.engine.columnar.columns import Columns

@@ -49,7 +49,7 @@ from bloompy.engine.planning.query_planner import Drive, Find, Flatten, Layouts,
 from bloompy.engine.planning.query_planner import Step as PlanStep
 from bloompy.engine.planning.query_planner import Test as PlanTest
 from bloompy.engine.planning.rule_lowering import DeclaredRelation, LoweredRule
-from bloompy.engine.tick_types import Environment
+from bloompy.engine.rows.tick_types import Environment
 from bloompy.ir.ast_templates import parsed
 from bloompy.ir.lookup_key_expressions import columns_of
 from bloompy.ir.nodes import (

@@ -27,7 +27,7 @@ from bloompy.engine.columnar.recursive_rule_decomposition import PART
 from bloompy.engine.columnar.relations import HeadRelation, ReadOnlyRelation
 from bloompy.engine.columnar.unsupported import ColumnarUnsupported
 from bloompy.engine.rows import endless_recursion_check
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 
 _ROUND_OVERHEAD = 200
 """The fixed cost of one round, measured in bindings (rows of a join's result). It takes as long as processing this many of them."""

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, cast, overload
 
 from bloompy.base.human_readable_text import counted
 from bloompy.engine.rows.relation import Relation, RelationKind
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.schema import Key
 
 if TYPE_CHECKING:

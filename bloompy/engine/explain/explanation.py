@@ -12,7 +12,7 @@ from textwrap import wrap
 from attrs import field, frozen
 
 from bloompy.base.human_readable_text import counted
-from bloompy.pictures import html_markup
+from bloompy.base.markup import html_markup
 
 _WIDTH = 110
 """The column at which the text of a rule is wrapped."""

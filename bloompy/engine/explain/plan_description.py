@@ -32,7 +32,7 @@ from bloompy.engine.planning.rule_lowering import START, TICK, Component, Declar
 from bloompy.engine.planning.timeout_conditions import Deadline
 from bloompy.engine.planning.top_n import TOP_SUFFIX
 from bloompy.engine.rows.relation import Relation, RelationKind
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import UsageError
 from bloompy.ir.nodes import Clause, Exists, Expression, Program, RowVariable, Rule, Scan, Variable
 from bloompy.ir.printer import expression_text

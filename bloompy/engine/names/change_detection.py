@@ -25,7 +25,7 @@ from types import CellType, CodeType, FunctionType, MappingProxyType, MemberDesc
 from typing import Any, TypeAlias
 
 from bloompy.engine.names.references import NameReferences, named_by_code
-from bloompy.engine.tick_types import Environment, Scope
+from bloompy.engine.rows.tick_types import Environment, Scope
 
 LARGE = 10_000
 """The maximum number of container items that are compared for one program.

@@ -153,8 +153,8 @@ def _name_operations(code: CodeType) -> Iterator[tuple[str, str]]:
     """Yield what each instruction does with a name, such as `("LOAD GLOBAL", "len")`. Yield `("", "")` for any other instruction.
 
     Each Python version has its own instructions, and some combine two operations, as `STORE_FAST_LOAD_FAST` does. So instructions are
-    recognised through the tables of `dis` and the words in their names. `tests/engine/test_used.py` compares the results with the syntax
-    trees of many functions.
+    recognised through the tables of `dis` and the words in their names.
+    `tests/engine/test_name_references.py` compares the results with the syntax trees of many functions.
     """
     for instruction in dis.get_instructions(code):
         if instruction.is_jump_target:

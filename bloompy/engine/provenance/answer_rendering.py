@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from bloompy.base.human_readable_text import printable, time_text
+from bloompy.base.markup import html_markup
 from bloompy.engine.provenance.answers import Absence, Attempt, Derivation, Fact, Why, WhyNot, value_text
-from bloompy.pictures import html_markup
 
 _MAX_PREMISES = 12
 """The maximum number of premises shown for a derivation. The same limit applies to its absences (rows that had to be missing)."""

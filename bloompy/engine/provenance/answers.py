@@ -36,7 +36,7 @@ from typing import Any, Literal, TypeAlias
 from attrs import field, frozen
 
 from bloompy.base.human_readable_text import float_text, printable, short_place, time_text
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.ir.program import shown_name
 
 How: TypeAlias = Literal[

@@ -20,8 +20,8 @@ from bloompy.analysis.dependencies import aggregates, ranks_rows
 from bloompy.engine.provenance.answers import row_text, value_text
 from bloompy.engine.provenance.timeline import RowsAtTick
 from bloompy.engine.reference.query import MissingRow, Names, NestedLoopQuery, QueryContext, unpacked
+from bloompy.engine.rows.tick_types import Environment, PlainRow, TickBatch
 from bloompy.engine.rule_codegen.runtime_support import ordered
-from bloompy.engine.tick_types import Environment, PlainRow, TickBatch
 from bloompy.ir.equality_condition_classes import column_of, equalities
 from bloompy.ir.nodes import (
     Clause,

@@ -38,7 +38,7 @@ from bloompy.engine.provenance.answers import Absence, Derivation, Fact, How, Me
 from bloompy.engine.provenance.backward_query import BackwardQuery, DeadEnd, FailedLookup, QueryMatch, ReadLog, key_values
 from bloompy.engine.provenance.replay import Replay, TickHistory
 from bloompy.engine.provenance.timeline import RowsAtTick
-from bloompy.engine.tick_types import KeyChange, PlainRow, TickBatch
+from bloompy.engine.rows.tick_types import KeyChange, PlainRow, TickBatch
 from bloompy.ir.nodes import Rule, Scan
 from bloompy.ir.printer import rule_text
 from bloompy.ir.walk import target_names

@@ -22,7 +22,7 @@ from attrs import evolve, field, frozen
 from bloompy.engine.provenance.answers import Absence, Derivation, Fact, Message, RuleText
 from bloompy.engine.provenance.backward_query import key_text, pattern_text
 from bloompy.engine.provenance.derivation_search import Prover
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 
 _MAX_ALTERNATIVES = 4
 """Replacing the hidden premises of one derivation yields at most this many alternatives."""

@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING, Protocol, cast
 from attrs import evolve
 
 from bloompy.engine.evaluator_protocols import Evaluator, LookaheadEvaluator, TallyEvaluator, tally_of
-from bloompy.engine.incremental_evaluator import Codegen
+from bloompy.engine.incremental.evaluator import Codegen
 from bloompy.engine.provenance.timeline import CollectionTimeline, RowsAtTick
 from bloompy.engine.rows.rule_tally import RuleCounts, RuleTally
-from bloompy.engine.tick_types import Commit, DurableChanges, Environment, PendingKeyChange, PlainRow, Tick, TickBatch
+from bloompy.engine.rows.tick_types import Commit, DurableChanges, Environment, PendingKeyChange, PlainRow, Tick, TickBatch
 from bloompy.errors import InvariantViolation
 from bloompy.ir.nodes import Program
 

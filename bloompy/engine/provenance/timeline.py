@@ -11,7 +11,7 @@ from typing import Any
 
 from attrs import define, field
 
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.schema import Key, Schema
 
 _CACHED_TICKS = 64

@@ -16,7 +16,7 @@ from bloompy.engine.provenance.answers import Derivation, Fact, Message, Why, va
 from bloompy.engine.provenance.derivation_search import Prover
 from bloompy.engine.provenance.multi_node_rules import LatestDerivations
 from bloompy.engine.provenance.replay import BatchRecorder, Replay
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import UsageError
 from bloompy.ir.program import shown_name
 from bloompy.schema import Row, Schema

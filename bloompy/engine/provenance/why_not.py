@@ -17,19 +17,19 @@ from attrs import field, frozen
 
 from bloompy.analysis.generated_collections import place_of
 from bloompy.base.human_readable_text import counted, time_text
-from bloompy.channel_column_matching import reordered_values
 from bloompy.engine.provenance.answers import Attempt, Fact, How, Step, WhyNot, value_text
 from bloompy.engine.provenance.backward_query import BackwardQuery, DeadEnd, FailedLookup, key_values, pattern_text
 from bloompy.engine.provenance.derivation_search import Prover
 from bloompy.engine.provenance.multi_node_rules import derivations
 from bloompy.engine.provenance.timeline import RowsAtTick, TickInterval
 from bloompy.engine.provenance.why_graph_builder import check_tick, graph, parse_row_or_key, schema_of
-from bloompy.engine.tick_types import Expiry, PlainRow
+from bloompy.engine.rows.tick_types import Expiry, PlainRow
 from bloompy.errors import UsageError
 from bloompy.ir.nodes import Clause, Condition, Exists, Expression, Iterate, Member, Rule, Scan, Target
 from bloompy.ir.printer import expression_text
 from bloompy.ir.program import plain_name
 from bloompy.ir.walk import free_names, walk
+from bloompy.schema.column_matching import reordered_values
 
 DEPTH = 8
 """The maximum nesting depth of an answer. Each level explains a missing row that a rule on the level above needed."""

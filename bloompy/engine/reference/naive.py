@@ -25,7 +25,17 @@ from bloompy.analysis.stratification import strata
 from bloompy.engine.reference.query import NestedLoopQuery
 from bloompy.engine.rows import endless_recursion_check
 from bloompy.engine.rows.rule_tally import RuleCounts, RuleTally
-from bloompy.engine.tick_types import Commit, DurableChanges, Environment, Expiry, KeyChange, PendingKeyChange, PlainRow, Tick, TickBatch
+from bloompy.engine.rows.tick_types import (
+    Commit,
+    DurableChanges,
+    Environment,
+    Expiry,
+    KeyChange,
+    PendingKeyChange,
+    PlainRow,
+    Tick,
+    TickBatch,
+)
 from bloompy.errors import InvariantViolation, KeyConflict, RowError
 from bloompy.ir.nodes import Collection, Program, Rule
 from bloompy.ir.walk import shown_schema

@@ -19,8 +19,8 @@ from attrs import field, frozen
 from bloompy.base.human_readable_text import counted
 from bloompy.engine.names.references import hint_for
 from bloompy.engine.planning.expressions_to_python_ast import place, to_ast
+from bloompy.engine.rows.tick_types import Environment, PlainRow, TickBatch
 from bloompy.engine.rule_codegen.runtime_support import ordered
-from bloompy.engine.tick_types import Environment, PlainRow, TickBatch
 from bloompy.errors import UnorderableValues
 from bloompy.ir.nodes import (
     Aggregate,

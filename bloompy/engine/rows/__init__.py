@@ -2,6 +2,7 @@
 
 Begin with these modules:
 
+- `tick_types.py`: the input and the output of a tick.
 - `relation.py`: the rows of one collection, with their indexes and the changes of the current tick.
 - `tick_agenda.py`: which updates a tick must run, and how to undo them.
 - `staged_changes.py`: the inserts and deletes that callers have requested for the next tick.

@@ -20,7 +20,7 @@ from collections.abc import Callable, Mapping, Sequence
 from math import factorial
 
 from bloompy.analysis.unbounded_recursion import RecursiveStratum
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import EndlessRecursion
 from bloompy.ir.nodes import Rule
 from bloompy.schema import Key, Schema

@@ -20,7 +20,7 @@ from operator import itemgetter, ne
 from typing import Any, TypeAlias
 
 from bloompy.engine.rows.selectivity_estimate import picked
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.schema import Key
 
 LEAST = 8_192

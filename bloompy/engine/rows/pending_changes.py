@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import TypeAlias
 
-from bloompy.engine.tick_types import Expiry, KeyChange, PendingKeyChange, PlainRow
+from bloompy.engine.rows.tick_types import Expiry, KeyChange, PendingKeyChange, PlainRow
 from bloompy.errors import KeyConflict
 from bloompy.ir.nodes import Rule
 from bloompy.schema import Key, Schema

@@ -24,7 +24,7 @@ from bloompy.engine.rows import packed_pages
 from bloompy.engine.rows.deadlines import DueRowsIndex
 from bloompy.engine.rows.packed_pages import PackedPages, PagedIndex
 from bloompy.engine.rows.selectivity_estimate import picked
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import UnorderableValues
 from bloompy.schema import Key, Schema
 

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from itertools import islice
 from typing import Any, TypeAlias
 
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.ir.nodes import Program, Rule
 
 RuleCounts: TypeAlias = list[int]

@@ -9,7 +9,7 @@ from math import isqrt
 from operator import itemgetter
 from random import Random
 
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 
 MIN_SAMPLE_ROWS = 256
 MAX_SAMPLE_ROWS = 1_024

@@ -12,7 +12,7 @@ from operator import itemgetter
 from typing import Any, TypeAlias
 
 from bloompy.engine.rows.aggregate_bag import take_out
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 
 Binding: TypeAlias = tuple[PlainRow, Any]
 """One entry of a ranking: a pair of the result row's non-aggregate columns and the sort key."""

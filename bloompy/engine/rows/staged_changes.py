@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from itertools import chain
 from typing import Any
 
-from bloompy.engine.tick_types import KeyChange, PlainRow
+from bloompy.engine.rows.tick_types import KeyChange, PlainRow
 from bloompy.schema import Key
 
 

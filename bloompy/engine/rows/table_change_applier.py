@@ -11,7 +11,7 @@ from typing import TypeAlias
 from bloompy.engine.rows.pending_changes import PendingChanges
 from bloompy.engine.rows.relation import Relation
 from bloompy.engine.rows.staged_changes import StagedChanges
-from bloompy.engine.tick_types import KeyChange, PlainRow
+from bloompy.engine.rows.tick_types import KeyChange, PlainRow
 from bloompy.schema import Key
 
 Moved: TypeAlias = Mapping[Key, PlainRow | None]

@@ -4,7 +4,7 @@ A rule is normally compiled on first use, which takes about a millisecond for ea
 more than a hundred new functions at once when its leader dies, and its clients wait meanwhile.
 
 The prediction only affects speed. A function that is missing here is still compiled on first use.
-`tests/paxos/test_failover.py` checks the prediction for the rules of the replicated log.
+`tests/paxos/rules/test_failover.py` checks the prediction for the rules of the replicated log.
 """
 
 from __future__ import annotations

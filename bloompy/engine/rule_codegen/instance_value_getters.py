@@ -20,9 +20,9 @@ from typing import Any
 
 from bloompy.engine.rows.aggregate_bag import AggregateBag
 from bloompy.engine.rows.partial_aggregates import AggregateSummary
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.engine.rule_codegen import runtime_support
 from bloompy.engine.rule_codegen.shared_closure_factories import InstanceContext
-from bloompy.engine.tick_types import PlainRow
 from bloompy.errors import UnorderableValues
 from bloompy.values.aggregates import AGGREGATES
 

@@ -31,7 +31,6 @@ import ast
 from collections.abc import Callable, Mapping
 from functools import partial
 
-from bloompy.column_type_checks import is_sound
 from bloompy.engine.planning.expressions_to_python_ast import place, to_ast
 from bloompy.engine.planning.query_planner import Step
 from bloompy.engine.rule_codegen import runtime_support
@@ -45,6 +44,7 @@ from bloompy.ir.nodes import Aggregate, Const, Expression, Field, RowVariable, S
 from bloompy.ir.walk import has_aggregate, walk
 from bloompy.lattices import lmax, lmin
 from bloompy.schema import FITS, FITS_IF_SOUND, Schema
+from bloompy.schema.type_checks import is_sound
 
 
 class HeadWriter(LoopWriter):

@@ -10,7 +10,7 @@ from typing import Any
 from bloompy.engine.rows import deadlines
 from bloompy.engine.rows.deadlines import DueRowsIndex
 from bloompy.engine.rows.relation import Relation
-from bloompy.engine.tick_types import PlainRow, Scope
+from bloompy.engine.rows.tick_types import PlainRow, Scope
 from bloompy.errors import UnorderableValues
 from bloompy.values.aggregates import ranks
 

@@ -18,7 +18,7 @@ from typing import Any, TypeAlias
 from attrs import frozen
 
 from bloompy.engine.planning.rule_lowering import LoweredRule
-from bloompy.engine.tick_types import Scope
+from bloompy.engine.rows.tick_types import Scope
 from bloompy.ir.nodes import Condition, Const, Expression, Field, Global, Python, RowVariable, Scan
 
 Column: TypeAlias = "tuple[str, int]"

@@ -15,8 +15,8 @@ from attrs import Factory, frozen
 from bloompy.engine.planning.query_planner import Layouts
 from bloompy.engine.rows.relation import Relation
 from bloompy.engine.rows.tick_agenda import TickAgenda
+from bloompy.engine.rows.tick_types import Environment, PlainRow, Scope
 from bloompy.engine.rule_codegen.runtime_support import TickConstants
-from bloompy.engine.tick_types import Environment, PlainRow, Scope
 from bloompy.errors import KeyConflict
 from bloompy.schema import Schema
 

@@ -26,9 +26,9 @@ from bloompy.engine.planning.rule_lowering import LoweredRule, taken
 from bloompy.engine.planning.subquery_delta_joins import SubquerySite, sites, with_head
 from bloompy.engine.rows.relation import Relation, RelationKind
 from bloompy.engine.rows.rule_tally import RuleCounts
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.engine.rule_codegen.function_variants import FunctionForm, FunctionVariant
 from bloompy.engine.rule_codegen.shared_closure_factories import Derive, Workspace, generated
-from bloompy.engine.tick_types import PlainRow
 from bloompy.errors import BloomError
 from bloompy.ir.nodes import Rule, Scan
 from bloompy.ir.walk import target_names
@@ -343,7 +343,7 @@ def annotate(error: Exception, derivation: LoweredRule, schemas: Mapping[str, Sc
                 if isinstance(clause, Scan) and name == clause.target:
                     schema = schemas[clause.collection]
                     # None means that the last lookup by key found no row. A short tuple is a row with only some columns, passed by
-                    # `bloompy.engine.per_split_rule_evaluation`. That module reports the whole row itself.
+                    # `bloompy.engine.split_evaluation`. That module reports the whole row itself.
                     if value is None or len(value) < schema.width:
                         continue
                     value = schema.row.make(value)

@@ -30,7 +30,7 @@ the generated code is, slightly shortened:
         if _woken[0]:                           # Has `data` changed?
             …                                   # Update the view `big`.
 
-The generated code uses these names. `engine/tick_function_binding.py` supplies the globals.
+The generated code uses these names. `engine/incremental/tick_binding.py` supplies the globals.
 
 - `rN` is the dict of the rows of transient relation number N. Without rows, it is the shared dict `_none`, which must never be changed.
 - `tN` is the `Relation` object of relation number N, and `_ruleN` is the function of rule number N.

@@ -16,8 +16,8 @@ from bloompy.analysis.dependencies import ranks_rows
 from bloompy.engine.rows import packed_pages
 from bloompy.engine.rows.aggregate_bag import SMALL, AggregateBag, take_out
 from bloompy.engine.rows.packed_pages import PackedPages
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.engine.rule_codegen.single_rule_runner import Groups, RuleRunner
-from bloompy.engine.tick_types import PlainRow
 
 FEW = 4
 """A group's result rows are cached only if the group has more than this many arguments. For smaller groups, recomputing is cheaper."""

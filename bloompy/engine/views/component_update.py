@@ -18,10 +18,10 @@ from typing import Protocol
 
 from bloompy.engine.planning.rule_lowering import Component, LoweredRule
 from bloompy.engine.rows.relation import Conflict, RelationKind
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.engine.rule_codegen.function_variants import FunctionVariant
 from bloompy.engine.rule_codegen.shared_closure_factories import Derive, Workspace
 from bloompy.engine.rule_codegen.single_rule_runner import RuleRunner
-from bloompy.engine.tick_types import PlainRow
 from bloompy.engine.views.counting import CountedView, Touch
 from bloompy.engine.views.insert_only_table_maintenance import DerivedTable
 from bloompy.engine.views.lattice_merge import LatticeView

@@ -20,8 +20,8 @@ from typing import TypeAlias
 
 from bloompy.engine.rows.relation import UNCOUNTED, Conflict, Relation
 from bloompy.engine.rows.rule_tally import count_new
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.engine.rule_codegen.single_rule_runner import Groups, RuleRunner
-from bloompy.engine.tick_types import PlainRow
 from bloompy.engine.views.aggregation import AggregateGroups
 from bloompy.engine.views.numpy_threshold import BackendChoice
 from bloompy.engine.views.rule_delta import RuleInputChanges, changes_of, difference

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from bloompy.engine.rows.relation import Conflict, Relation
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.engine.rule_codegen.single_rule_runner import Groups, RuleRunner
-from bloompy.engine.tick_types import PlainRow
 from bloompy.engine.views.aggregation import AggregateGroups
 from bloompy.engine.views.counting import Touch
 from bloompy.engine.views.rule_delta import changes_of, difference, follow

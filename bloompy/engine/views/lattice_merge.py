@@ -11,8 +11,8 @@ from collections import Counter
 from collections.abc import Iterable
 
 from bloompy.engine.rows.relation import Conflict, Relation
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.engine.rule_codegen.single_rule_runner import RuleRunner
-from bloompy.engine.tick_types import PlainRow
 from bloompy.engine.views.counting import CountedView, Touch
 from bloompy.schema import Key
 

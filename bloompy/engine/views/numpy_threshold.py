@@ -21,7 +21,7 @@ from bloompy.engine.columnar.lazy_relation import LazyRelation, load
 from bloompy.engine.planning.query_planner import Layouts
 from bloompy.engine.planning.rule_lowering import LoweredRule
 from bloompy.engine.rows.relation import Relation, RelationKind
-from bloompy.engine.tick_types import Environment
+from bloompy.engine.rows.tick_types import Environment
 
 if TYPE_CHECKING:
     from bloompy.engine.columnar.backend_entry_point import BulkComponent

@@ -23,8 +23,8 @@ from itertools import count
 from bloompy.engine.columnar.lazy_relation import LazyRelation
 from bloompy.engine.rows import endless_recursion_check
 from bloompy.engine.rows.relation import Conflict, Relation, RelationKind
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.engine.rule_codegen.single_rule_runner import RuleRunner
-from bloompy.engine.tick_types import PlainRow
 from bloompy.engine.views.counting import Touch, count_filled
 from bloompy.engine.views.numpy_threshold import BackendChoice, worth_numpy
 from bloompy.engine.views.rule_delta import RuleInputChanges, changes_of, follow

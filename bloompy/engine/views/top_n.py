@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING, Any, TypeAlias, cast, overload
 
 from bloompy.engine.rows.relation import Conflict, Difference, Relation
 from bloompy.engine.rows.sorted_partition import Binding, Ranking
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.engine.rule_codegen.single_rule_runner import Groups, RuleRunner
-from bloompy.engine.tick_types import PlainRow
 from bloompy.engine.views.counting import Touch
 from bloompy.engine.views.rule_delta import changes_of, difference
 from bloompy.ir.nodes import Aggregate, Const

@@ -8,5 +8,6 @@ Begin with `cluster_state.py`, which holds all the state.
 - `manual_faults.py`: `link`, `partition`, `hold`, `heal` and `calm`.
 - `replayable_test_randomness.py`: `integer`, `chance`, `choose` and `operations`.
 - `assertions.py`: `always` and `sometimes`.
+- `liveness.py`: `must`, which ends the faults and waits for a goal.
 - `simulation.py`: `SimulationCore`, which inherits from all of these, and adds `why` and `why_not`.
 """

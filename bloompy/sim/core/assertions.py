@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Sized
 
 from bloompy.errors import UsageError
 from bloompy.sim.core.cluster_state import VirtualCluster
-from bloompy.sim.predicate_validation import check_returns_condition, is_true
+from bloompy.sim.vacuity.predicate_validation import check_returns_condition, is_true
 
 
 class Assertions(VirtualCluster):

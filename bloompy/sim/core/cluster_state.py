@@ -14,32 +14,32 @@ from typing import Literal, TypeAlias
 
 from bloompy.base.human_readable_text import counted, time_text
 from bloompy.base.limits import Limits
-from bloompy.engine.tick_types import PlainRow, Tick, TickBatch
+from bloompy.engine.rows.tick_types import PlainRow, Tick, TickBatch
 from bloompy.errors import InvariantViolation, UsageError
 from bloompy.groups.addresses import Layout
 from bloompy.groups.shape import single_node_class
 from bloompy.program import Bloom
+from bloompy.recording.trace_events import EventKind
 from bloompy.runtime.batch_option import Batching
 from bloompy.sim.argument_checks import check_choice, check_count, check_seconds
-from bloompy.sim.asyncio_loop import LoopClock, SimulatedLoop
 from bloompy.sim.clock import Call, CallQueue
 from bloompy.sim.cluster_invariants import Watchdog
+from bloompy.sim.coroutines.asyncio_loop import LoopClock, SimulatedLoop
+from bloompy.sim.coroutines.stdlib.escapes import EscapeWatch, is_watched_run
+from bloompy.sim.coroutines.stdlib.sources import TaskSources
 from bloompy.sim.evaluator_pool import EvaluatorPool
-from bloompy.sim.events import EventKind
 from bloompy.sim.faults import NO_FAULTS, Faults, check_faults
 from bloompy.sim.network import Network, SimFrame
 from bloompy.sim.node import SimNode
 from bloompy.sim.node_faults import NodeFaults
 from bloompy.sim.node_host import IncidentNodeStart, Make, SimHost
-from bloompy.sim.predicate_validation import violation
 from bloompy.sim.schedule import DecisionLog, Schedule
-from bloompy.sim.stdlib.escapes import EscapeWatch, is_watched_run
-from bloompy.sim.stdlib.sources import TaskSources
 from bloompy.sim.tasks import Task, Work
 from bloompy.sim.trace import Trace
 from bloompy.sim.trace_writer import TraceWriter
-from bloompy.sim.vacuity_audit import VacuityAudit
-from bloompy.sim.weak_test_warnings import is_code_of_test, is_our_code
+from bloompy.sim.vacuity.audit import VacuityAudit
+from bloompy.sim.vacuity.predicate_validation import violation
+from bloompy.sim.vacuity.weak_tests import is_code_of_test, is_our_code
 
 Where: TypeAlias = str | SimNode
 """A node, or its address. A node that was resumed from an incident (a recording of real nodes) can also be given by its name."""

@@ -13,15 +13,15 @@ from typing import Any
 
 from bloompy.base.human_readable_text import counted, time_text
 from bloompy.errors import SimulationError, UsageError
-from bloompy.sim.check_statement_finder import function_of
 from bloompy.sim.clock import Call, ClientClock
 from bloompy.sim.core.cluster_state import VirtualCluster
 from bloompy.sim.core.frames_in_flight import describe_frames, frames_in_flight
 from bloompy.sim.node_host import Crashed, SimHost
-from bloompy.sim.predicate_validation import check_has_run, check_returns_condition, is_true
 from bloompy.sim.tasks import Answer, Task
-from bloompy.sim.unreached_code import CodeProgress
-from bloompy.sim.weak_test_warnings import is_our_frame
+from bloompy.sim.vacuity.check_finder import function_of
+from bloompy.sim.vacuity.predicate_validation import check_has_run, check_returns_condition, is_true
+from bloompy.sim.vacuity.unreached_code import CodeProgress
+from bloompy.sim.vacuity.weak_tests import is_our_frame
 
 _MAX_EVENTS_AT_ONE_TIME = 50_000
 """After this many events at the same virtual time, the run fails as an endless loop."""

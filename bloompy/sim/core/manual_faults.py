@@ -6,9 +6,9 @@ from collections.abc import Collection, Sequence
 from typing import Any, Literal, TypeAlias, cast
 
 from bloompy.errors import StoreError, UsageError
+from bloompy.recording.trace_events import Partition
 from bloompy.sim.core.cluster_state import Where
 from bloompy.sim.core.replayable_test_randomness import RandomChoices
-from bloompy.sim.events import Partition
 from bloompy.sim.network import ArrivalCallback, Hold, Link
 from bloompy.sim.node import SimNode
 

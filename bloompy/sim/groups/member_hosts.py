@@ -7,9 +7,9 @@ from functools import cache
 from typing import Any, NamedTuple, Protocol, cast
 
 from bloompy.base.limits import Limits
-from bloompy.engine.incremental_evaluator import Codegen
+from bloompy.engine.incremental.evaluator import Codegen
 from bloompy.engine.machine import Machine
-from bloompy.engine.tick_types import PlainRow, Tick, TickBatch
+from bloompy.engine.rows.tick_types import PlainRow, Tick, TickBatch
 from bloompy.errors import GroupMismatch, StoreError, UsageError
 from bloompy.groups.addresses import Layout
 from bloompy.groups.membership import Membership

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from bloompy.construction.instance_setup import instance_attributes
 from bloompy.engine.machine import Machine, check_stageable, staged_rows
 from bloompy.errors import NodeStopped, UsageError
 from bloompy.groups.membership import RowOwners
 from bloompy.ir.nodes import Program
 from bloompy.program import Bloom, machine_of
+from bloompy.program.instance_setup import instance_attributes
 from bloompy.schema import Key, PlainRow
 from bloompy.sim.core.cluster_state import VirtualCluster
 from bloompy.sim.groups.member_faults import MemberFaults

@@ -7,8 +7,8 @@ from collections.abc import Callable
 from importlib import import_module
 from typing import Any
 
-from bloompy.tools.local_cluster import LocalServers
-from bloompy.tools.server_launchers import ProcessServer, Server, free_addresses
+from bloompy.tools.serving.launchers import ProcessServer, Server, free_addresses
+from bloompy.tools.serving.local_cluster import LocalServers
 
 REPLICAS = 3
 """The number of NameNodes in a replicated cluster. Three replicas can survive the loss of one."""

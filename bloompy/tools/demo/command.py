@@ -14,7 +14,7 @@ from bloompy.errors import BloomError
 from bloompy.tools.command_base import ConfigurableCommand
 from bloompy.tools.demo.progress_output import Screen
 from bloompy.tools.output import as_click_error
-from bloompy.tools.stop_signals import Terminated, termination
+from bloompy.tools.serving.stop_signals import Terminated, termination
 
 _EXIT_AFTER_SIGNAL = 128
 
@@ -59,7 +59,7 @@ def run(files: Sequence[Path] = (), *, in_process: bool = False, replicated: boo
     from bloompy.tools.demo.cluster import DemoCluster  # Deferred, because shell completion imports this module too.
     from bloompy.tools.demo.scenario import DemoScenario
     from bloompy.tools.demo.word_count_input import write_reference
-    from bloompy.tools.server_launchers import temporary_directory
+    from bloompy.tools.serving.launchers import temporary_directory
 
     started = time.monotonic()
     screen = Screen()

@@ -12,15 +12,15 @@ from pathlib import Path
 
 from attrs import frozen
 
+from bloompy.base.markup.value_format import row_text
 from bloompy.engine.provenance.answers import Fact, RuleText
 from bloompy.errors import BloomError, InvariantViolation, NeverReached, NoProgress, OutcomeMissing
 from bloompy.pictures.spacetime import SpaceTime
-from bloompy.pictures.value_format import row_text
-from bloompy.sim.search.campaign import Campaign
-from bloompy.sim.search.running import Outcome, Test, replay
+from bloompy.search.campaign import Campaign
+from bloompy.search.failure_report import REPORT, Report, shorten_tracebacks
+from bloompy.search.running import Outcome, Test, replay
 from bloompy.sim.simulation import Simulation
 from bloompy.sim.violation_witnesses import witnesses_of
-from bloompy.testing.failure_report import REPORT, Report, shorten_tracebacks
 from bloompy.testing.runner_session import Session, install_session
 
 PROTOCOL_FAILURES = (InvariantViolation, NoProgress, OutcomeMissing, AssertionError)

@@ -7,10 +7,10 @@ from collections import Counter
 from pathlib import Path
 
 from bloompy.base.human_readable_text import counted
+from bloompy.base.markup.value_format import row_text
 from bloompy.pictures.spacetime import SpaceTime
-from bloompy.pictures.value_format import row_text
-from bloompy.sim.search.coverage_summary import FAULT_NOUNS
-from bloompy.testing.failure_report import fault_lines
+from bloompy.search.coverage_summary import FAULT_NOUNS
+from bloompy.search.failure_report import fault_lines
 from bloompy.tools.tour.fault_trial import TrialFailed, TrialPassed, TrialWithoutProgress
 
 _FATES_OF_MESSAGES = {"drop": "lost", "delay": "late", "duplicate": "sent twice"}

@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterable
 from itertools import count
 
 from bloompy.base.default_server_display_names import default_name
-from bloompy.runtime.tick_rate_history import HALF_S
+from bloompy.runtime.observing.tick_rates import HALF_S
 from bloompy.transports.addresses import is_return_address, owner_of
 from bloompy.ui.cluster.activity_history import ClusterHistory, ServerHistory
 from bloompy.ui.cluster.failure_detector_state import PolledAddress

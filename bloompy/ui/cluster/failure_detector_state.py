@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from attrs import define, field
 
-from bloompy.runtime.tick_rate_history import HALF_S
+from bloompy.runtime.observing.tick_rates import HALF_S
 from bloompy.ui.cluster.status_reply_decoding import PeerStatus
 
 _MAX_LATE_ANSWERS = 4

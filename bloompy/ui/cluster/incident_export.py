@@ -10,7 +10,7 @@ from typing import Any
 
 from bloompy.errors import UsageError
 from bloompy.explainer.window_transfer import number_in
-from bloompy.incidents.incident import SUFFIX, Incident
+from bloompy.recording.incident import SUFFIX, Incident
 from bloompy.ui.request_routing import PageView
 from bloompy.ui.run.background_worker import BackgroundWorker
 

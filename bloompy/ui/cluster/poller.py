@@ -16,13 +16,13 @@ from typing import Any, Self
 from attrs import evolve
 
 from bloompy.errors import CallTimeout, UsageError
+from bloompy.explainer.introspection_rpc import ANSWER, ASK, MESSAGES
 from bloompy.groups.addresses import members_of
-from bloompy.incidents.incident import Incident
 from bloompy.program import Bloom
-from bloompy.runtime.blocking_client import BlockingClient
-from bloompy.runtime.introspection_rpc import ANSWER, ASK, MESSAGES
-from bloompy.runtime.peer import ProtocolPeer
-from bloompy.runtime.tick_rate_history import HALF_S
+from bloompy.recording.incident import Incident
+from bloompy.runtime.clients.blocking_client import BlockingClient
+from bloompy.runtime.clients.peer import ProtocolPeer
+from bloompy.runtime.observing.tick_rates import HALF_S
 from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret, credentials_of
 from bloompy.ui.cluster.event_log.collector import EventLogCollector, PollAnswer

@@ -14,14 +14,14 @@ from typing import Any
 from bloompy.engine.provenance import why_graph_builder
 from bloompy.engine.provenance.page_json import PAGE_FACTS
 from bloompy.engine.provenance.wire_json import to_wire
-from bloompy.engine.tick_types import PlainRow, Tick
+from bloompy.engine.rows.tick_types import PlainRow, Tick
 from bloompy.errors import UsageError
+from bloompy.explainer.page_data import Read, busy_rules, find, key_of_json, kind_of, leader_in, rules, schema_in, tables, view
+from bloompy.explainer.recent_changes import RecentChanges
 from bloompy.program import Bloom, machine_of
-from bloompy.runtime.recently_changed_rows import RecentChanges
-from bloompy.runtime.web_page_data import Read, busy_rules, find, key_of_json, kind_of, leader_in, rules, schema_in, tables, view
+from bloompy.recording.trace_events import Event
 from bloompy.sim.core.simulation import SimulationCore
 from bloompy.sim.cross_node_provenance import TracedIncarnation
-from bloompy.sim.events import Event
 from bloompy.sim.provenance import SimulationProvenance
 from bloompy.ui.cluster.activity_history import ClusterHistory, ServerHistory
 from bloompy.ui.cluster.event_log.collector import SHOWN

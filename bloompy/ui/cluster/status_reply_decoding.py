@@ -13,7 +13,7 @@ from bloompy.transports.greeting import FIRST_VERSION
 
 
 class HalfSecondActivity(Struct, array_like=True, gc=False):
-    """The ticks and traffic of a node in one half second. The node builds it as a `bloompy.runtime.tick_rate_history.Half`."""
+    """The ticks and traffic of a node in one half second. The node builds it as a `bloompy.runtime.observing.tick_rates.Half`."""
 
     number: int
     ticks: int

@@ -26,7 +26,7 @@ class ClusterSource(Protocol):
         """Return the event log as JSON, newest story first."""
 
     def ask(self, node: str, question: str, params: Mapping[str, str]) -> Any:
-        """Return a node's answer to a question, in the format of `bloompy.runtime.introspection`."""
+        """Return a node's answer to a question, in the format of `bloompy.runtime.observing.introspection`."""
 
     def view(self, name: str, question: str, params: Mapping[str, str]) -> Any:
         """Return the nodes' answers for a view that their programs declare in `__views__`."""

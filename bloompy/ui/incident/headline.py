@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from bloompy.base.human_readable_text import counted
+from bloompy.base.markup.value_format import cut, one_line
 from bloompy.incidents.lost_frames import SILENT_S
 from bloompy.incidents.merged_trace import MergedTrace
-from bloompy.pictures.value_format import cut, one_line
-from bloompy.sim.events import Event
+from bloompy.recording.trace_events import Event
 from bloompy.ui.incident.leaders_and_gaps import LeaderChange, changes_near
 
 _COLUMNS = 160

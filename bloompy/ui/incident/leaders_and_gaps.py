@@ -9,7 +9,7 @@ from typing import NamedTuple
 from bloompy.groups.partitioning import PLACE
 from bloompy.incidents.merged_trace import MergedTrace
 from bloompy.incidents.node_windows import NodeWindow
-from bloompy.sim.events import Event
+from bloompy.recording.trace_events import Event
 from bloompy.ui.run.page_json_structs import RecordingGap
 
 

@@ -9,8 +9,8 @@ from pathlib import Path
 from msgspec import to_builtins
 
 from bloompy.errors import UsageError
-from bloompy.incidents.incident import Incident
 from bloompy.incidents.redaction import redact_incident
+from bloompy.recording.incident import Incident
 from bloompy.ui.incident.view import IncidentView
 from bloompy.ui.page import page
 from bloompy.ui.request.page_query_handlers import RequestView

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from bloompy.incidents.merged_trace import MergedTrace
 from bloompy.ir.nodes import Program
 from bloompy.pictures.spacetime_model import DiagramBuilder, DiagramModel, DiagramMoment
-from bloompy.sim.events import Event
+from bloompy.recording.trace_events import Event
 
 _CHANGED = ["changed"]
 """A placeholder for a tick's changes.

@@ -17,13 +17,13 @@ from bloompy.base.human_readable_text import counted
 from bloompy.engine.provenance.answers import Fact
 from bloompy.engine.provenance.derivation_search import Prover
 from bloompy.engine.provenance.page_json import PageProvenance, cells
-from bloompy.engine.tick_types import PlainRow, TickBatch
+from bloompy.engine.rows.tick_types import PlainRow, TickBatch
 from bloompy.errors import UsageError
-from bloompy.incidents.incident import Incident
 from bloompy.incidents.merged_trace import merge_windows
 from bloompy.incidents.node_windows import natural_sort_key
 from bloompy.incidents.provenance import IncidentProvers
 from bloompy.pictures.spacetime_model import DiagramModel
+from bloompy.recording.incident import Incident
 from bloompy.sim.address_names import AddressNames
 from bloompy.sim.lost_message_blame import rows_if_delivered, undelivered_message_for
 from bloompy.ui.incident.headline import headline, start_time_text

@@ -16,7 +16,7 @@ from bloompy.incidents.frame_matching import MatchedFrame
 from bloompy.incidents.node_windows import NodeWindow
 from bloompy.incidents.provenance import IncidentProvers
 from bloompy.recording.records import TickRecord
-from bloompy.runtime.request_timing import RequestChannel, parse_request_channels, request_channels_of
+from bloompy.runtime.observing.request_timing import RequestChannel, parse_request_channels, request_channels_of
 from bloompy.schema import PlainRow
 
 _Frames: TypeAlias = dict[tuple[NodeWindow, str, PlainRow], list[MatchedFrame]]

@@ -11,7 +11,7 @@ from msgspec import to_builtins
 
 from bloompy.errors import UsageError
 from bloompy.explainer.window_transfer import number_in
-from bloompy.incidents.incident import Incident
+from bloompy.recording.incident import Incident
 from bloompy.ui.query_params import number
 from bloompy.ui.request.path_json_builder import IncidentRequests
 

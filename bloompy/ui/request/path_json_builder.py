@@ -14,10 +14,10 @@ from bloompy.engine.provenance.multi_node_rules import LatestDerivations
 from bloompy.engine.provenance.page_json import FactNumbering, PageRule
 from bloompy.errors import UsageError
 from bloompy.incidents.frame_matching import MatchedFrame
-from bloompy.incidents.incident import Incident
 from bloompy.incidents.merged_trace import merge_windows
 from bloompy.incidents.node_windows import NodeWindow
 from bloompy.incidents.provenance import IncidentProvers
+from bloompy.recording.incident import Incident
 from bloompy.sim.address_names import AddressNames
 from bloompy.ui.cluster.nodes_json import SlowRequest
 from bloompy.ui.request.answered_requests import AnsweredRequest, answered_requests_in

@@ -4,8 +4,7 @@ Where to begin:
 
 - `view.py` answers the page's questions, and `page_json_structs.py` defines the format of the main answer.
 - `run_outcome.py` holds what is known about a run.
-- `what_if.py` repeats a run with one fault added or removed.
 - The scripts in `ui/page/run` draw the view in the browser.
 
-Only `what_if.py` and `outcome_conversion.py` run tests again, so only they import `bloompy.sim.search.running`.
+Nothing here runs a test again: `bloompy/search/pages/` does that for the page.
 """

@@ -10,11 +10,11 @@ from attrs import field, frozen
 
 from bloompy.engine.provenance.answers import Derivation, Fact, Why
 from bloompy.errors import BloomError, DeadLetter, InvariantViolation, NoProgress
+from bloompy.failures.explanation import failure_subjects
+from bloompy.failures.stale_rows import stale_row_note
 from bloompy.sim.core.simulation import SimulationCore
 from bloompy.sim.provenance import SimulationProvenance
 from bloompy.sim.violation_witnesses import witnesses_of
-from bloompy.testing.failure_causes.idle_node_stale_rows import stale_row_note
-from bloompy.testing.failure_explanation import failure_subjects
 from bloompy.ui.run.missing_row_guess import guess_missing_row
 
 WRONG = 6

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from bloompy.base.human_readable_text import time_text
+from bloompy.base.markup.value_format import row_text
 from bloompy.ir.nodes import Program
-from bloompy.pictures.value_format import row_text
-from bloompy.sim.events import Event
+from bloompy.recording.trace_events import Event
 from bloompy.sim.schedule import Decision
 
 FRAMES = ("drop", "delay", "duplicate", "corrupt")

@@ -8,10 +8,10 @@ from __future__ import annotations
 from linecache import getline
 
 from bloompy.base.human_readable_text import short_place, time_text
+from bloompy.base.markup.value_format import cut, number, one_line, row_text
 from bloompy.errors import ClusterViolation, DeadLetter, InvariantViolation, KeyConflict, NoProgress, OutcomeMissing
-from bloompy.pictures.value_format import cut, number, one_line, row_text
 from bloompy.sim.schedule import is_change
-from bloompy.sim.search.failure_comparison import failing_line, place_of
+from bloompy.sim.vacuity.failure_comparison import failing_line, place_of
 from bloompy.ui.run.fault_descriptions import FaultDescriptions
 from bloompy.ui.run.page_json_structs import Figure, RunHeadline, RunStory
 from bloompy.ui.run.run_outcome import RunOutcome

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.ui.run.page_json_structs import Leadership
 from bloompy.ui.run.run_history import RunHistory
 

@@ -16,9 +16,9 @@ from msgspec import Struct
 
 from bloompy.engine.provenance.answers import cell_text
 from bloompy.engine.provenance.page_json import cells
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.ir.nodes import Program
-from bloompy.sim.events import Event
+from bloompy.recording.trace_events import Event
 from bloompy.ui.run.run_history import RunHistory
 
 ROUTE = "route"

@@ -11,7 +11,7 @@ from itertools import islice
 from typing import Any, TypeAlias
 
 from bloompy.engine.provenance.replay import ReplayedFacts
-from bloompy.engine.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import NoProgress, UsageError
 from bloompy.pictures.tables import of_interest
 from bloompy.sim.core.simulation import SimulationCore

@@ -17,13 +17,13 @@ from bloompy.engine.provenance.derivation_search import Prover
 from bloompy.engine.provenance.replay import BatchRecorder
 from bloompy.engine.provenance.why_graph_builder import prover_of
 from bloompy.engine.provenance.why_not import UndeliveredMessages
-from bloompy.engine.tick_types import PlainRow, Tick
+from bloompy.engine.rows.tick_types import PlainRow, Tick
 from bloompy.ir.nodes import Program
 from bloompy.pictures.tables import of_interest
 from bloompy.program import Bloom, machine_of
+from bloompy.recording.trace_events import Event
 from bloompy.sim.core.simulation import SimulationCore
 from bloompy.sim.cross_node_provenance import CrossNodeProvenance
-from bloompy.sim.events import Event
 from bloompy.sim.lost_message_blame import MissedMessage, rows_if_delivered, undelivered_message_for
 from bloompy.sim.provenance import SimulationProvenance
 

@@ -13,10 +13,10 @@ from attrs import define, frozen
 
 from bloompy.engine.provenance.answers import Fact
 from bloompy.engine.provenance.page_json import FactNumbering, cells
-from bloompy.engine.tick_types import PlainRow, Tick
+from bloompy.engine.rows.tick_types import PlainRow, Tick
 from bloompy.pictures.spacetime_model import DiagramMoment
 from bloompy.pictures.tables import of_interest
-from bloompy.sim.events import Event
+from bloompy.recording.trace_events import Event
 from bloompy.ui.run.page_json_structs import RowChange
 from bloompy.ui.run.run_history import RunHistory
 

@@ -12,7 +12,7 @@ The lease of an HDFS client has a negative number. A file system with several pa
 
 from bloompy import agg, interface, param, row, rule, scratch, table
 from bloompy_fs.common.internal_proposals import OWN
-from bloompy_fs.open_chunk_query_protocol import PipelineMessages
+from bloompy_fs.common.open_chunk_queries import PipelineMessages
 from bloompy_fs.rules.wings.generations import Generations
 from bloompy_fs.rules.wings.listings import Listings
 from bloompy_fs.rules.wings.members import Members

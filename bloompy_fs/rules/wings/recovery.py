@@ -10,8 +10,8 @@ Otherwise the recovery has three steps:
    new generation, and answers with its length.
 3. The leader proposes the agreed length. That entry commits the chunk under the new generation, and closes the file.
 
-A replica is *intact* if it surely has all bytes that it has acknowledged. Two invariants hold, and `tests/fs/test_recovery.py` searches
-for runs that violate them:
+A replica is *intact* if it surely has all bytes that it has acknowledged.
+Two invariants hold, and `tests/fs/rules/test_lease_recovery.py` searches for runs that violate them:
 
 - No acknowledged byte is lost. Step 1 freezes the last pipeline that acknowledged bytes. Each intact replica in that pipeline has all
   acknowledged bytes.

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Container, Sequence
 
-from bloompy_mr.columns.table_cache import TableCache
 from bloompy_mr.flows.columnar_steps.job_state import ColumnarJob, ColumnarResult, plans_of
+from bloompy_mr.flows.columns.table_cache import TableCache
 from bloompy_mr.flows.formats.csv_layout import long_fields
 from bloompy_mr.flows.work import RuleWork
 from bloompy_mr.io.splits import Split
@@ -53,7 +53,7 @@ def in_threads(
 
 def reason_for(error: Exception) -> str:
     """Return the reason for going by rows after an error."""
-    from bloompy_mr.columns.array_conversion import warn_if_unexpected
+    from bloompy_mr.flows.columns.array_conversion import warn_if_unexpected
 
     warn_if_unexpected(error)
     return f"met rows that it cannot process in that way ({error!s:.200})"

@@ -16,31 +16,31 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 
 from attrs import frozen
 
-from bloompy.engine.per_split_rule_evaluation import PartitionedRule, unique
+from bloompy.engine.split_evaluation import PartitionedRule, unique
 from bloompy.schema import PlainRow
-from bloompy_mr.columns.table_cache import TableCache
 from bloompy_mr.data.private_files import create_private
 from bloompy_mr.flows.collection_data import CollectionData
 from bloompy_mr.flows.column_planning import first_rows
+from bloompy_mr.flows.columns.table_cache import TableCache
 from bloompy_mr.flows.formats.column_blocks import ColumnBlockReader
 from bloompy_mr.flows.formats.intermediate_rows import END, ROWS_PER_BLOCK, IntermediateReader
 from bloompy_mr.flows.formats.reader import Bad
 from bloompy_mr.flows.input_file_collections import DataSetFiles
 from bloompy_mr.flows.records.order_preserving_shuffle import ColumnCopyEmission, RecordEmission
 from bloompy_mr.flows.rule_normalization import READ
-from bloompy_mr.flows.shuffle_collectors_and_reducers import Emission, GroupEmission
+from bloompy_mr.flows.shuffle import Emission, GroupEmission
 from bloompy_mr.flows.skipped_record_counts import SKIPPED
 from bloompy_mr.flows.work import MAX_PARTITIONS, LargeJoinInput, MapInput, RuleWork
 from bloompy_mr.io.splits import PlacedSplit, Split
 from bloompy_mr.jobs.work_interface import TaskContext
 
 if TYPE_CHECKING:
-    from bloompy_mr.columns.group_accumulator import GroupAccumulator
-    from bloompy_mr.columns.group_by import GroupArrays
-    from bloompy_mr.columns.key_deduplication import KeyDeduplication
-    from bloompy_mr.columns.partitioned_joins import PartitionedJoin
-    from bloompy_mr.columns.rule_plans import ColumnPlan
-    from bloompy_mr.columns.ungrouped_output import RecordOutput
+    from bloompy_mr.flows.columns.group_accumulator import GroupAccumulator
+    from bloompy_mr.flows.columns.group_by import GroupArrays
+    from bloompy_mr.flows.columns.key_deduplication import KeyDeduplication
+    from bloompy_mr.flows.columns.partitioned_joins import PartitionedJoin
+    from bloompy_mr.flows.columns.rule_plans import ColumnPlan
+    from bloompy_mr.flows.columns.ungrouped_output import RecordOutput
 
 
 MOST_BYTES = 1 << 29
@@ -148,7 +148,7 @@ class ColumnarJob:
         self.bad = {map_input.lenient: Bad() for map_input in work.inputs if map_input.lenient}
 
     def _large_joins(self, plan: ColumnPlan) -> list[PartitionedJoin]:
-        from bloompy_mr.columns.partitioned_joins import PartitionedJoin
+        from bloompy_mr.flows.columns.partitioned_joins import PartitionedJoin
 
         sizes = [self.large_loads[join.collection].size_bytes for join in plan.large_joins]
         return [
@@ -163,7 +163,7 @@ class ColumnarJob:
             return None
         if not job_rule.driver.collection.endswith(READ) or sum(other.emission == job_rule.emission for other in work.rules) > 1:
             return None
-        from bloompy_mr.columns.key_deduplication import KeyDeduplication, can_deduplicate
+        from bloompy_mr.flows.columns.key_deduplication import KeyDeduplication, can_deduplicate
 
         key_indexes = self._emission(rule).collection.schema.key_indexes
         if not can_deduplicate(self._plans[rule], key_indexes):
@@ -206,7 +206,7 @@ class ColumnarJob:
 
     def process_split(self, driving: MapInput, split: Split, part: int) -> None:
         """Apply the rules of one input to its split number `part`. This runs in a pool thread, as all tasks do."""
-        from bloompy_mr.columns.group_accumulator import GroupAccumulator, gather
+        from bloompy_mr.flows.columns.group_accumulator import GroupAccumulator, gather
 
         numbers = [rule for rule in driving.rules if rule in self._plans]
         bad = Bad()
@@ -232,7 +232,7 @@ class ColumnarJob:
 
     def read_partner(self, join: PartitionedJoin, load: LargeJoinInput, part: int, all_bad: Bad) -> None:
         """Divide one split of a large join input into partitions, and add its counts of good and bad records to `all_bad`."""
-        from bloompy_mr.columns.group_accumulator import gather
+        from bloompy_mr.flows.columns.group_accumulator import gather
 
         split = load.splits[part]
         output = join.partner_output(part)
@@ -251,7 +251,7 @@ class ColumnarJob:
 
     def join_partition(self, rule: int, number: int, part: int) -> None:
         """Run the large join `number` of a rule on one partition. Pass the result to the next large join, or to the rule's head."""
-        from bloompy_mr.columns.group_accumulator import GroupAccumulator
+        from bloompy_mr.flows.columns.group_accumulator import GroupAccumulator
 
         plan = self._plans[rule]
         joins = self.joins[rule]
@@ -293,7 +293,7 @@ class ColumnarJob:
     @contextmanager
     def _record_output(self, rule: int, driving: MapInput, part: int) -> Iterator[RecordOutput]:
         """Yield a `RecordOutput` that writes the records of one rule and one split to a file."""
-        from bloompy_mr.columns.ungrouped_output import RecordOutput, offset_column_of
+        from bloompy_mr.flows.columns.ungrouped_output import RecordOutput, offset_column_of
 
         with self._file_of_rows(rule, part) as keep:
             emission = self._emission(rule)
@@ -305,7 +305,7 @@ class ColumnarJob:
     @contextmanager
     def _file_of_rows(self, rule: int, part: int) -> Iterator[Callable[[Sequence[Any]], None]]:
         """Yield a function that appends columns to the file of one rule and one split or partition. Register the file on success."""
-        from bloompy_mr.columns.block_codec import block_of
+        from bloompy_mr.flows.columns.files.block_codec import block_of
 
         emission = self._emission(rule)
         path = f"{self._directory}/{rule}-{part}.rows"
@@ -352,9 +352,9 @@ class ColumnarJob:
 
     def _store_groups(self, rule: int) -> tuple[Any, ...]:
         """If a rule has many groups, try to write its rows as columns. Return their types, or () if they must become rows."""
-        from bloompy_mr.columns.array_conversion import python_type_of
-        from bloompy_mr.columns.group_by import merged
-        from bloompy_mr.columns.group_to_row_conversion import columns_of
+        from bloompy_mr.flows.columns.array_conversion import python_type_of
+        from bloompy_mr.flows.columns.group_by import merged
+        from bloompy_mr.flows.columns.group_rows import columns_of
 
         if sum(groups.size for groups in self.groups[rule]) < MIN_COLUMN_GROUPS:
             return ()
@@ -381,8 +381,8 @@ class ColumnarJob:
 
     def _grouped(self, rule: int, piece: PartitionedRule) -> list[PlainRow]:
         """Merge a rule's partial groups from all splits, and return the rule's rows."""
-        from bloompy_mr.columns.group_by import merged
-        from bloompy_mr.columns.group_to_row_conversion import rows_of, states_of
+        from bloompy_mr.flows.columns.group_by import merged
+        from bloompy_mr.flows.columns.group_rows import rows_of, states_of
 
         partials = self.groups[rule]
         if not partials:

@@ -16,16 +16,16 @@ from typing import Any, BinaryIO, ClassVar
 import msgspec
 from attrs import define, evolve, frozen
 
-from bloompy.tools.private_directories import private_directory
-from bloompy_mr.columns.array_conversion import Array, RowFallback, as_numpy, from_numpy
-from bloompy_mr.columns.block_codec import block_of, columns_in
-from bloompy_mr.columns.group_by import GroupArrays, merged
-from bloompy_mr.columns.hash_partitions import HashPartitions, in_batches
-from bloompy_mr.columns.partial_aggregates import PartialAggregate
+from bloompy.tools.serving.private_directories import private_directory
 from bloompy_mr.errors import DataError, InputError, JobFailed
 from bloompy_mr.flows.columnar_steps import job_state
 from bloompy_mr.flows.columnar_steps.in_threads import COUNTS, reason_for
 from bloompy_mr.flows.columnar_steps.job_state import ColumnarJob, ColumnarResult, plans_of
+from bloompy_mr.flows.columns.array_conversion import Array, RowFallback, as_numpy, from_numpy
+from bloompy_mr.flows.columns.files.block_codec import block_of, columns_in
+from bloompy_mr.flows.columns.group_by import GroupArrays, merged
+from bloompy_mr.flows.columns.hash_partitions import HashPartitions, in_batches
+from bloompy_mr.flows.columns.partial_aggregates import PartialAggregate
 from bloompy_mr.flows.formats.csv_layout import long_fields
 from bloompy_mr.flows.formats.intermediate_rows import END, framed, read_blocks
 from bloompy_mr.flows.formats.reader import Bad

@@ -27,7 +27,7 @@ from bloompy_mr.flows.records.set_rewrite import holds_records
 from bloompy_mr.flows.report import Ran
 from bloompy_mr.flows.rule_normalization import CollectionRules
 from bloompy_mr.flows.run_context import FinishedFlowJob, FlowRunContext
-from bloompy_mr.flows.shared_scan_job_builder import DrivenRule, JobBuilder
+from bloompy_mr.flows.shared_scans import DrivenRule, JobBuilder
 from bloompy_mr.flows.shuffle_joins import lookups_as_joins
 from bloompy_mr.flows.work import RuleWork
 from bloompy_mr.io.file_systems import files_of
@@ -177,8 +177,8 @@ class ColumnarStep:
         return None if count is None else (data, count)
 
     def _count_distinct(self, data: CollectionData, keys: Sequence[int]) -> int | None:
-        from bloompy_mr.columns.key_deduplication import count_if_distinct
-        from bloompy_mr.columns.reader_dispatch import kinds_of, tables
+        from bloompy_mr.flows.columns.files.reader_dispatch import kinds_of, tables
+        from bloompy_mr.flows.columns.key_deduplication import count_if_distinct
 
         place = self._context.place
         files = data.stored(place)
@@ -234,8 +234,8 @@ class ColumnarStep:
 
     def _reduce(self, rule: nodes.Rule, driver: nodes.Scan, as_rows: Container[str], is_ordered: bool) -> nodes.Rule:
         """Replace the inputs of a rule by smaller copies, and return the rule without the conditions that these have applied."""
-        from bloompy_mr.columns.expressions import NotColumnar
-        from bloompy_mr.columns.python_conditions import is_transparent
+        from bloompy_mr.flows.columns.expressions import NotColumnar
+        from bloompy_mr.flows.columns.python_conditions import is_transparent
 
         held = self._held
         environment = self._context.environment
@@ -292,7 +292,7 @@ class ColumnarStep:
 
     def _is_key_like(self, column: InputColumn) -> bool:
         """Return whether a copy has a column, with a type that joins can use. For rows, only an attempt can tell."""
-        from bloompy_mr.columns.array_conversion import KEY_TYPES
+        from bloompy_mr.flows.columns.array_conversion import KEY_TYPES
 
         kinds = self._held[column.collection].column_kinds
         return not kinds or kinds.get(column.position) in KEY_TYPES

@@ -1,4 +1,4 @@
-"""The reader for temporary files that hold a collection as columns. `columns/column_block_reader.py` reads them without making rows."""
+"""The reader for temporary files that hold a collection as columns. `columns/files/block_reader.py` reads them without making rows."""
 
 from __future__ import annotations
 

@@ -4,7 +4,7 @@ A file is a sequence of blocks, followed by `END`. Each block begins with its le
 There are two kinds of payload:
 
 - The usual payload is a MessagePack list of rows. Their values are encoded like map output (see `bloompy_mr.data.serialization`).
-- A payload that begins with `COLUMNS` holds columns (see `bloompy_mr.columns.block_codec`).
+- A payload that begins with `COLUMNS` holds columns (see `bloompy_mr.flows.columns.files.block_codec`).
   Only the steps of `columnar_steps` write such payloads.
 """
 
@@ -20,8 +20,8 @@ from zlib import crc32
 import msgspec
 from attrs import frozen
 
-from bloompy.column_type_checks import check_of
 from bloompy.schema import PlainRow
+from bloompy.schema.type_checks import check_of
 from bloompy_mr.data.block_header_format import HEAD, head_of
 from bloompy_mr.data.named_zones import as_instant
 from bloompy_mr.data.serialization import Nested, are_plain, are_scalars, encoded, pack, unpack
@@ -96,7 +96,7 @@ def read_blocks(source: BinaryIO, path: str) -> Iterator[bytes]:
 def rows_in(payload: bytes) -> list[PlainRow]:
     """Decode the payload of a block into rows."""
     if payload.startswith(COLUMNS):
-        from bloompy_mr.columns import block_codec
+        from bloompy_mr.flows.columns.files import block_codec
 
         return block_codec.rows_in(payload)
     # Try the fast decoders first. Each raises ValidationError if the block has a value that it does not support.

@@ -148,7 +148,7 @@ class CsvWriter(FormatWriter):
 
     def _by_columns(self, block: bytes, schema: Schema) -> bytes | None:
         """Format a columnar block without converting it to rows. Return None if the block has values that need the row writer."""
-        from bloompy_mr.columns.csv_writer import lines_of
+        from bloompy_mr.flows.columns.files.csv_writer import lines_of
 
         return lines_of(block, schema.columns, self.delimiter, self.escape_formulas)
 

@@ -16,11 +16,11 @@ from typing import BinaryIO
 
 from attrs import evolve, frozen
 
-from bloompy.engine.per_split_rule_evaluation import PartitionedRule
+from bloompy.engine.split_evaluation import PartitionedRule
 from bloompy.ir.nodes import Collection
 from bloompy.schema import PlainRow, Schema
 from bloompy_mr.flows.formats.intermediate_rows import END, ROWS_PER_BLOCK, block_of
-from bloompy_mr.flows.shuffle_collectors_and_reducers import Collector, Emission, KeyGroups
+from bloompy_mr.flows.shuffle import Collector, Emission, KeyGroups
 from bloompy_mr.worker.map_task import MapOutputBuffer
 
 _BLOCKS_PER_TASK = 1 << 24

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, cast
 from attrs import evolve
 
 from bloompy.engine.evaluator_protocols import Evaluator, LookaheadEvaluator
-from bloompy.engine.tick_types import Commit, Environment, PendingKeyChange, PlainRow, RowChanges, Tick, TickBatch
+from bloompy.engine.rows.tick_types import Commit, Environment, PendingKeyChange, PlainRow, RowChanges, Tick, TickBatch
 from bloompy.errors import InvariantViolation
 from bloompy.ir.nodes import Program
 from bloompy.schema import Key, Schema

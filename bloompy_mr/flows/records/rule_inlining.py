@@ -18,7 +18,7 @@ from typing import Any
 from attrs import evolve
 
 from bloompy.analysis.dependencies import aggregates, expressions
-from bloompy.engine.tick_types import Scope
+from bloompy.engine.rows.tick_types import Scope
 from bloompy.ir.nodes import (
     Aggregate,
     Condition,

@@ -21,11 +21,11 @@ from zlib import crc32
 
 import msgspec
 
-from bloompy.channel_column_matching import column_order, marked_names
 from bloompy.errors import WireError
 from bloompy.groups.routing_channels import FAILED, CallForm, Ticket
 from bloompy.ir.nodes import Program
 from bloompy.schema import Key, PlainRow
+from bloompy.schema.column_matching import column_order, marked_names
 from bloompy.transports.addresses import owner_of
 from bloompy_paxos.replication.leading.inputs import Arrival
 from bloompy_paxos.replication.leading.ticks import text_of

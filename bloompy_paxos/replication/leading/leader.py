@@ -14,8 +14,8 @@ from contextlib import suppress
 
 from attrs import Factory, define
 
-from bloompy.engine.on_demand_view_queries import answers
-from bloompy.engine.tick_types import Commit, DurableChanges, Tick, TickBatch
+from bloompy.engine.questions import answers
+from bloompy.engine.rows.tick_types import Commit, DurableChanges, Tick, TickBatch
 from bloompy.errors import GroupSealed, WireError
 from bloompy.groups.membership import Membership
 from bloompy.groups.routing_channels import FAILED, SEALED

@@ -9,7 +9,7 @@ from contextlib import suppress
 from typing import NamedTuple, TypeAlias
 
 from bloompy.base.loaded_classes import loaded_class
-from bloompy.engine.tick_types import Tick, TickBatch
+from bloompy.engine.rows.tick_types import Tick, TickBatch
 from bloompy.errors import RequestFailed, WireError
 from bloompy.schema import PlainRow
 from bloompy_paxos.replication.leading.call_records import Outcomes

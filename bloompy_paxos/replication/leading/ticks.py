@@ -17,7 +17,7 @@ from typing import TypeVar
 from bloompy.analysis.transient_collections import reads
 from bloompy.engine.machine import DEAD_LETTER_LIMIT, Machine
 from bloompy.engine.rows.staged_changes import StagedChanges
-from bloompy.engine.tick_types import Expiry, PlainRow, Tick, TickBatch
+from bloompy.engine.rows.tick_types import Expiry, PlainRow, Tick, TickBatch
 from bloompy.errors import WireError
 from bloompy.groups.membership import Membership
 from bloompy.program import machine_of

@@ -24,10 +24,10 @@ from bloompy.groups.membership import RowOwners
 from bloompy.ir.migration_rules import migration_names
 from bloompy.program import Bloom
 from bloompy.schema import Column, Schema, parse_schema, schema_of
-from bloompy.stores.column_type_parser import classes_of, plain_text
 from bloompy.stores.durable_table_schemas import tables_of
-from bloompy.stores.schema_migration import SchemaMigration, plan_migration
-from bloompy.stores.table_renames import Notes, StoredTable, TableRenamePlan, plan, renamed
+from bloompy.stores.migration.schema_changes import SchemaMigration, plan_migration
+from bloompy.stores.migration.table_renames import Notes, StoredTable, TableRenamePlan, plan, renamed
+from bloompy.stores.migration.type_parser import classes_of, plain_text
 from bloompy.transports.row_codec import is_closed
 
 CALLS = "bloompy:calls"

@@ -16,7 +16,7 @@ from typing import Any
 
 import msgspec
 
-from bloompy.engine.tick_types import DurableChanges
+from bloompy.engine.rows.tick_types import DurableChanges
 from bloompy.errors import StoreError
 from bloompy.schema import Key, PlainRow, parse_schema
 from bloompy_paxos.replication.state.catalog import Catalog

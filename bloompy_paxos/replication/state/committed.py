@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 
 from bloompy.errors import StoreError, WireError
 from bloompy.schema import Key, PlainRow
-from bloompy.stores.schema_migration import MIGRATION_HINT
+from bloompy.stores.migration.schema_changes import MIGRATION_HINT
 from bloompy_paxos.replication.state.catalog import Catalog, DeclaredTables
 from bloompy_paxos.replication.state.checkpoints import (
     CHECKPOINT,

@@ -7,10 +7,10 @@ from typing import NamedTuple
 
 import msgspec
 
-from bloompy.channel_column_matching import both_declarations, column_order, marked_names
 from bloompy.errors import RowError, UsageError, WireError
 from bloompy.ir.nodes import Program
 from bloompy.schema import Key, PlainRow, Schema, schema_of
+from bloompy.schema.column_matching import both_declarations, column_order, marked_names
 from bloompy.transports.row_codec import UNSENDABLE, RowCodec
 from bloompy.transports.value_codec import ENCODER, NESTING_LIMIT, pack, unpack
 

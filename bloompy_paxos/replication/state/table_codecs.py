@@ -14,7 +14,7 @@ import msgspec
 
 from bloompy.schema import Key, PlainRow, Schema
 from bloompy.stores.canonical_key_bytes import key_bytes, row_bytes
-from bloompy.stores.schema_migration import SchemaMigration
+from bloompy.stores.migration.schema_changes import SchemaMigration
 from bloompy.transports.row_codec import is_closed
 from bloompy.transports.value_codec import unpack
 from bloompy_paxos.replication.state.catalog import Catalog, CatalogTable, DeclaredTables

@@ -14,11 +14,11 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, cast
 
 from bloompy.base.human_readable_text import printable
-from bloompy.engine.incremental_evaluator import Codegen
+from bloompy.engine.incremental.evaluator import Codegen
+from bloompy.engine.incremental.tick_delta import former_standing_rows
 from bloompy.engine.machine import Machine
+from bloompy.engine.rows.tick_types import Tick, TickBatch
 from bloompy.engine.soft_row_expiry import SoftRowLifetimes
-from bloompy.engine.tick_delta import former_standing_rows
-from bloompy.engine.tick_types import Tick, TickBatch
 from bloompy.errors import UsageError
 from bloompy.schema import Key, PlainRow
 from bloompy.values.hashing import stable_hash

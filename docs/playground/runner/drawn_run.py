@@ -8,11 +8,11 @@ from __future__ import annotations
 from attrs import frozen
 from msgspec import to_builtins
 
+from bloompy.search.pages.what_if import WhatIfRuns
 from bloompy.ui.page import page
 from bloompy.ui.request_routing import About, PageSite
 from bloompy.ui.run.run_outcome import RunOutcome
 from bloompy.ui.run.view import RunView, saved_answers
-from bloompy.ui.run.what_if import WhatIfRuns
 
 _SAVED_FORKS = 12
 

@@ -12,24 +12,24 @@ from typing import TYPE_CHECKING, Any
 
 from bloompy import exec_source
 from bloompy.errors import CounterexampleFound, NeverReached, UsageError
+from bloompy.search.campaign import Campaign
+from bloompy.search.failure_report import REPORT, Report
+from bloompy.search.pages.outcome_conversion import case_of
+from bloompy.search.pages.what_if import WhatIfRuns
+from bloompy.search.running import Outcome, Test
+from bloompy.search.shrinking import Shrunk
 from bloompy.sim.schedule import decode_token
-from bloompy.sim.search.campaign import Campaign
-from bloompy.sim.search.running import Outcome, Test
-from bloompy.sim.search.shrinking import Shrunk
 from bloompy.sim.simulation import Simulation
-from bloompy.testing.failure_report import REPORT, Report
 from bloompy.testing.runner_session import Session, install_session
 from bloompy.tools.tour import narration
 from bloompy.tools.tour.fault_trial import PROTOCOL_FAILURES, TrialPassed, failure_result
 from bloompy.ui.request_routing import PageSite
-from bloompy.ui.run.outcome_conversion import case_of
-from bloompy.ui.run.what_if import WhatIfRuns
 from docs.playground.runner.drawn_run import DrawnRun
 from docs.playground.runner.messages import Request, Result
 from docs.playground.runner.mistakes import clipped, line_of, mistake_result, short_traceback
 
 if TYPE_CHECKING:
-    from bloompy.sim.exploring import Counterexample
+    from bloompy.checker import Counterexample
 
 _TOUR = ("order.py", "test_order")
 """The file and the test whose results come with the tour's advice. The file alone is not enough: visitors paste their own code into it."""
@@ -251,9 +251,9 @@ def _check_is_runnable(name: str, test: Callable[[], object]) -> None:
 
 def _counterexample_in(value: object) -> Counterexample | None:
     """Return `value` if it is a counterexample, or the counterexample of an exploration. Otherwise return None."""
-    if "bloompy.sim.exploring" not in sys.modules:  # Then the file has explored nothing, and need not wait for this slow import.
+    if "bloompy.checker" not in sys.modules:  # Then the file has explored nothing, and need not wait for this slow import.
         return None
-    from bloompy.sim.exploring import Counterexample, Exploration
+    from bloompy.checker import Counterexample, Exploration
 
     if isinstance(value, Exploration):
         return value.counterexample

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import Counter
 
-from bloompy.engine.tick_types import Expiry, TickBatch
+from bloompy.engine.rows.tick_types import Expiry, TickBatch
 from bloompy.program import machine_of
 from bloompy.runtime.batch_bisection import split_into_units
 from tests.groups.judge.programs import ME, converted

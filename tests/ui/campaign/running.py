@@ -10,7 +10,7 @@ from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 
-from bloompy.tools.server_launchers import ProcessServer, free_addresses, wait_for
+from bloompy.tools.serving.launchers import ProcessServer, free_addresses, wait_for
 from bloompy_fs import Client
 from tests.ui.campaign.watching import FILES, Log, Probes, asked, browse, count_chunks, in_threads, put, work
 

@@ -15,8 +15,8 @@ from pathlib import Path
 from typing import Any
 
 from bloompy.errors import BloomError
-from bloompy.runtime import introspection_rpc
-from bloompy.runtime.peer import ProtocolPeer
+from bloompy.explainer import introspection_rpc
+from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.transports.tcp import TcpTransport
 from bloompy_fs import Client
 from bloompy_fs.common.client_namenode_schemas import MESSAGES

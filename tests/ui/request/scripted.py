@@ -11,10 +11,10 @@ from typing import Any
 from attrs import evolve
 
 from bloompy import Bloom, agg, channel, periodic, row, rule, scratch, table
-from bloompy.engine.tick_types import TickBatch
-from bloompy.incidents.incident import Incident
+from bloompy.engine.rows.tick_types import TickBatch
 from bloompy.program import machine_of
 from bloompy.recording.header import RecordingHeader
+from bloompy.recording.incident import Incident
 from bloompy.recording.records import FrameRecord, TickRecord, WaitRecord
 from bloompy.recording.replayable_tick_range import Window
 

@@ -15,7 +15,7 @@ import pytest
 
 from bloompy import Node
 from bloompy.stores.memory import MemoryStore
-from bloompy.tools.server_launchers import free_addresses, wait_for
+from bloompy.tools.serving.launchers import free_addresses, wait_for
 from bloompy.ui.cluster.site import cluster_site
 from bloompy.ui.incident.site import incident_site
 from bloompy.ui.request.path_json_builder import IncidentRequests
@@ -25,8 +25,8 @@ from bloompy_fs import Client as Files
 from bloompy_fs.hdfs.rpc_port_settings import HdfsSettings
 from bloompy_paxos import Client, ReplicatedKeyValueStore
 from bloompy_paxos.node import replica_node
+from tests.fs.hdfs.rpc_client import ByHand
 from tests.fs.http import HERE, served
-from tests.fs.rpc import ByHand
 from tests.ui.browser import Page, browser, expect
 from tests.ui.campaign.running import NAMENODES, Cluster
 from tests.ui.request.scripted import Shop, incident_of, slow_tea

@@ -9,7 +9,7 @@ import pytest
 from attrs import evolve
 
 from bloompy.errors import UsageError
-from bloompy.incidents.incident import Incident
+from bloompy.recording.incident import Incident
 from bloompy.ui.request.page_query_handlers import RequestView
 from tests.ui.request.scripted import Scripted, incident_of, quick_tea, slow_tea
 

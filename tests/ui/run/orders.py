@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from bloompy.search.running import Outcome, run_once
 from bloompy.sim import Decision, Schedule, Simulation
-from bloompy.sim.search.running import Outcome, run_once
 from bloompy.tools.tour.protocols.order import Order
 
 LAMP = "</script><img src=x onerror=boom()>"

@@ -1,6 +1,6 @@
 """The cluster's event log, which the page shows as the list "What happened".
 
-Each node keeps notes about its own events (`bloompy.runtime.notable_event_log`).
+Each node keeps notes about its own events (`bloompy.runtime.observing.event_log`).
 This package combines those notes with what the poller observed.
 An entry of the list is called a story. A story states only what is known, and does not guess.
 

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from attrs import define
 
-from bloompy.runtime.notable_event_log import Note
+from bloompy.runtime.observing.event_log import Note
 from bloompy.ui.cluster.event_log.number_formatting import rows_text, subject
 from bloompy.ui.cluster.event_log.observed_server_state import ObservedServer, ServerLifetime
 

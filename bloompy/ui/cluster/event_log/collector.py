@@ -12,7 +12,7 @@ from typing import Any
 from attrs import frozen
 
 from bloompy.base.os_compat import thread_time
-from bloompy.runtime.notable_event_log import KEPT_S, MOST, Note
+from bloompy.runtime.observing.event_log import KEPT_S, MOST, Note
 from bloompy.ui.cluster.event_log.observed_server_state import ObservedServer, ServerLifetime
 from bloompy.ui.cluster.event_log.story_building import stories_of
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from attrs import define
 
-from bloompy.runtime.election_churn import CALM_S
-from bloompy.runtime.notable_event_log import Note
+from bloompy.runtime.observing.election_churn import CALM_S
+from bloompy.runtime.observing.event_log import Note
 from bloompy.ui.cluster.event_log.number_formatting import duration_text
 from bloompy.ui.cluster.event_log.observed_server_state import ObservedServer, ServerLifetime
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 from attrs import define, field
 
-from bloompy.runtime.notable_event_log import Note
+from bloompy.runtime.observing.event_log import Note
 
 _MIN_SAMPLES = 8
 """The number of answers needed for a reliable clock offset.

@@ -14,8 +14,8 @@ from typing import Any, Literal
 from attrs import define, field
 from msgspec import to_builtins
 
-from bloompy.runtime.election_churn import CALM_S
-from bloompy.runtime.notable_event_log import Note
+from bloompy.runtime.observing.election_churn import CALM_S
+from bloompy.runtime.observing.event_log import Note
 from bloompy.ui.cluster.event_log.alert_periods import AlertPeriod, alert_periods_of
 from bloompy.ui.cluster.event_log.election_storms import ElectionStorm, find_election_storms
 from bloompy.ui.cluster.event_log.leader_terms import LeaderTerm, LeaderTerms

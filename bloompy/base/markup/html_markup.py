@@ -1,0 +1,132 @@
+"""Builds HTML tables and other fragments for notebooks and pages. These functions escape all plain text that they receive."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+from html import escape
+from itertools import islice
+from typing import Any
+
+from bloompy.base.markup.theme import piece
+from bloompy.base.markup.value_format import cut, number, one_line, value_text
+
+SHOWN_ROWS = 20
+"""How many rows of a collection a notebook shows."""
+
+LONGEST = 200
+"""How many characters of a value are shown."""
+
+_TOOLTIP_FROM = 40
+"""A value with more characters than this gets a tooltip, because its column may cut it off."""
+
+_LEAST_SCALE = 0.8
+"""A notebook may shrink a picture to this share of its width."""
+
+_NO_FORMULAS = "mathjax_ignore tex2jax_ignore"
+"""Without these classes, a notebook takes the text between two dollar signs for a formula. They are for MathJax 3 and MathJax 2."""
+
+
+def framed(*parts: str) -> str:
+    """Wrap HTML fragments in an element that carries bloompy's styles, so that the fragments look right in any page."""
+    return f"<div class='bloompy {_NO_FORMULAS}'><style>{piece()}</style>{''.join(parts)}</div>"
+
+
+def scrollable(svg: str) -> str:
+    """Wrap a picture for a notebook. In a narrow cell it shrinks only a little, and then scrolls, so that its text stays readable."""
+    width = re.match(r"<svg[^>]* width=.(\d+)", svg)
+    least_px = round(int(width[1]) * _LEAST_SCALE) if width else 0
+    return f'<div class="{_NO_FORMULAS}" style="overflow-x: auto"><div style="min-width: {least_px}px">{svg}</div></div>'
+
+
+def safe(text: object) -> str:
+    """Return a text as one line of escaped HTML."""
+    return escape(one_line(text))
+
+
+def bold_paragraph(text: object) -> str:
+    """Return a bold paragraph, for use above or between tables."""
+    return f"<p class='said'>{safe(text)}</p>"
+
+
+def quiet(text: object) -> str:
+    """Return a dimmed paragraph, for a minor remark."""
+    return f"<p class='none'>{safe(text)}</p>"
+
+
+def table(name: str, columns: Iterable[str], lines: Iterable[str], *, note: str = "", more: int = 0) -> str:
+    """Return an HTML table.
+
+    Args:
+        name: the caption, usually the name of a collection.
+        columns: the column headings.
+        lines: the rows, as returned by `line`.
+        note: a short remark beside the caption.
+        more: how many rows are left out.
+    """
+    heads = [f"<th>{safe(column)}</th>" for column in columns]
+    beside = f"<small>{safe(note)}</small>" if note else ""
+    below = f"<tr><td></td><td colspan='{max(len(heads), 1)}' class='none'>… {number(more, 'more row')}</td></tr>" if more > 0 else ""
+    head = f"<thead><tr><th></th>{''.join(heads)}</tr></thead>"
+    return f"<table><caption>{safe(name)}{beside}</caption>{head}<tbody>{''.join(lines)}{below}</tbody></table>"
+
+
+def table_html(caption: str, columns: Sequence[str], rows: Iterable[Sequence[Any]], total: int, note: str = "") -> str:
+    """Return a styled table of the first rows of a collection.
+
+    Args:
+        caption: what the table shows, as plain text.
+        columns: the headings, as plain text.
+        rows: the values. The table takes only the first `SHOWN_ROWS` rows.
+        total: how many rows there are. The table says how many of them it leaves out.
+        note: a short remark beside the caption.
+    """
+    lines = [line([cell(value_text(value)) for value in row]) for row in islice(rows, SHOWN_ROWS)]
+    return framed(table(caption, columns, lines, note=note, more=total - SHOWN_ROWS))
+
+
+def line(cells: Sequence[str], sign: str = "") -> str:
+    """Return a table row.
+
+    Args:
+        cells: the cells, as returned by `cell`.
+        sign: "+" for an inserted row, "-" for a deleted row, or "~" for a replaced row.
+    """
+    style = {"+": " class='new'", "~": " class='new'", "-": " class='gone'"}.get(sign, "")
+    return f"<tr{style}><td>{'−' if sign == '-' else sign}</td>{''.join(cells)}</tr>"
+
+
+def cell(text: str, before: str | None = None) -> str:
+    """Return a table cell. If the value has changed, the cell first shows the old value `before`, struck out."""
+    old = f"<del>{escape(cut(before, LONGEST))}</del> " if before is not None else ""
+    tooltip = f" title='{escape(cut(text, 10 * LONGEST))}'" if len(text) > _TOOLTIP_FROM else ""
+    return f"<td{tooltip}>{old}{escape(cut(text, LONGEST))}</td>"
+
+
+def fact(text: str, where: str = "") -> str:
+    """Return the markup for a row of a collection. `where` says at which node and time the row existed."""
+    return f"<span class='fact'>{safe(text)}</span>" + (f"<span class='at'>{safe(where)}</span>" if where else "")
+
+
+def rule(text: str, label: str = "") -> str:
+    """Return the source text of a rule as a preformatted block, with `label` above it."""
+    above = f"<small>{safe(label)}</small>" if label else ""
+    return f"<pre class='rule'>{above}{'<br>'.join(map(safe, text.splitlines()))}</pre>"
+
+
+def folded(title: str, inside: str, *, beside: str = "", opened: bool = False) -> str:
+    """Return a collapsible section.
+
+    Args:
+        title: the heading, as plain text.
+        inside: the content, as markup.
+        beside: markup that follows the heading.
+        opened: whether the section is open initially.
+    """
+    small = f"<small>{beside}</small>" if beside else ""
+    return f"<details{' open' if opened else ''}><summary>{safe(title)}{small}</summary>{inside}</details>"
+
+
+def listed(items: Iterable[str]) -> str:
+    """Return an HTML list of the items. Each item must already be markup."""
+    return f"<ul>{''.join(f'<li>{item}</li>' for item in items)}</ul>"

@@ -1,0 +1,68 @@
+"""Builds what a notebook shows for the result of a search or a test: the verdict first, then the failing run with its picture."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from html import escape
+from typing import Literal, TypeAlias
+
+from bloompy.base.human_readable_text import printable
+from bloompy.base.markup import html_markup
+
+Verdict: TypeAlias = Literal["passed", "failed", "undecided"]
+"""A search is "undecided" if it found no failure, but ended early or checked less than it was meant to."""
+
+_MARKS = {"passed": "✓", "failed": "✗", "undecided": "?"}
+_HANGING_COLUMNS = 3
+
+
+def card(verdict: Verdict, headline: str, *parts: str) -> str:
+    """Return a result as HTML. `headline` is plain text, whose further lines go below the first. `parts` are markup."""
+    first, _, details = headline.partition("\n")
+    colour = "" if verdict == "passed" else " wrong"
+    heading = f"<p class='said{colour}'>{_MARKS[verdict]} {html_markup.safe(first)}</p>"
+    return html_markup.framed(heading, text_block(details.splitlines()), *parts)
+
+
+def remarks(*texts: str) -> str:
+    """Return a dimmed paragraph for each text that is not empty."""
+    return "".join(html_markup.quiet(text) for text in texts if text)
+
+
+def text_block(lines: Iterable[str]) -> str:
+    """Return lines of plain text with their indentation, or "" if there are none."""
+    markup = "".join(map(_wrapping_line, lines))
+    return f"<div class='lines'>{markup}</div>" if markup else ""
+
+
+def text_picture(text: str) -> str:
+    """Return a diagram that is drawn with characters, or "" if it is empty. Its lines never wrap."""
+    return text and f"<div class='lines' style='white-space:pre;overflow-x:auto'>{escape(text)}</div>"
+
+
+def _wrapping_line(line: str) -> str:
+    """Return a line as a block. If the cell is too narrow for it, its rest is indented further than its start."""
+    indent = len(line) - len(line.lstrip(" ")) + _HANGING_COLUMNS
+    return f"<div style='padding-left:{indent}ch;text-indent:-{indent}ch'>{escape(printable(line)) or ' '}</div>"
+
+
+def run_sections(
+    *, faults: Sequence[str] = (), picture: str = "", why: Sequence[str] = (), final_state: Sequence[str] = (), again: str = ""
+) -> str:
+    """Return the sections about one run. Sections without content are left out.
+
+    Args:
+        faults: the lines that say what goes wrong.
+        picture: the space-time diagram, as markup.
+        why: the lines that explain the rows behind the failure.
+        final_state: the lines that list the last rows of all nodes.
+        again: the text that repeats the run.
+    """
+    sections = (
+        ("what goes wrong", text_block(faults), True),
+        ("what happens", picture, True),
+        ("why", text_picture("\n".join(map(printable, why))), True),
+        ("at the end", text_block(final_state), False),
+        ("again", text_block(again.splitlines()), False),
+    )
+    return "".join(html_markup.folded(title, inside, opened=is_open) for title, inside, is_open in sections if inside)

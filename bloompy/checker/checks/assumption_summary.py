@@ -1,0 +1,52 @@
+"""Writes `Exploration.assumptions`, the sentence that says for which runs a result holds."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from bloompy.base.human_readable_text import counted
+from bloompy.checker.checks.unmodeled_features import limited_timers
+from bloompy.checker.semantics.state_space import StateSpace
+
+
+def assumption_sentence(space: StateSpace) -> str:
+    """Return a sentence that names the network, the faults, `atomic`, `batch` and the step of time of a model."""
+    model = space.model
+    faults = list(_faults(space))
+    stimuli = "one message or input" if model.batch == 1 else f"at most {model.batch} messages or inputs"
+    assumptions = [
+        f'a "{model.network}" network',
+        f"at most {' and '.join(faults)}" if faults else "no faults",
+        "pending work that is done at once (atomic=True)" if model.atomic else "pending work that may wait (atomic=False)",
+        f"{stimuli} a tick (batch={model.batch})",
+        _time(space),
+    ]
+    return f"The search assumed {', '.join(assumptions[:-1])}, and {assumptions[-1]}."
+
+
+def _faults(space: StateSpace) -> Iterator[str]:
+    """Yield a phrase for each kind of fault that the model allows, such as "1 crash of a or b"."""
+    model = space.model
+    if model.loss:
+        yield counted(model.loss, "lost message")
+    if model.duplication:
+        yield counted(model.duplication, "duplicate")
+    for crashes in model.crashes:
+        addresses = [space.address_of(node) for node in sorted(crashes.nodes)]
+        victims = "any node" if len(addresses) == space.node_count > 1 else " or ".join(addresses)
+        yield f"{counted(crashes.times, 'crash', 'crashes')} of {victims}"
+
+
+def _time(space: StateSpace) -> str:
+    """Return a phrase that says how time passes."""
+    timing = space.timing
+    if timing is None:
+        firings = [f"{counted(times, 'firing')} of {timer}" for timer, times in limited_timers(space).items()]
+        return f"no passing of time, with at most {' and '.join(firings)} at a node" if firings else "no passing of time"
+    end = "without end" if timing.until is None else f"until {timing.seconds(timing.until):g} s"
+    if timing.skew is None:
+        clocks = "clocks any time apart"
+    else:
+        clocks = f"clocks at most {timing.seconds(timing.skew):g} s apart" if timing.skew else "one clock"
+    delay = "any time" if timing.delay is None else f"at most {timing.seconds(timing.delay):g} s"
+    return f"time in steps of {timing.seconds(1):g} s {end}, with {clocks} and messages that take {delay}"

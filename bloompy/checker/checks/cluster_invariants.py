@@ -1,0 +1,109 @@
+"""Checks cluster invariants (`@invariant(scope="cluster")`) in the states of a model.
+
+The invariants run as a separate program, whose tables hold the rows of all nodes. To check a state, the checker stages the
+difference from the last valid state, and runs one tick of this program.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Sequence
+
+from bloompy.analysis.transient_collections import reads
+from bloompy.checker.checks.state_reader import ReadSet
+from bloompy.checker.semantics.node_automaton import NodeAutomaton
+from bloompy.checker.semantics.state import State
+from bloompy.checker.semantics.state_space import StateSpace
+from bloompy.engine.rows.tick_types import PlainRow
+from bloompy.errors import InvariantViolation, UsageError
+from bloompy.program import Bloom
+from bloompy.recording.trace_events import shown
+from bloompy.sim.cluster_invariants import ClusterProgram
+
+
+class ClusterInvariantChecker(ClusterProgram):
+    """Checks the cluster invariants of one class, over all nodes that run this class.
+
+    Args:
+        space: the state space.
+        program: an instance of the class. It provides the invariants and the params.
+        automata: the nodes that run the class.
+
+    Attributes:
+        reads: the collections and clocks that the invariants read.
+
+    Raises:
+        UsageError: an invariant reads a collection whose rows may not outlast a tick.
+    """
+
+    def __init__(self, space: StateSpace, program: Bloom, automata: Sequence[NodeAutomaton]) -> None:
+        super().__init__(program)
+        self._watched = [name for name in self._watched if name in program.program_ir.by_name]
+        self._automata = automata
+        # The rows that the tables of the invariant program hold now.
+        self._loaded_rows: dict[str, frozenset[PlainRow]] = {name: frozenset() for name in self._watched}
+        self.reads = ReadSet({(automaton.number, name) for automaton in automata for name in self._watched})
+        self._space = space
+        self._reads_time = space.timing is not None and reads(type(program).cluster_ir, "now")
+        if self._reads_time:
+            self.reads.clocks.update(space.clocked_nodes)
+            if space.timing is not None and space.timing.until is None and not _dated_nodes(space):
+                message = f"a cluster invariant of {type(program).__name__} reads self.now, but no node keeps its clock"
+                raise UsageError(message, hint="give the model a finite until_s")
+        # The cached result of `violation`, by the time and the rows that the invariants read.
+        self._violations: dict[Hashable, str | None] = {}
+        for name in self._watched:
+            for automaton in automata:
+                if name not in automaton.program_states.visible:
+                    where = f"{type(program).__name__}.{name}"
+                    raise UsageError(
+                        f"a cluster invariant reads {where}, which may only have rows during a tick",
+                        hint=f"keep them in a table, or Model(…, observe=({name!r},))",
+                    )
+
+    def violation(self, state: State) -> str | None:
+        """Return the text of the invariant violation in a state, or None if all invariants hold. The result is cached."""
+        local_states = [self._space.local(state, automaton.number) for automaton in self._automata]
+        now = cluster_time_s(self._space, state) if self._reads_time else 0.0
+        key = now, *[local.rows.get(name) for local in local_states for name in self._watched]
+        if key not in self._violations:
+            self._violations[key] = self._evaluate(state.locals, now)
+        return self._violations[key]
+
+    def _evaluate(self, local_numbers: Sequence[int], now: float) -> str | None:
+        """Load the rows of a state into the invariant program, and run a tick. Return the text of the violation, or None."""
+        new_rows = {name: self._cluster_rows(name, local_numbers) for name in self._watched}
+        for name, rows in new_rows.items():
+            old_rows = self._loaded_rows[name]
+            self._machine.stage(name, "delete", tuple(sorted(old_rows - rows, key=shown)))
+            self._machine.stage(name, "upsert", tuple(sorted(rows - old_rows, key=shown)))
+        try:
+            self._machine.run(self._machine.take(now))
+        except InvariantViolation as violation:
+            # The tick was rolled back, so `_loaded_rows` is still right.
+            return f"{type(violation).__name__}: {violation}"
+        self._loaded_rows = new_rows
+        return None
+
+    def _cluster_rows(self, name: str, local_numbers: Sequence[int]) -> frozenset[PlainRow]:
+        """Return the rows of a collection at all nodes of the class. Each row begins with the address of its node."""
+        return frozenset(
+            (automaton.address, *row)
+            for automaton in self._automata
+            for row in automaton.local_states[local_numbers[automaton.number]].rows.get(name, ())
+        )
+
+
+def cluster_time_s(space: StateSpace, state: State) -> float:
+    """Return the value of `self.now` in a cluster invariant: the slowest clock, or 0 in a model without time."""
+    timing = space.timing
+    if timing is None:
+        return 0.0
+    if timing.until is not None:
+        return timing.seconds(space.slowest_clock(state))
+    # Without a horizon, a state has only the clocks of those nodes whose rules read the time.
+    return timing.seconds(min([space.local(state, node).time.clock for node in _dated_nodes(space)], default=0))
+
+
+def _dated_nodes(space: StateSpace) -> list[int]:
+    """Return the nodes whose local states have a clock."""
+    return [automaton.number for automaton in space.automata if automaton.timers is not None and automaton.timers.reads_clock]

@@ -1,0 +1,108 @@
+"""Decides whether a fair run can stay in some states forever.
+
+A state *demands* some things of a fair run, such as the arrival of a message. A run is fair if it takes a step that *meets* each demand,
+or comes to a state that no longer makes it. This is weak fairness, or "justice" in Manna and Pnueli.
+
+A step can meet a demand although the step itself need never happen. A tick for an input also does the node's pending work, and a tick for
+a batch delivers each of its messages.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
+from typing import Generic, TypeAlias, TypeVar
+
+from bloompy.checker.semantics.state import Action, State
+from bloompy.checker.semantics.state_space import StateSpace
+from bloompy.checker.semantics.stimuli import ExternalInput
+
+S = TypeVar("S", bound=Hashable)
+
+Demand: TypeAlias = tuple[Hashable, ...]
+"""Something that must happen in a fair run: a kind, the number of a node, and what else tells it from others. It is equal in all states."""
+
+_FAIR_KINDS_WITHOUT_TICK = ("time", "halt", "elapse")
+
+
+class Fairness(Generic[S]):
+    """The demands of a model's states.
+
+    Args:
+        space: the state space.
+        state_of: returns the state for which a *member* stands. A member may be the state itself, or its code.
+        steps_from: returns the action of every step from a member, and the member after that step.
+        sees_messages: whether the property reads messages in flight. Only then must a message to a crashed node get lost in the end.
+            For other properties, that would only add steps to a counterexample.
+    """
+
+    def __init__(
+        self,
+        space: StateSpace,
+        state_of: Callable[[S], State],
+        steps_from: Callable[[S], Sequence[tuple[Action, S | None]]],
+        sees_messages: bool,
+    ) -> None:
+        self._space = space
+        self._state_of = state_of
+        self.steps_from = steps_from
+        self._sees_messages = sees_messages
+
+    def allows_loop(self, members: Collection[S]) -> bool:
+        """Return whether a fair run can stay forever in a strongly connected set of states. `members` should have a quick `in`."""
+        # A demand that all states make is also among those of the first state.
+        unmet = self.demands(next(iter(members)))
+        for member in members:
+            if not unmet:
+                break
+            unmet &= self.demands(member)
+            for action, target in self.steps_from(member):
+                if target in members:
+                    unmet.difference_update(met_demands(action))
+        return not unmet
+
+    def demands(self, member: S) -> set[Demand]:
+        """Return what a state demands of a fair run."""
+        space = self._space
+        state = self._state_of(member)
+        demands = {demand for action, _ in self.steps_from(member) if (demand := self._demand_for(action, state)) is not None}
+        if space.timing is not None:
+            # A step of time is not possible while a node is busy. Even so, no real run has infinitely many steps in one instant.
+            demands.update(("time", node) for node in ([-1] if space.timing.skew == 0 else space.clocked_nodes))
+        if space.model.network == "fifo" and (space.timing is None or space.timing.delay is None):
+            # Two links may offer equal messages, and a tick does not say which one it takes. So each queue demands to change.
+            # In a loop, only an arrival can undo a change. With `delay_s`, the demand for time makes every message arrive.
+            for link, queue in space.network.slots(state.net):
+                receiver = space.network.slot_info(link).receiver
+                if ("stimulus", receiver, queue[0]) in demands:
+                    demands.add(("queue", receiver, link, queue))
+        return demands
+
+    def _demand_for(self, action: Action, state: State) -> Demand | None:
+        """Return the demand that a state makes because an action is possible in it. Return None if the action need never happen."""
+        node = action.node
+        if action.kind in _FAIR_KINDS_WITHOUT_TICK:
+            return action.kind, node, *action.stimuli
+        if action.kind == "start":
+            # A node must restart. But a node that starts late, and so accepts no messages yet, may never start.
+            return ("tick", node) if self._space.local(state, node).accepts else None
+        if action.kind == "lost":
+            return ("stimulus", node, *action.stimuli) if self._sees_messages else None
+        if action.kind != "tick" or len(action.stimuli) > 1:
+            return None
+        if not action.stimuli:
+            return "tick", node
+        [no] = action.stimuli
+        # The stimuli -1, -2 and so on are the inputs and timers of the node.
+        is_input = no < 0 and isinstance(self._space.automata[node].inputs[-1 - no], ExternalInput)
+        return None if is_input else ("stimulus", node, no)
+
+
+def met_demands(action: Action) -> Iterable[Demand]:
+    """Return the demands that an action meets."""
+    if action.kind in _FAIR_KINDS_WITHOUT_TICK:
+        return [(action.kind, action.node, *action.stimuli)]
+    met: list[Demand] = [("stimulus", action.node, no) for no in action.stimuli]
+    # A tick that raises an error is rolled back, so its pending work stays undone.
+    if action.outcome is not None and action.outcome.error is None:
+        met.append(("tick", action.node))
+    return met

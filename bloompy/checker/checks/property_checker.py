@@ -1,0 +1,144 @@
+"""Evaluates the properties, the limits and the cluster invariants of a model, in single states and for single steps.
+
+The breadth-first search, random walks and the replay of a counterexample all use one `PropertyChecker`, so they fail alike.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from attrs import frozen
+
+from bloompy.checker.checks.cluster_invariants import ClusterInvariantChecker
+from bloompy.checker.checks.goals import Goal
+from bloompy.checker.checks.history_checker import HistoryChecker
+from bloompy.checker.checks.state_reader import CachedPredicate, ReadSet
+from bloompy.checker.checks.unmodeled_features import stopped_timers
+from bloompy.checker.properties import LIVENESS_KINDS, Property, PropertyKind
+from bloompy.checker.semantics.message_numbering import Undeliverable
+from bloompy.checker.semantics.node_automaton import NodeAutomaton
+from bloompy.checker.semantics.state import Failure, Run, State
+from bloompy.checker.semantics.state_space import StateSpace
+from bloompy.errors.rule_notes import rule_lines
+from bloompy.program import Bloom
+
+
+@frozen
+class Violation:
+    """Something that is wrong in a state or a step.
+
+    Attributes:
+        what: a description.
+        violated: the property that fails, or None for a cluster invariant.
+        notes: hints for judging the failure.
+    """
+
+    what: str
+    violated: Property | None = None
+    notes: tuple[str, ...] = ()
+
+    def after(self, run: Run) -> Failure:
+        """Return the failure that consists of this violation at the end of a run."""
+        return Failure(self.what, run, self.violated, notes=self.notes)
+
+
+class PropertyChecker:
+    """Checks the states and steps of one model, and collects an example for each `sometimes`.
+
+    Attributes:
+        at_end: the properties that must be true in final states.
+        goals: each `eventually`, `leads_to` and `eventually_always`. They need the graph of all states, so `liveness.py` checks them.
+        has_limits: whether the model has a `within`.
+        has_step_properties: whether the model has an `every_step`.
+        histories: checks the `every_history` properties.
+        examples: for each `sometimes` that has been true, the run to the first such state, by the name of the property.
+    """
+
+    def __init__(self, space: StateSpace) -> None:
+        self._space = space
+        model = space.model
+
+        def of_kind(kind: PropertyKind) -> list[Property]:
+            return [prop for prop in model.properties if prop.kind == kind]
+
+        def cached(kind: PropertyKind) -> list[tuple[Property, CachedPredicate[bool]]]:
+            return [(prop, CachedPredicate(space, prop.is_true, prop.reads)) for prop in of_kind(kind)]
+
+        self._always = [(prop, CachedPredicate(space, prop.is_true, prop.reads, within_atomic_step=True)) for prop in of_kind("always")]
+        self._unmet_sometimes = cached("sometimes")
+        self._at_end = cached("at_end")
+        self._limits = cached("within")
+        self._every_step = cached("every_step")
+        self.at_end = of_kind("at_end")
+        self.goals = [Goal(space, prop) for prop in model.properties if prop.kind in LIVENESS_KINDS]
+        self.has_limits = bool(self._limits)
+        self.has_step_properties = bool(self._every_step)
+        self.histories = HistoryChecker(space, of_kind("every_history"))
+        self.examples: dict[str, Run] = {}
+        automata_by_class: dict[type[Bloom], list[NodeAutomaton]] = {}
+        for member, automaton in zip(model.members, space.automata, strict=True):
+            automata_by_class.setdefault(type(member.make()), []).append(automaton)
+        # The cluster invariants of a class get their params from the first node that runs this class.
+        self._invariant_checkers = [
+            ClusterInvariantChecker(space, model.members[automata[0].number].make(), automata)
+            for program_class, automata in automata_by_class.items()
+            if program_class.cluster_ir.rules
+        ]
+
+    def read_sets(self) -> list[ReadSet]:
+        """Return what `check_state`, `check_step` and `exceeded_limits` have read so far. A `sometimes` counts only until it is true."""
+        predicates = [*self._always, *self._unmet_sometimes, *self._limits, *self._every_step]
+        return [*(predicate.reads for _, predicate in predicates), *(checker.reads for checker in self._invariant_checkers)]
+
+    def check_state(self, state: State, run_to_state: Callable[[], Run]) -> Violation | None:
+        """Check `always`, the cluster invariants and `every_history` in a state. Return the first violation, or None.
+
+        If nothing fails, also look for examples of the `sometimes` properties. `run_to_state` is called only for a new example.
+        """
+        for prop, is_true in self._always:
+            if not is_true(state):
+                return Violation(f"{prop.name}: it does not hold", prop)
+        for checker in self._invariant_checkers:
+            if (text := checker.violation(state)) is not None:
+                return Violation(text)
+        if (wrong_history := self.histories.violation(state)) is not None:
+            return Violation(*wrong_history)
+        for prop, is_true in self._unmet_sometimes:
+            if is_true(state):
+                self.examples[prop.name] = run_to_state()
+                self._unmet_sometimes = [(unmet, check) for unmet, check in self._unmet_sometimes if unmet is not prop]
+        return None
+
+    def check_step(self, before: State, after: State) -> Violation | None:
+        """Check `every_step` for a step that changes the state. Return the first violation, or None."""
+        for prop, is_true in self._every_step:
+            if not is_true(before, after):
+                return Violation(f"{prop.name}: it does not hold for the last step", prop)
+        return None
+
+    def check_final_state(self, state: State) -> Violation | None:
+        """Check the `at_end` properties in a final state. Return the first violation, or None."""
+        for prop, is_true in self._at_end:
+            if not is_true(state):
+                notes = tuple(stopped_timers(self._space, state))
+                return Violation(f"{prop.name}: it does not hold, and nothing more can happen", prop, notes)
+        return None
+
+    def exceeded_limits(self, state: State) -> tuple[str, ...]:
+        """Return the names of the limits of `within` that a state is outside of."""
+        return tuple([limit.name for limit, is_true in self._limits if not is_true(state)])
+
+    def missed(self) -> tuple[str, ...]:
+        """Return the names of the `sometimes` properties that were not true in any state so far."""
+        return tuple(prop.name for prop, _ in self._unmet_sometimes)
+
+
+def failure_by_error(run: Run) -> Failure:
+    """Return the failure for a run whose last tick raised an error."""
+    action, _ = run.steps[-1]
+    assert action.outcome is not None
+    error = action.outcome.error
+    if isinstance(error, Undeliverable):
+        return Failure(error.message, run, notes=(error.hint or "",))
+    rule = [] if error is None else rule_lines(error)
+    return Failure("\n".join([f"{type(error).__name__}: {error}", *rule]), run)

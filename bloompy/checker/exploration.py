@@ -1,0 +1,170 @@
+"""`explore`: searches a model, warns about a search that proves less than it seems to, and builds the result."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+
+from attrs import evolve
+
+from bloompy.base.progress_line import ProgressLine
+from bloompy.checker.assumptions import relaxed
+from bloompy.checker.counterexample import Counterexample, build_counterexample
+from bloompy.checker.exploration_result import Exploration as Exploration
+from bloompy.checker.model import ROW_ORDER, Model
+from bloompy.checker.reports.replay_result import ModelReplay as ModelReplay
+from bloompy.checker.search.horizon_walks import failure_after_horizon
+from bloompy.checker.search.model_search import ModelSearch, SearchOptions, search_model
+from bloompy.checker.search.model_search import Progress as Progress
+from bloompy.checker.search.second_search import run_second_searches
+from bloompy.checker.search.vacuity import vacuity_warnings
+from bloompy.errors import UsageError
+from bloompy.sim.argument_checks import check_count, check_seconds
+from bloompy.sim.vacuity.weak_tests import warn_doubtful
+
+
+def explore(
+    model: Model,
+    *,
+    reduce: bool = False,
+    max_states: int | None = None,
+    limit_s: float | None = None,
+    progress: Callable[[Progress], object] | bool | None = None,
+    walks: int | None = None,
+    seed: int = 0,
+    thorough: bool = False,
+) -> Exploration:
+    """Check every reachable state of a model, breadth-first, until a property fails. In a large model, also try random walks.
+
+    Args:
+        model: the cluster and its properties.
+        reduce: skip orders of messages that are known to make no difference (partial-order reduction). This changes neither the
+            final states nor the verdict on any property. Nothing is skipped if the model has time, clients, `every_step`,
+            `eventually` or `leads_to`.
+        max_states, limit_s: stop after this many states or seconds. The result then says that it is not complete.
+        progress: a function that gets a `Progress` about once a second. By default, a terminal or a notebook shows one line that
+            updates. False turns that off.
+        walks: how many random walks follow if the search reaches a limit. By default, that depends on the size of the search.
+            With 0 there are no walks at all, so a counterexample is always a shortest one.
+        seed: the seed of the walks.
+        thorough: let the second searches, which try what the model leaves out, visit all their states. Each stops only at `max_states`
+            or `limit_s`.
+
+    Returns:
+        the exact counts, and a counterexample if the search has found one.
+
+    Raises:
+        UsageError: an argument is wrong, the model has no nodes, or a program does something that a model cannot represent.
+    """
+    if walks is not None:
+        check_count("walks", walks)
+    if max_states is not None and not isinstance(max_states, int | float):
+        check_count("max_states", max_states)
+    if limit_s is not None and not isinstance(limit_s, int | float):
+        check_seconds("limit_s", limit_s)
+    if isinstance(seed, bool) or not isinstance(seed, int):
+        raise UsageError(f"seed={seed!r:.80} must be a whole number")
+    if not (progress is None or isinstance(progress, bool) or callable(progress)):
+        raise UsageError(f"progress={progress!r:.80} is not a function", hint="give a function of one argument, or False for no progress")
+    if not isinstance(thorough, bool):
+        raise UsageError(f"thorough={thorough!r:.80} must be True or False")
+    started_at = time.monotonic()
+    with ProgressLine("exploring", is_wanted=progress is not False) as line:
+        report_progress = progress if callable(progress) else line.show
+        options = SearchOptions(
+            reduce=reduce, max_states=max_states, limit_s=limit_s, walks=walks, seed=seed, progress=report_progress, thorough=thorough
+        )
+        search = search_model(model, options)
+        if _depends_on_another_run(search):
+            search = search_model(relaxed(model, [ROW_ORDER]), options)
+        counterexample = None if search.failure is None else build_counterexample(search.space, search.failure)
+        remarks = ["stopped because it took half of the machine's memory"] if search.is_out_of_memory else []
+        if counterexample is None and search.complete:
+            remaining_s = None if limit_s is None else started_at + limit_s - time.monotonic()
+            counterexample = _try_what_is_left_out(search, evolve(options, limit_s=remaining_s), remarks)
+    if counterexample is None:
+        _warn_if_vacuous(search)
+    breadth_first = search.breadth_first
+    return Exploration(
+        model,
+        states=len(breadth_first.codes),
+        transitions=breadth_first.transitions,
+        depth=breadth_first.depth_of(len(breadth_first.codes) - 1),
+        ends=len(breadth_first.final),
+        ticks=search.space.tick_count(),
+        complete=search.complete,
+        reduced=search.reduction is not None,
+        counterexample=counterexample,
+        missed=search.checker.missed(),
+        seconds=time.monotonic() - started_at,
+        space=search.space,
+        all=breadth_first.states(),
+        terminal=breadth_first.final,
+        outside={prop.name: breadth_first.outside_counts[prop.name] for prop in model.properties if prop.kind == "within"},
+        unchecked=tuple(search.unchecked),
+        walks=search.walker.walk_count,
+        longest_walk=search.walker.longest,
+        proved_depth=_proved_depth(search),
+        examples=search.checker.examples,
+        remarks=tuple(remarks),
+    )
+
+
+def _depends_on_another_run(search: ModelSearch) -> bool:
+    """Return whether a search has found a failure that its steps do not repeat.
+
+    That can happen in a "fifo" network. A node sends the rows of a tick in the order in which it has inserted them. But the search keeps
+    only one order for all runs that lead to the same rows, and it may be that of another run.
+    """
+    if search.failure is None or not any(automaton.sends_in_order for automaton in search.space.automata):
+        return False
+    # Most searches never get here, so we import this on first use.
+    from bloompy.checker.reports.model_replay import replay_model
+
+    return not replay_model(search.space.model, build_counterexample(search.space, search.failure).token).failed
+
+
+def _proved_depth(search: ModelSearch) -> int | None:
+    """Return the greatest number of steps for which an incomplete search has checked all runs, or None if that is not known."""
+    breadth_first = search.breadth_first
+    # A reduced search reaches some states by longer runs than necessary, so its depths prove nothing.
+    if search.complete or search.failure is not None or search.reduction is not None or not breadth_first.expanded:
+        return None
+    # All states before the first unexpanded one are expanded. So all states of its depth have been found and checked.
+    # But a state turns out to be final only when it is expanded.
+    return max(0, breadth_first.depth_of(breadth_first.expanded) - bool(search.checker.at_end))
+
+
+def _try_what_is_left_out(search: ModelSearch, options: SearchOptions, remarks: list[str]) -> Counterexample | None:
+    """Look for a bug that a complete search has missed because of the model's assumptions. Add phrases for the summary to `remarks`.
+
+    Return the counterexample if a second search finds a certain failure. For other findings, give a warning.
+    """
+    model = search.space.model
+    results = run_second_searches(search, options)
+    if (finding := results.failure) is not None:
+        return build_counterexample(finding.space, evolve(finding.failure, notes=(*finding.failure.notes, finding.note)))
+    remarks += results.remarks
+    for doubt in results.doubts:
+        warn_doubtful(doubt.warning, hint=doubt.hint(build_counterexample(doubt.space, doubt.failure).token))
+    if (late := failure_after_horizon(search, options)) is not None:
+        failure, time_s = late
+        message = f"the model passes only because it ends at until_s={model.until_s:g}. At {time_s:g} s, it fails: {failure.what}"
+        warn_doubtful(message, hint=f'write until_s={time_s:g} to see a run; if you intend this, write Model(allow="short horizon")')
+    return None
+
+
+def _warn_if_vacuous(search: ModelSearch) -> None:
+    """Warn about everything that makes a successful search prove less than it seems to."""
+    # `raise_if_failed` raises these errors, but a script may look only at `counterexample`.
+    for error in search.unchecked:
+        warn_doubtful(error.message, hint=error.hint or "")
+    if search.complete and not search.unchecked and not any("no answers" in prop.allow for prop in search.space.model.properties):
+        search.checker.histories.ledger.warn_if_vacuous(runs=1)
+    breadth_first = search.breadth_first
+    initial_states = breadth_first.states(range(breadth_first.initial_count))
+    # A crash during the start is something that has happened.
+    initial_states = [state for state in initial_states if state.budget == search.space.initial_budget]
+    final_states = breadth_first.states(breadth_first.final)
+    for warning in vacuity_warnings(search.space, initial_states, final_states, len(breadth_first.codes), search.complete):
+        warn_doubtful(warning.message, hint=warning.hint)

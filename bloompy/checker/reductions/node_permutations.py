@@ -1,0 +1,122 @@
+"""Renames interchangeable nodes, and checks that a renaming leaves the description of a model as it is."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from itertools import zip_longest
+from typing import Any
+
+from bloompy.checker.model import Model, ModelNode
+from bloompy.checker.semantics.stimuli import ClientOperation, ExternalInput, TimerFiring
+from bloompy.errors import UsageError
+
+
+def renamed(value: Any, new_names: Mapping[str, Any]) -> Any:
+    """Return a value in which each text is replaced by its new name, also inside tuples and frozensets."""
+    if isinstance(value, str):
+        return new_names.get(value, value)
+    if isinstance(value, tuple):
+        return tuple([renamed(item, new_names) for item in value])
+    if isinstance(value, frozenset):
+        return frozenset([renamed(item, new_names) for item in value])
+    return value
+
+
+class NodePermutation:
+    """One way to rename interchangeable nodes.
+
+    Args:
+        model: the model.
+        targets: the new number of each renamed node, by its old number.
+
+    Attributes:
+        targets: the new number of every node, by its old number.
+        new_addresses: the new address of each renamed node, by its old address.
+    """
+
+    def __init__(self, model: Model, targets: Mapping[int, int]) -> None:
+        self.targets = [targets.get(number, number) for number in range(len(model.members))]
+        self.new_addresses = {model.members[node].address: model.members[target].address for node, target in targets.items()}
+
+    def rename_value(self, value: Any) -> Any:
+        """Return a value with all addresses renamed."""
+        return renamed(value, self.new_addresses)
+
+
+def check_preserves_model(model: Model, permutation: NodePermutation) -> None:
+    """Raise UsageError if a permutation changes what may happen to the nodes: their inputs, timers, starts or crashes."""
+    for node, target in enumerate(permutation.targets):
+        if node == target:
+            _check_inputs_name_no_renamed_node(model.members[node], permutation)
+        else:
+            _check_interchangeable(model.members[node], model.members[target], permutation)
+    for crashes in model.crashes:
+        if {permutation.targets[node] for node in crashes.nodes} != crashes.nodes:
+            raise UsageError(
+                "some interchangeable nodes may crash and others may not, in one call of crash",
+                hint="name all of them in the same call of crash, or none",
+            )
+
+
+def _check_inputs_name_no_renamed_node(member: ModelNode, permutation: NodePermutation) -> None:
+    """Raise UsageError if an input of `member` mentions a renamed node. `member` is a node that the permutation does not rename."""
+    for stimulus in member.inputs:
+        if isinstance(stimulus, ExternalInput) and permutation.rename_value(stimulus.rows) != stimulus.rows:
+            raise UsageError(
+                f"the input {stimulus} of {member.address} names an interchangeable node, and so tells it apart from the others",
+                hint="name none of these nodes in an input of another node, or do not call them interchangeable",
+            )
+
+
+def _check_interchangeable(source: ModelNode, target: ModelNode, permutation: NodePermutation) -> None:
+    """Raise UsageError unless two nodes have the same class, inputs, timers and start options.
+
+    The permutation renames `source` to `target`.
+    """
+
+    def mismatch(difference: str, hint: str) -> UsageError:
+        return UsageError(f"{source.address} and {target.address} are not interchangeable: {difference}", hint=hint)
+
+    if any(isinstance(stimulus, ClientOperation) for stimulus in (*source.inputs, *target.inputs)):
+        raise mismatch("a history tells clients apart", "name only nodes that are not clients")
+    source_class = type(source.make())
+    target_class = type(target.make())
+    if source_class is not target_class:
+        raise mismatch(f"one runs {source_class.__name__} and the other {target_class.__name__}", "name only nodes of one class")
+    if source.late != target.late:
+        raise mismatch("only one of them starts late", "name both in starts_late, or neither")
+    if source.restarts != target.restarts:
+        raise mismatch("only one of them may restart", "name both in one call of crash, or neither")
+    for source_input, target_input in zip_longest(source.inputs, target.inputs):
+        if _comparable(source_input, permutation) == _comparable(target_input, None):
+            continue
+        source_text = _describe(source_input)
+        target_text = _describe(target_input)
+        conditions_differ = (
+            isinstance(source_input, ExternalInput) and isinstance(target_input, ExternalInput) and source_input.when != target_input.when
+        )
+        if source_text == target_text and conditions_differ:
+            raise mismatch(f"each has its own function as when= of {source_text}", "define the function once, and give it to both")
+        difference = f"{source.address} has {source_text} where {target.address} has {target_text}"
+        raise mismatch(difference, "give both the same inputs and timers, in the same order, with their names exchanged in the rows")
+
+
+def _comparable(stimulus: ExternalInput | TimerFiring | None, permutation: NodePermutation | None) -> tuple[Any, ...]:
+    """Return the fields of an input or timer that must be equal at interchangeable nodes.
+
+    If a permutation is given, it renames the addresses in the rows.
+    """
+    if stimulus is None:
+        return ()
+    if isinstance(stimulus, TimerFiring):
+        return stimulus.collection, stimulus.times
+    rows = stimulus.rows if permutation is None else permutation.rename_value(stimulus.rows)
+    return stimulus.collection, stimulus.operation, rows, stimulus.times, stimulus.when
+
+
+def _describe(stimulus: ExternalInput | TimerFiring | None) -> str:
+    """Return the text for an input or timer in an error message. None means that the node has fewer inputs than the other node."""
+    if stimulus is None:
+        return "nothing"
+    times = "" if stimulus.times == 1 else f" with times={stimulus.times}"
+    return f"the {stimulus}{times}" if isinstance(stimulus, TimerFiring) else f"the input {stimulus}{times}"

@@ -1,0 +1,146 @@
+"""Turns a run of a model into the report and the page that a failing simulation has."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from textwrap import wrap
+from typing import TYPE_CHECKING
+
+from bloompy.base.human_readable_text import counted
+from bloompy.base.markup.value_format import one_line, row_text
+from bloompy.base.notebook_cells import shows_html
+from bloompy.checker.checks.state_reader import StateReader
+from bloompy.checker.reports.counterexample_explanation import RunExplanation, sorted_rows
+from bloompy.checker.reports.counterexample_trace import trace_run
+from bloompy.checker.semantics.state import Failure, State
+from bloompy.checker.semantics.state_space import StateSpace
+from bloompy.engine.provenance.answers import Why, WhyNot
+from bloompy.failures.explanation import MAX_ROWS, FailureSubject, explanation_lines
+from bloompy.pictures.spacetime import SpaceTime
+from bloompy.pictures.tables import of_interest
+from bloompy.search.failure_report import Report, report_width
+
+if TYPE_CHECKING:
+    from bloompy.ui.run.run_outcome import RunOutcome
+
+_SHOWN_ROWS = 8
+"""The final state lists at most this many rows of each table, and as many messages of each channel."""
+
+
+class PresentedRun:
+    """A counterexample or an example, with its trace and its explanation.
+
+    Args:
+        space: the state space.
+        failure: the run, and what it shows.
+        faults: a line for each step that is a fault.
+        token: the replay token.
+    """
+
+    def __init__(self, space: StateSpace, failure: Failure, faults: Sequence[str], token: str) -> None:
+        self._space = space
+        self._failure = failure
+        self._faults = tuple(faults)
+        self._token = token
+        self._call = f'model.replay("{token}")'
+        self._achievement = ""  # For an example, the sentence that says what the run makes true.
+        if failure.is_example and failure.violated is not None:
+            self._achievement = f"{failure.violated.name}: it is true after {counted(len(failure.run.steps), 'step')}"
+        traced = trace_run(space, failure)
+        self._trace = traced.trace
+        self._explanation = RunExplanation(space, failure, traced)
+        self.answers = self._explanation.answers
+
+    def report(self) -> Report:
+        """Return the report, as a script shows it."""
+        failure = self._failure
+        steps = counted(len(failure.run.steps), "step")
+        subjects = [FailureSubject(answer, f"counterexample.why()[{i}]") for i, answer in enumerate(self.answers[:MAX_ROWS])]
+        return Report(
+            origin=self._achievement or f"a run of {steps} fails: {failure.headline}",
+            word="" if failure.is_example else self._token,
+            test="",
+            call=self._call,
+            is_failure=not failure.is_example,
+            faults=self._faults,
+            diagram=SpaceTime(self._trace).text(report_width()),
+            picture=self._trace._repr_html_() if shows_html() else "",
+            why=tuple(line for subject in subjects for line in explanation_lines(self._explanation.cluster, subject)),
+            final_state=tuple(_state_lines(self._space, failure.run.states[-1])) if failure.run.states else (),
+        )
+
+    def outcome(self) -> RunOutcome:
+        """Return everything that the page presents about the run."""
+        # A report in a terminal does not need the page, so we import it on first use.
+        from bloompy.ui.run.failure_rows import FailureRows, latest_facts
+        from bloompy.ui.run.run_history import of_events
+        from bloompy.ui.run.run_outcome import RunOutcome
+
+        failure = self._failure
+        explanation = self._explanation
+        present = [answer for answer in self.answers if isinstance(answer, Why)]
+        blamed = FailureRows(
+            latest_facts(explanation.witnesses or [answer.root for answer in present]),
+            [(answer.node, answer.pattern, str(answer)) for answer in self.answers if isinstance(answer, WhyNot)],
+            {answer.root: answer.derivations[answer.root] for answer in present},
+        )
+        members = self._space.model.members
+        leaders = {member.address: name for member in members if (name := getattr(type(member.make()), "__leader__", ""))}
+        return RunOutcome(
+            past=of_events(self._trace.events, self._trace.programs, explanation.cluster, leaders),
+            title="an example of a model" if failure.is_example else "a counterexample of a model",
+            error=explanation.error,
+            blamed=FailureRows() if failure.is_example else blamed,
+            end_s=self._trace.events[-1].time,
+            again=self._call,
+            note=" ".join(f"{text[0].upper()}{text[1:]}." for text in _remarks(failure) if text),
+            faults=self._faults,
+            achieved=self._achievement,
+        )
+
+
+def _remarks(failure: Failure) -> Iterator[str]:
+    """Yield what the page says below its headline: the first finding of a history checker, the loop, and the notes."""
+    if failure.violated is not None:
+        yield from (line.removeprefix("- ").removesuffix(".") for line in failure.what.splitlines()[1:2])
+    if failure.loop == len(failure.run.steps):
+        yield "nothing more has to happen"
+    elif failure.loop is not None:
+        yield f"from step {failure.loop + 1} on, the steps repeat forever"
+    yield from (f"note: {note}" for note in failure.notes if note)
+
+
+def _state_lines(space: StateSpace, state: State) -> Iterator[str]:
+    """Yield the lines that list the rows of each node, and the messages in flight."""
+    for automaton in space.automata:
+        local = space.local(state, automaton.number)
+        rows = sorted_rows(local.rows)
+        names = dict.fromkeys([*(table.name for table in of_interest(automaton.program)), *sorted(space.model.observe)])
+        texts = [text for name in names for text in _abridged([row_text(name, row) for row in rows.get(name, ())], name)]
+        status = ""
+        if not local.up:
+            status = " (down)" if local.accepts else " (not started)"
+        yield from _wrapped(f"{one_line(automaton.address)}{status}", texts or ["no rows"])
+    by_channel: dict[str, Counter[str]] = {}
+    for message in StateReader(space).messages_in_flight(state):
+        by_channel.setdefault(message.channel, Counter())[row_text(message.channel, message.row)] += 1
+    messages: list[str] = []
+    for channel, copies in sorted(by_channel.items()):
+        messages += _abridged([text if count == 1 else f"{count} × {text}" for text, count in sorted(copies.items())], channel)
+    if messages:
+        yield from _wrapped("may still arrive" if space.network.keeps_delivered else "in flight", messages)
+
+
+def _abridged(texts: list[str], collection: str) -> list[str]:
+    """Return the first texts of a collection's rows, and a remark that counts the others."""
+    omitted = len(texts) - _SHOWN_ROWS
+    return [*texts[:_SHOWN_ROWS], f"{omitted:,} more of {collection}"] if omitted > 0 else texts
+
+
+def _wrapped(label: str, texts: Sequence[str]) -> list[str]:
+    """List some texts after a label, in as many lines as they need. A line ends only between two texts."""
+    # `wrap` breaks at spaces, so those inside the texts are hidden from it. The texts contain no control characters.
+    paragraph = f"{label}: " + ", ".join(text.replace(" ", "\0") for text in texts)
+    lines = wrap(paragraph, report_width(), initial_indent="  ", subsequent_indent="    ", break_long_words=False, break_on_hyphens=False)
+    return [line.replace("\0", " ") for line in lines]

@@ -1,0 +1,207 @@
+"""The replay token of a model's run: its steps, named in a way that every later search understands.
+
+Inside a search, a message is a number, and the numbers follow the order in which that search happened to find the messages. So a token
+names nodes by their addresses, and messages and inputs by their text. It holds this JSON, encoded like the token of a simulation:
+
+```
+{"model": 1, "start": 0, "loop": null, "timers": false, "steps": [["tick", "a", ["go ('x',)"], 0.5], ["time", "", [], null]]}
+```
+
+`model` is the version of the format. In format 2, each step has a fifth item, its details. `"relaxed"` and `"properties"` then replace
+`"timers"`. A run gets format 1 if that can hold it, so that earlier releases can replay it.
+`RecordedRun` and `RecordedStep` explain the rest.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Iterator, Mapping
+from typing import Any, NamedTuple
+
+import attrs
+from msgspec import Struct
+from msgspec.structs import astuple
+
+from bloompy.checker.assumptions import ASSUMPTIONS
+from bloompy.checker.model import REAL_TIMERS
+from bloompy.checker.semantics.state import Action, Failure
+from bloompy.checker.semantics.state_space import StateSpace
+from bloompy.checker.semantics.stimuli import TimerFiring
+from bloompy.errors import UsageError
+from bloompy.sim.schedule import decode_token, encode_token
+
+_FORMAT = 2
+
+_KINDS = ("tick", "start", "duplicate", "drop", "lost", "crash", "timeout", "time", "withhold", "halt", "elapse")
+
+
+class RecordedStep(NamedTuple):
+    """One step of a token.
+
+    Attributes:
+        kind: the kind of the action, such as "tick" or "drop".
+        address: the address of the node, or "" if all clocks advance together.
+        stimuli: the texts of the messages, inputs and timers, sorted.
+        draw: the value of `self.rand`, or None if the step has no tick.
+        details: texts for what else tells the step from others, such as the receivers that a crashing node still reaches.
+    """
+
+    kind: str
+    address: str
+    stimuli: tuple[str, ...]
+    draw: float | None
+    details: tuple[str, ...] = ()
+
+    @classmethod
+    def of(cls, space: StateSpace, action: Action) -> RecordedStep:
+        """Record an action of a run."""
+        address = "" if action.node < 0 else space.address_of(action.node)
+        stimuli = tuple(sorted(_stimulus_text(space, action.node, no) for no in action.stimuli))
+        return cls(action.kind, address, stimuli, None if action.outcome is None else action.outcome.draw, tuple(_details(space, action)))
+
+    def matches(self, other: RecordedStep) -> bool:
+        """Return whether two steps are the same, except for the values of `self.rand`, the order of stimuli, and how a tick is split."""
+        return self._without_choices() == other._without_choices()
+
+    def _without_choices(self) -> tuple[object, ...]:
+        return *self[:3], self.draw is None, [detail for detail in self.details if not detail.startswith("choosing ")]
+
+
+@attrs.frozen
+class RecordedRun:
+    """The content of a token.
+
+    Attributes:
+        start: the position of the run's first state among the initial states. `StateSpace.initial` says when there are several.
+        steps: the steps, in order. There are none if a first tick fails.
+        loop: if the run repeats some steps forever, the number of steps before the loop. Otherwise None.
+        relaxed: if the run comes from a second search, the assumptions that this search did without.
+        checks_properties: False if only an invariant or a tick could fail in that search.
+    """
+
+    start: int
+    steps: tuple[RecordedStep, ...]
+    loop: int | None
+    relaxed: tuple[str, ...]
+    checks_properties: bool
+
+    @classmethod
+    def of(cls, space: StateSpace, failure: Failure) -> RecordedRun:
+        """Record the run of a failure."""
+        run = failure.run
+        relaxed = tuple(sorted(space.model.relaxed))
+        checks_properties = not relaxed or failure.violated is not None
+        if run.start is None:
+            return cls(0, (), None, relaxed, checks_properties)
+        start = [state for _, state in space.initial()].index(run.start)
+        return cls(start, tuple(RecordedStep.of(space, action) for action, _ in run.steps), failure.loop, relaxed, checks_properties)
+
+    def encode(self) -> str:
+        """Return the token."""
+        has_real_timers = self.relaxed == (REAL_TIMERS,) and not self.checks_properties
+        if (has_real_timers or not self.relaxed) and not any(step.details for step in self.steps):
+            steps = [step[:4] for step in self.steps]
+            return encode_token({"model": 1, "start": self.start, "steps": steps, "loop": self.loop, "timers": has_real_timers})
+        run = {"start": self.start, "steps": self.steps, "loop": self.loop}
+        return encode_token({"model": 2, **run, "relaxed": self.relaxed, "properties": self.checks_properties})
+
+    @classmethod
+    def decode(cls, token: str) -> RecordedRun:
+        """Read a token.
+
+        Raises:
+            UsageError: the token is damaged, or belongs to a simulation, or comes from a newer version of bloompy.
+        """
+        data = decode_token(token)
+        beginning = repr(token.strip()[:60])
+        match data:
+            case {"model": 1, "timers": bool(has_real_timers)}:
+                data = {**data, "model": 2, "relaxed": [REAL_TIMERS] if has_real_timers else [], "properties": not has_real_timers}
+        match data:
+            case {"model": int(version)} if version > _FORMAT:
+                raise UsageError(f"{beginning} was written by a newer version of bloompy", hint="replay it with that version")
+            case {
+                "model": 2,
+                "start": int(start),
+                "steps": list(items),
+                "loop": int() | None as loop,
+                "relaxed": list(names),
+                "properties": bool(checks_properties),
+            }:
+                steps = tuple(step for item in items if (step := _decoded_step(item)) is not None)
+                if (
+                    len(steps) == len(items)
+                    and start >= 0
+                    and 0 <= (loop or 0) <= len(steps)
+                    and all(name in ASSUMPTIONS for name in names)
+                ):
+                    return cls(start, steps, loop, tuple(names), checks_properties)
+            case list():
+                hint = "replay it with the test that printed it, which takes `sim`"
+                raise UsageError(f"{beginning} is the replay token of a simulation, not of a model", hint=hint)
+        raise UsageError(f"{beginning} is not the replay token of a model: its content was changed", hint="copy it from the report again")
+
+
+def is_simulation_token(token: str) -> bool:
+    """Return whether a token repeats a simulation. Raise UsageError if it is damaged."""
+    return isinstance(decode_token(token), list)
+
+
+def _decoded_step(item: object) -> RecordedStep | None:
+    """Return the step that an item of the JSON describes, or None if the item is not a step."""
+    match item:
+        case [_, _, _, _]:  # Format 1 has no details.
+            return _decoded_step([*item, []])
+        case [str(kind), str(address), list(stimuli), float() | None as draw, list(details)]:
+            if kind in _KINDS and all(isinstance(text, str) for text in [*stimuli, *details]):
+                return RecordedStep(kind, address, tuple(stimuli), draw, tuple(details))
+    return None
+
+
+def _details(space: StateSpace, action: Action) -> Iterator[str]:
+    """Yield the details of a step. A step of format 1 has none. Stored tokens hold these texts, so their wording must never change."""
+    if action.elapsed:
+        yield action.elapsed
+    if action.outcome is not None and space.automata[action.node].depends_on_order(action.outcome):
+        yield f"choosing the order {'; '.join(_stimulus_text(space, action.node, no) for no in action.stimuli)}"
+    if action.kind != "duplicate" or len(action.stimuli) > 1:
+        yield from sorted(f"a copy of {_stimulus_text(space, action.node, no)}" for no in action.copies)
+    if action.outcome is not None and action.unreached:
+        reached = {space.messages[no].node for no in action.outcome.messages}.difference(action.unreached)
+        yield from sorted(f"reaches {space.address_of(receiver)}" for receiver in reached)
+    if action.outcome is not None and any(action.outcome.split_choices):
+        yield f"choosing to split by {' '.join(map(str, action.outcome.split_choices))}"
+    if action.outcome is not None and action.outcome.later_draws:
+        yield f"choosing to draw {' '.join(map(repr, action.outcome.later_draws))}"
+
+
+def _stimulus_text(space: StateSpace, node: int, no: int) -> str:
+    """Return the text of a message, an input or a timer. Stored tokens hold these texts, so their wording must never change."""
+    if no >= 0:
+        return f"{space.messages[no].channel} {_value_text(space.messages[no].row)}"
+    stimulus = space.automata[node].inputs[-1 - no]
+    if isinstance(stimulus, TimerFiring):
+        return f"timer {stimulus.collection}"
+    operation = "" if stimulus.operation == "insert" else f"{stimulus.operation} "
+    return f"{operation}{stimulus.collection} {', '.join(map(_value_text, stimulus.rows))}"
+
+
+def _value_text(value: Any) -> str:
+    """Format a value like `repr`, but the same in every process: sets are sorted at any depth, and there are no memory addresses."""
+    if isinstance(value, frozenset | set):
+        return "{" + ", ".join(sorted(map(_value_text, value))) + "}"
+    if isinstance(value, Mapping):
+        return "{" + ", ".join(sorted(f"{_value_text(key)}: {_value_text(item)}" for key, item in value.items())) + "}"
+    if isinstance(value, tuple | list):
+        return "(" + ", ".join(map(_value_text, value)) + ("," if len(value) == 1 else "") + ")"
+    if isinstance(value, float) and value.is_integer():
+        return repr(int(value))  # 1.0 equals 1, so a search keeps whichever of the two messages it finds first.
+    value_class = type(value)
+    if dataclasses.is_dataclass(value_class):
+        return value_class.__name__ + _value_text([getattr(value, field.name) for field in dataclasses.fields(value) if field.compare])
+    if attrs.has(value_class):
+        return value_class.__name__ + _value_text([getattr(value, field.name) for field in attrs.fields(value_class) if field.eq])
+    if isinstance(value, Struct):
+        return value_class.__name__ + _value_text(astuple(value))
+    text = repr(value)
+    return value_class.__name__ if text == object.__repr__(value) else text

@@ -1,0 +1,279 @@
+"""The second searches, which try what a model leaves out after it has passed. `assumptions.py` says what that can be.
+
+One search does without all assumptions that matter to the model. If it finds a failure, a search for each single assumption looks for
+the cause. These also follow if it cannot finish in a small model, because each of them gets further. All these searches are short, unless
+the caller asks for more. So they often find a bug, but prove its absence only in a small model.
+
+A broken invariant or an error in a tick is a failure, because a real cluster can get there. A property of the model is only a reason
+to warn, because its author may have written it for the model as it is. So is everything that needs `atomic=False`, because the author
+has asked for the opposite.
+"""
+
+from __future__ import annotations
+
+import math
+import time
+
+from attrs import define, evolve, field, frozen
+
+from bloompy.base.human_readable_text import counted
+from bloompy.checker.assumptions import ASSUMPTIONS, relaxed, with_only_limits
+from bloompy.checker.checks.unmodeled_features import TIME_FEATURES, limited_timers, unmodeled_features
+from bloompy.checker.model import ATOMIC, BATCH, NO_GROUP_COMMIT, REAL_TIMERS, ROW_ORDER, WHOLE_STEPS, Model
+from bloompy.checker.search.model_search import ModelSearch, SearchOptions, search_model
+from bloompy.checker.semantics.state import Failure
+from bloompy.checker.semantics.state_space import StateSpace
+from bloompy.errors import UsageError
+
+REAL_TIMER_STATES = 5_000
+"""The search with real timers stops after this many states."""
+
+SHORT_SEARCH_WORK = 8_000
+"""Each other second search may do this much work, as `StateSpace.work` counts it, and its walks as much again."""
+
+_SHARE_OF_FIRST_WORK = 0.03
+"""The walks also get this share of the work of the first search."""
+
+_LARGE_MODEL_STATES = 20_000
+"""In a model with more states, a short breadth-first search would not get beyond the first few steps. So there are only walks."""
+
+
+@frozen
+class _Wording:
+    """How reports speak of an assumption.
+
+    Attributes:
+        assumed: completes "the model passes only because …".
+        without: completes "also searched with …".
+        option: what the author of the model can do to check this as a part of the model, or "" if there is no such option.
+    """
+
+    assumed: str
+    without: str
+    option: str = ""
+
+
+_WORDINGS = {
+    REAL_TIMERS: _Wording("no time passes in it", "real timers", "give the model an until_s, and leave out model.timer(…)"),
+    BATCH: _Wording("few messages and inputs share a tick in it", "larger batches", "raise batch="),
+    WHOLE_STEPS: _Wording("its events happen only at whole steps of time", "events between the steps of time"),
+    ROW_ORDER: _Wording("it sends the rows of a tick in only one order", "other orders of a tick's rows"),
+    NO_GROUP_COMMIT: _Wording("a crash loses the messages of only one tick in it", "ticks that share an fsync"),
+    ATOMIC: _Wording("its nodes finish their pending work at once", "atomic=False", "write atomic=False"),
+}
+
+
+@frozen
+class Finding:
+    """A run that fails without some assumptions.
+
+    Attributes:
+        space: the state space of the relaxed model.
+        failure: the run.
+        names: the assumptions that the search did without.
+    """
+
+    space: StateSpace
+    failure: Failure
+    names: tuple[str, ...]
+
+    @property
+    def is_certain(self) -> bool:
+        """Whether the run fails the model. Otherwise it is only a reason to warn."""
+        return self.failure.violated is None and ATOMIC not in self.names
+
+    @property
+    def note(self) -> str:
+        """The note of the counterexample, which says where the run comes from."""
+        if self.names == (REAL_TIMERS,):
+            return "the model has no until_s, but its rules depend on time. So a second search tried real timers, and found this run"
+        return f"the model itself passes, because {self._assumed}. A second search tried {_tried(self.names)}, and found this run"
+
+    @property
+    def warning(self) -> str:
+        """The message of the warning."""
+        return f"the model passes only because {self._assumed}. With {_tried(self.names)}, it fails: {self.failure.what}"
+
+    def hint(self, token: str) -> str:
+        """Return the hint of the warning. `token` is the replay token of the run."""
+        options = [_WORDINGS[name].option for name in self.names]
+        remedy = f"{', and '.join(options)}, to see the run" if all(options) else f'print(model.replay("{token}")) shows the run'
+        if self.names == (REAL_TIMERS,):
+            return remedy
+        return f'{remedy}; if you intend this, write Model(allow="{self.names[-1]}")'
+
+    @property
+    def _assumed(self) -> str:
+        return ", and ".join(_WORDINGS[name].assumed for name in self.names)
+
+
+@define
+class SecondSearches:
+    """The results of all second searches of a model.
+
+    Attributes:
+        failure: a run that fails the model, or None.
+        doubts: the runs that are a reason to warn.
+        remarks: phrases for the summary that say how much was tried.
+    """
+
+    failure: Finding | None = None
+    doubts: list[Finding] = field(factory=list)
+    remarks: list[str] = field(factory=list)
+
+
+def run_second_searches(first: ModelSearch, options: SearchOptions) -> SecondSearches:
+    """Search a model again without the assumptions that matter to it.
+
+    Args:
+        first: a complete search that has passed.
+        options: the options of that search. Its `limit_s` is the time that remains.
+    """
+    singles, together = _assumptions_that_matter(first.space, options.thorough)
+    runner = _Runner(first, options)
+    attempts = [runner.attempt((REAL_TIMERS,))] if REAL_TIMERS in singles else []
+    singles = [name for name in singles if name != REAL_TIMERS]
+    if not any(attempt.finding for attempt in attempts) and len(together) > 1:
+        attempts.append(runner.attempt(together))
+        if not runner.needs_singles(attempts[-1]):
+            singles = []
+    for name in singles:
+        if not any(attempt.is_certain for attempt in attempts if len(attempt.names) == 1):
+            attempts.append(runner.attempt((name,)))
+    # A finding with a single assumption names its cause, so it replaces that of the search without all of them.
+    attempts.sort(key=lambda attempt: len(attempt.names))
+    if failures := [attempt.finding for attempt in attempts if attempt.is_certain]:
+        return SecondSearches(failure=failures[0])
+    if any(attempt.finding for attempt in attempts if len(attempt.names) == 1):
+        attempts = [attempt for attempt in attempts if len(attempt.names) == 1]
+    return SecondSearches(None, [attempt.finding for attempt in attempts if attempt.finding], [attempt.remark for attempt in attempts])
+
+
+@frozen
+class _Attempt:
+    """One second search: the assumptions that it did without, a phrase for the summary, its finding, and whether it has seen all states."""
+
+    names: tuple[str, ...]
+    remark: str
+    finding: Finding | None = None
+    is_complete: bool = False
+
+    @property
+    def is_certain(self) -> bool:
+        """Whether the search has found a run that fails the model."""
+        return self.finding is not None and self.finding.is_certain
+
+
+class _Runner:
+    """Runs the second searches of one model, each within its limits. The arguments are those of `run_second_searches`."""
+
+    def __init__(self, first: ModelSearch, options: SearchOptions) -> None:
+        self._model = first.space.model
+        self._options = evolve(options, reduce=False)
+        self._deadline = math.inf if options.limit_s is None else time.monotonic() + options.limit_s
+        self._is_large = len(first.breadth_first.codes) > _LARGE_MODEL_STATES and options.walks != 0 and not options.thorough
+        self._walk_work = SHORT_SEARCH_WORK + int(_SHARE_OF_FIRST_WORK * first.space.work)
+
+    def attempt(self, names: tuple[str, ...]) -> _Attempt:
+        """Search the model without some assumptions."""
+        tried = _tried(names)
+        try:
+            search, doubt = _search_without(self._model, names, self._limited(names))
+        except UsageError as error:  # For example, a timer that the model has left out sends to an address that the model lacks.
+            return _Attempt(names, f"not tried with {tried}, because {error.message}")
+        finding = doubt if search.failure is None else Finding(search.space, search.failure, names)
+        if finding is not None:
+            return _Attempt(names, f"it fails with {tried}", finding)
+        if search.complete:
+            return _Attempt(names, f"also searched with {tried}", is_complete=True)
+        walks = f" and {counted(search.walker.walk_count, 'random walk')}" if search.walker.walk_count else ""
+        return _Attempt(names, f"with {tried}, only {counted(len(search.breadth_first.codes), 'state')}{walks} tried")
+
+    def needs_singles(self, together: _Attempt) -> bool:
+        """Return whether searches without single assumptions can add something to the search without all of them."""
+        if together.finding is not None:
+            return True
+        if not together.is_complete:
+            return not self._is_large
+        # Real timers do not fire at any time, as those of `Model.timer` do. And a relaxed model may have lost some properties.
+        kept_properties = relaxed(self._model, together.names).properties
+        return REAL_TIMERS in together.names or len(kept_properties) < len(self._model.properties)
+
+    def _limited(self, names: tuple[str, ...]) -> SearchOptions:
+        """Return the options for one search."""
+        options = self._options
+        if options.limit_s is not None:
+            options = evolve(options, limit_s=self._deadline - time.monotonic())
+        if options.thorough:
+            return options
+        walks = 0 if options.walks == 0 else None
+        if names == (REAL_TIMERS,):
+            return evolve(options, max_states=REAL_TIMER_STATES, walks=walks)
+        max_work = 0 if self._is_large else SHORT_SEARCH_WORK
+        return evolve(options, max_states=None, walks=walks, max_work=max_work, walk_work=self._walk_work)
+
+
+def _assumptions_that_matter(space: StateSpace, is_thorough: bool) -> tuple[list[str], tuple[str, ...]]:
+    """Return the assumptions that hold back some step in the states of the first search.
+
+    Also return them together with those that may do so in the states that a second search finds.
+    """
+    model = space.model
+    if model.relaxed - {ROW_ORDER}:
+        return [], ()
+    automata = space.automata
+    has_real_timers = any(feature.name in TIME_FEATURES and feature.name not in model.allow for feature in unmodeled_features(space))
+    # The author has chosen the `times` of a timer, like those of an input. Only a thorough search goes beyond them.
+    has_real_timers |= is_thorough and REAL_TIMERS not in model.allow and bool(limited_timers(space))
+    matters = {
+        REAL_TIMERS: has_real_timers,
+        BATCH: bool(space.messages) or any(automaton.inputs for automaton in automata),
+        WHOLE_STEPS: space.timing is not None and _has_events_between_steps(space),
+        ROW_ORDER: not model.relaxed and any(automaton.sends_in_order for automaton in automata),
+        NO_GROUP_COMMIT: any(map(space.may_commit_in_groups, automata)),
+        ATOMIC: any(automaton.has_follow_up_ticks for automaton in automata),
+    }
+    singles = [name for name in ASSUMPTIONS if matters[name] and (name == REAL_TIMERS or name not in model.allow)]
+    may_matter = {BATCH: has_real_timers, WHOLE_STEPS: has_real_timers, ROW_ORDER: model.network == "fifo", ATOMIC: model.atomic}
+    together = tuple(name for name in ASSUMPTIONS if name in singles or (may_matter.get(name) and name not in model.allow))
+    return singles, together if singles else ()
+
+
+def _has_events_between_steps(space: StateSpace) -> bool:
+    """Return whether a node of a timed model can tell that an event has happened between two steps of time."""
+    for automaton, member in zip(space.automata, space.model.members, strict=True):
+        timers = automaton.timers
+        if timers is not None and (timers.soft_tables or timers.reads_clock or member.late or member.restarts):
+            return True
+    return False
+
+
+def _search_without(model: Model, names: tuple[str, ...], options: SearchOptions) -> tuple[ModelSearch, Finding | None]:
+    """Search a model without some assumptions. Return the last search, and the run in which a property fails, if there is one.
+
+    If a property fails, a further search without the properties looks for a broken invariant, which weighs more.
+    """
+    wider = relaxed(model, names)
+    wider.properties = [prop for prop in wider.properties if prop.kind != "sometimes"]
+    wider.allow |= {"asymmetry"}  # The first search has warned of it.
+    doubt = None
+    try:
+        search = search_model(wider, options)
+    except Exception:  # A predicate may not expect the states that this search brings, such as an empty soft table.
+        if len(with_only_limits(wider).properties) == len(wider.properties):
+            raise
+    else:
+        if search.failure is None or search.failure.violated is None or ATOMIC in names:
+            return search, None
+        doubt = Finding(search.space, search.failure, names)
+    try:
+        return search_model(with_only_limits(wider), options), doubt
+    except UsageError:
+        if doubt is None:
+            raise
+        return search, doubt
+
+
+def _tried(names: tuple[str, ...]) -> str:
+    *first, last = [_WORDINGS[name].without for name in names]
+    return f"{', '.join(first)} and {last}" if first else last

@@ -1,0 +1,520 @@
+"""One node of a model as an automaton: its local states, and the ticks that lead from one local state to another.
+
+A tick depends only on the local state of the node and on its *stimuli*: the messages, inputs and timers that it takes.
+So `NodeAutomaton` runs each tick only once, with the ordinary evaluator, and caches the result.
+
+Two local states are equal if their tables hold the same rows, and the same work is pending for the next tick.
+The order of the rows does not count. The model adds a few counters, such as how often each input may still happen.
+
+Local states are numbered in the order of discovery. Stimuli are numbers too: messages count from 0 upwards, and the inputs and
+timers of the node count from -1 downwards. So stimulus -1 is `inputs[0]`, stimulus -2 is `inputs[1]`, and so on.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator, Sequence
+from itertools import compress
+
+from attrs import evolve
+
+from bloompy.analysis.transient_collections import reads
+from bloompy.checker.model import ATOMIC, BATCH, REAL_TIMERS, ROW_ORDER, WHOLE_STEPS, Model
+from bloompy.checker.semantics.client_operations import ClientProgress, ClientScript
+from bloompy.checker.semantics.dense_timers import DenseTimers
+from bloompy.checker.semantics.input_limits import InputLimits
+from bloompy.checker.semantics.local_state import Event, LocalState, TickTransition
+from bloompy.checker.semantics.message_numbering import Undeliverable
+from bloompy.checker.semantics.message_routing import AddressBook, MessageRouter, Misuse
+from bloompy.checker.semantics.network_models import NetworkModel
+from bloompy.checker.semantics.node_timers import NodeTime, NodeTimers
+from bloompy.checker.semantics.program_states import ProgramState, ProgramStates
+from bloompy.checker.semantics.step_ticks import MAX_TICKS_PER_STEP, SplitChoices, StepTicks, TickRun
+from bloompy.checker.semantics.stimuli import ClientOperation, ExternalInput, Stimuli, TimerFiring
+from bloompy.checker.semantics.timing import Timing
+from bloompy.checker.view import NodeView, ReadTrackingRows, is_true_answer
+from bloompy.engine.machine import Machine
+from bloompy.engine.rows.tick_types import PlainRow, TickBatch
+from bloompy.errors import InvariantViolation
+from bloompy.ir.nodes import Program
+from bloompy.program import machine_of
+from bloompy.runtime.batch_bisection import split_into_units
+
+
+class RowOrderMatters(Exception):
+    """A node has sent several rows of one channel over one "fifo" link, in an order that moving its machine may have changed.
+
+    The search must begin again without moving the machines of this node.
+    """
+
+    def __init__(self, node: int) -> None:
+        self.node = node
+
+
+class NodeAutomaton:
+    """The local states of one node and the transitions between them. It computes both on demand, and caches them.
+
+    Begin with the local state `unstarted`. Then `outcomes`, `crashed`, `timed_out` and `later` lead to further local states.
+
+    Args:
+        model: the model.
+        number: the number of the node.
+        address_book: the receivers and channels of all nodes.
+        network: the network model, which encodes the messages that a tick sends.
+        timing: the durations of the model, or None if no time passes.
+        is_hasty: in a "fifo" network, move machines although the order of their rows might matter. If it does, a tick raises
+            `RowOrderMatters`.
+
+    Attributes:
+        address: the address of the node.
+        inputs: the inputs and timers of the node, in the order of their numbers -1, -2 and so on.
+        program: the rules and collections of the node.
+        instance: a machine of the program that never ticks. It provides the params, and turns stimuli into batches.
+        staged: the collections that inputs and timers fill from outside.
+        limits: counts how often the inputs and timers may still happen.
+        has_ordered_links: whether the network is "fifo".
+        program_states: the states of the node's program, and machines in these states.
+        router: turns the rows that the node sends into messages.
+        timers: the node's timers and soft rows. It is None if no time passes in the model, or if time does not matter to this node.
+        script: the operations that the node runs as a client, or None if it is not a client.
+        local_states: the local states so far, by number.
+        unstarted: the number of the local state before the first start.
+        read_by_conditions: the collections that the `when=` conditions of the inputs have read so far.
+        fired_rules: the positions in `program.rules` of the rules that have derived a new row so far.
+        tick_count: for how many pairs of a local state and stimuli the ticks have been evaluated so far.
+        has_follow_up_ticks: whether an atomic step has had more than one tick so far.
+        sends_in_order: whether a tick has sent several rows of one channel over one "fifo" link so far.
+    """
+
+    def __init__(
+        self, model: Model, number: int, address_book: AddressBook, network: NetworkModel, timing: Timing | None, is_hasty: bool = False
+    ) -> None:
+        member = model.members[number]
+        self.number = number
+        self.address = member.address
+        self.inputs = tuple(member.inputs)
+        self.instance = machine_of(member.make())
+        self.program: Program = self.instance.program
+        self.staged = frozenset(stimulus.collection for stimulus in self.inputs)
+        self.limits = InputLimits(self.inputs, self.program)
+        self.has_ordered_links = model.network == "fifo"
+        self._keeps_row_order = self.has_ordered_links and ROW_ORDER in model.relaxed
+        self.is_hasty = is_hasty and self.has_ordered_links and not self._keeps_row_order
+        may_move = self.is_hasty or not self.has_ordered_links
+        self.program_states = ProgramStates(member.make, self.program, self.staged, model.observe, may_move, self._keeps_row_order)
+        self.router = MessageRouter(self.address, self.program, address_book)
+        timers_class = DenseTimers if WHOLE_STEPS in model.relaxed else NodeTimers
+        timers = None if timing is None else timers_class(timing, self.instance)
+        self.timers = timers if timers is not None and timers.has_clock else None
+        operations = [stimulus for stimulus in self.inputs if isinstance(stimulus, ClientOperation)]
+        self.script = ClientScript(self.address, self.program, operations) if operations else None
+        self.read_by_conditions: set[str] = set()
+        self.fired_rules: set[int] = set()
+        self.tick_count = 0
+        self.has_follow_up_ticks = False
+        self.sends_in_order = False
+        self._is_late = member.late
+        self._receiver_numbers = address_book.numbers
+        self._messages = address_book.messages
+        self._network = network
+        self._is_atomic = model.atomic
+        self._has_wider_batches = BATCH in model.relaxed
+        self._was_atomic = ATOMIC in model.relaxed
+        # If no rule reads `self.rand`, all draws have the same result, so one draw is enough.
+        self._draws = model.draws if reads(self.program, "rand") else model.draws[:1]
+        # A second search must not raise a false alarm, so it splits every tick that a real node would split.
+        always_splits = model.drops_letters or bool(model.relaxed - {REAL_TIMERS, ROW_ORDER})
+        self._step_ticks = StepTicks(self.address, self.router, model.drops_letters, always_splits, self._draws)
+        self._batches_by_stimuli: dict[Stimuli, TickBatch] = {}
+
+        self.local_states: list[LocalState] = []
+        self._numbers_by_key: dict[Hashable, int] = {}
+        self.unstarted = self._intern(self.program_states.down({}), (), self.limits.at_start, NodeTime(), ClientProgress(), accepts=False)
+
+    def _intern(
+        self,
+        program_state: ProgramState,
+        inbox: tuple[Event, ...],
+        left: tuple[int, ...],
+        time: NodeTime,
+        progress: ClientProgress,
+        accepts: bool = True,
+        unheard: frozenset[str] = frozenset(),
+    ) -> int:
+        """Return the number of the local state with these attributes. Add the state if it is new."""
+        key = program_state, frozenset(inbox), left, time, progress, accepts, unheard
+        local_no = self._numbers_by_key.setdefault(key, len(self.local_states))
+        if local_no == len(self.local_states):
+            up = program_state.origin is not None
+            busy = bool(inbox) or program_state.has_pending or time.is_due
+            self.local_states.append(
+                LocalState(local_no, program_state, accepts, inbox, left, time, progress, unheard, up, busy, program_state.rows)
+            )
+        return local_no
+
+    def _variant(self, inbox: tuple[Event, ...], left: tuple[int, ...]) -> Hashable:
+        """Return what keeps apart two program states with equal rows.
+
+        The order of a tick's messages follows the order in which rows were inserted. If the network keeps that order, a local state
+        must not borrow the ticks of another local state, in which other inputs have happened.
+        """
+        return (frozenset(inbox), left) if self.has_ordered_links else None
+
+    def is_first_start(self, outcome: TickTransition | None) -> bool:
+        """Return whether a tick is the first of the node's life. A restart can have an equal result, so this compares identities."""
+        return any(outcome is first for firsts in self.local_states[self.unstarted].outcomes.values() for first in firsts)
+
+    # -- steps without a tick
+
+    def crashed(self, local: LocalState) -> int:
+        """Return the number of the local state after the running node crashes. Only its durable tables and its clock survive."""
+        on_disk = self.program_states.down(local.program_state.durable, self._variant((), local.left))
+        time = NodeTime(local.time.clock, firings=self.limits.firings_at_crash(local.left))
+        return self._intern(on_disk, (), local.left, time, local.progress.given_up())
+
+    def without_inputs(self, local: LocalState, stimuli: Stimuli) -> int:
+        """Return the number of the local state after the inputs among some stimuli have been dropped."""
+        left = self.limits.after(local.left, stimuli)
+        return self._intern(local.program_state, local.inbox, left, local.time, local.progress, unheard=local.unheard)
+
+    def timed_out(self, local: LocalState) -> int | None:
+        """Return the number of the local state after a client gives up its running operation, or None if it cannot do that now."""
+        if self.script is None or not local.progress.is_waiting or not self.script.operations[len(local.progress.endings)].may_time_out:
+            return None
+        return self._intern(local.program_state, local.inbox, local.left, local.time, local.progress.given_up(), unheard=local.unheard)
+
+    def withholding(self, local: LocalState, addresses: frozenset[str]) -> int:
+        """Return the number of the local state in which these addresses, too, get no more messages before the node crashes."""
+        return self._intern(local.program_state, local.inbox, local.left, local.time, local.progress, unheard=local.unheard | addresses)
+
+    def elapses(self, local: LocalState) -> list[tuple[str, int]]:
+        """Return what may become due between two steps of time, each as a text with the number of the local state after that."""
+        if self.timers is None:
+            return []
+        return [
+            (text, self._intern(local.program_state, local.inbox, local.left, time, local.progress, unheard=local.unheard))
+            for text, time in self.timers.elapses(local.time)
+        ]
+
+    def later(self, local: LocalState) -> int:
+        """Return the number of the local state after one step of time. The node must have a clock, and must not be busy."""
+        if local.later is None:
+            assert self.timers is not None
+            local.later = self._intern(local.program_state, (), local.left, self.timers.later(local.time), local.progress, local.accepts)
+        return local.later
+
+    # -- inputs
+
+    def enabled_inputs(self, local: LocalState) -> tuple[Stimuli, ...]:
+        """Return the inputs and timers that may happen while the node is running, each as a tuple of one stimulus."""
+        if local.enabled_inputs is None:
+            possible = (stimulus for stimulus in self.inputs if self.limits.remaining(local.left, stimulus.no) != 0)
+            local.enabled_inputs = tuple((stimulus.no,) for stimulus in possible if self._meets_condition(stimulus, local))
+        return local.enabled_inputs
+
+    def inputs_beside(self, local: LocalState, taken: Stimuli) -> list[int]:
+        """Return the inputs and timers that may come in the same tick as the stimuli in `taken`."""
+        left = self.limits.after(local.left, taken)
+        inputs = [no for no in taken if no < 0]
+        beside = []
+        for (no,) in self.enabled_inputs(local):
+            # An input that may happen twice can do so in one tick. That matters only if it has a limit, which it then uses up.
+            may_repeat = isinstance(self.inputs[-1 - no], ExternalInput) and self.limits.remaining(left, no)
+            # A `when=` may be there to rule out two inputs together, as in "only if the node has not voted". A second search respects that.
+            is_ruled_out = self._has_wider_batches and inputs and any(map(self.has_condition, (no, *inputs)))
+            if (no not in inputs or may_repeat) and not is_ruled_out:
+                beside.append(no)
+        return beside
+
+    def has_condition(self, no: int) -> bool:
+        """Return whether the input or timer with this number has a `when=`."""
+        stimulus = self.inputs[-1 - no]
+        return isinstance(stimulus, ExternalInput) and stimulus.when is not None
+
+    def depends_on_order(self, outcome: TickTransition) -> bool:
+        """Return whether another order of a tick's stimuli could have another result.
+
+        That is so if the node has split the tick, or if several inputs change the same table, which happens in the order of the calls.
+        """
+        if len(outcome.stimuli) < 2:
+            return False
+        names = [self._messages[no].channel if no >= 0 else self.inputs[-1 - no].collection for no in outcome.stimuli]
+        shared = {name for name in names if names.count(name) > 1}
+        if not self._keeps_row_order:
+            shared = {name for name in shared if name in self.staged and self.program.by_name[name].kind == "table"}
+        return bool(shared or outcome.split_choices)
+
+    def _meets_condition(self, stimulus: ExternalInput | TimerFiring, local: LocalState) -> bool:
+        """Return whether the `when=` of an input is true in a local state, and record which collections the condition reads."""
+        if isinstance(stimulus, ClientOperation):
+            assert self.script is not None
+            return self.script.may_begin(stimulus, local.progress)
+        if isinstance(stimulus, TimerFiring) or stimulus.when is None:
+            return True
+        if self.is_within_atomic_step(local):
+            return False
+        rows = ReadTrackingRows(local.rows, self.read_by_conditions.add)
+        view = NodeView(self.address, self.program, local.up, rows, clock=lambda: self.clock_s(local))
+        return is_true_answer(f"the when= of the input {stimulus.collection} at {self.address}", stimulus.when(view))
+
+    def is_within_atomic_step(self, local: LocalState) -> bool:
+        """Return whether a local state exists only because a second search has left out `atomic=True`.
+
+        The model's author has written its properties and each `when=` for whole steps, so they say nothing about such a state.
+        """
+        return self._was_atomic and (bool(local.inbox) or local.program_state.has_pending)
+
+    def clock_s(self, local: LocalState) -> float | None:
+        """Return the clock of a local state in seconds. Return None if the state has no clock, because no rule reads the time."""
+        return self.timers.timing.seconds(local.time.clock) if self.timers is not None and self.timers.reads_clock else None
+
+    def has_channel(self, name: str) -> bool:
+        """Return whether the node has a channel of this name. A real node also rejects messages that name a table or an input."""
+        return name in self.program.by_name and self.program.by_name[name].kind == "channel"
+
+    def batch(self, local: LocalState, stimuli: Stimuli, step: int, draw: float, time: NodeTime) -> TickBatch:
+        """Return the input of a tick: the rows of the stimuli, of the node's inbox, and of the due timers.
+
+        `step` and `draw` become the values of `self.step` and `self.rand`. `time` is normally `local.time`.
+        """
+        without_timers = self._batch_without_timers(stimuli)
+        events: dict[str, tuple[PlainRow, ...]] = dict(without_timers.events)
+        for name, row in local.inbox:
+            events[name] = (*events.get(name, ()), row)
+        if self.timers is not None:
+            events |= {name: (row,) for name, row in self.timers.due_timers(time).items()}
+            return TickBatch(step, self.timers.timing.seconds(time.clock), draw, without_timers.changes, events)
+        now = self.limits.seconds(self.limits.after(local.left, stimuli))
+        for no in stimuli:
+            if no < 0 and isinstance(timer := self.inputs[-1 - no], TimerFiring):
+                events[timer.collection] = (self.limits.timer_row(local.left, timer, local.time.firings, now),)
+        return TickBatch(step, now, draw, without_timers.changes, events)
+
+    def _batch_without_timers(self, stimuli: Stimuli) -> TickBatch:
+        """Return a batch with the messages and inputs among the stimuli. It is cached, because it does not depend on the local state."""
+        batch = self._batches_by_stimuli.get(stimuli)
+        if batch is None:
+            # `instance` never ticks. It only collects the rows, and turns them into a batch.
+            for no in stimuli:
+                if no >= 0:
+                    message = self._messages[no]
+                    self.instance.deliver(message.channel, message.row)
+                elif isinstance(external := self.inputs[-1 - no], ExternalInput) and not self._is_remote_request(external):
+                    self.instance.stage(external.collection, external.operation, external.rows)
+            batch = self._batches_by_stimuli[stimuli] = self.instance.take(0.0)
+        return batch
+
+    def _is_remote_request(self, stimulus: ExternalInput) -> bool:
+        """Return whether an input is a client's request to another node. It goes into the network, and not into the client's tick."""
+        if not isinstance(stimulus, ClientOperation) or not self.has_channel(stimulus.collection):
+            return False
+        return bool(self.router.receiver(self.program.by_name[stimulus.collection], stimulus.rows[0]) != self.address)
+
+    # -- ticks
+
+    def outcomes(self, local: LocalState, stimuli: Stimuli) -> tuple[TickTransition, ...]:
+        """Return the possible results of a tick that takes some stimuli. There can be several if the rules read `self.rand`.
+
+        If the node is down, this is its first tick. If several stimuli together make a tick fail, the node splits them, as a real node
+        does. The result then has a transition for each way to do that.
+        """
+        outcomes = local.outcomes.get(stimuli)
+        if outcomes is None:
+            self.tick_count += 1
+            if self._is_atomic and len(self._draws) > 1:
+                outcomes = tuple(self._atomic_steps_with_draws(local, stimuli))
+            else:
+                outcomes = tuple([outcome for draw in self._draws for outcome in self._run_steps(local, stimuli, draw, self._is_atomic)])
+                outcomes = tuple(dict.fromkeys(outcomes)) if len(outcomes) > 1 else outcomes
+            if len(stimuli) > 1:
+                # The node rejects an undeliverable message before any tick, so the search tries that message alone.
+                outcomes = tuple([outcome for outcome in outcomes if not outcome.blames_stimuli])
+            local.outcomes[stimuli] = outcomes
+        return outcomes
+
+    def _atomic_steps_with_draws(self, before: LocalState, stimuli: Stimuli) -> Iterator[TickTransition]:
+        """Yield the different results of an atomic step in which each tick draws its own `self.rand`.
+
+        This is a depth-first search, tick by tick. Each entry of its stack has the ticks so far as one transition, and the results that
+        these ticks have had on their way.
+        """
+        stack: list[tuple[TickTransition, tuple[TickTransition, ...]]] = []
+        stack += [(first, ()) for draw in self._draws for first in self._run_steps(before, stimuli, draw, is_atomic=False)]
+        stack.reverse()
+        seen: set[TickTransition] = set()
+        while stack:
+            so_far, on_the_way = stack.pop()
+            if so_far in on_the_way or len(on_the_way) == MAX_TICKS_PER_STEP:
+                raise self._step_ticks.endless_work()
+            if so_far in seen:
+                continue
+            seen.add(so_far)
+            local = self.local_states[so_far.local]
+            if so_far.error is not None or not (local.inbox or local.program_state.has_pending):
+                yield so_far if set(so_far.later_draws) - {so_far.draw} else evolve(so_far, later_draws=())
+                continue
+            self.has_follow_up_ticks = True
+            # The draw of the first tick comes off the stack first.
+            for draw in [*(other for other in reversed(self._draws) if other != so_far.draw), so_far.draw]:
+                for follow_up in self._run_steps(local, (), draw, is_atomic=False):
+                    if follow_up.error is None:
+                        longer = self._transition(stimuli, follow_up.local, [*so_far.messages, *follow_up.messages], so_far.draw, ())
+                    else:
+                        longer = TickTransition(self.number, stimuli, before.no, None, (), follow_up.error, so_far.draw)
+                    choices = so_far.split_choices + follow_up.split_choices
+                    stack.append((evolve(longer, later_draws=(*so_far.later_draws, draw), split_choices=choices), (*on_the_way, so_far)))
+
+    def _run_steps(self, before: LocalState, stimuli: Stimuli, draw: float, is_atomic: bool) -> Iterator[TickTransition]:
+        """Run a step once for each way to split its failed ticks. That is only once if no tick fails."""
+        choices: SplitChoices | None = SplitChoices()
+        while choices is not None:
+            yield self._run_step(before, stimuli, draw, is_atomic, choices)
+            choices = choices.following()
+
+    def _run_step(self, before: LocalState, stimuli: Stimuli, draw: float, is_atomic: bool, choices: SplitChoices) -> TickTransition:
+        """Run the ticks of one step, with `draw` as the value of `self.rand`. If a tick raises an error, the transition holds this error.
+
+        Raises:
+            Misuse: the node does something that the model cannot represent.
+            RowOrderMatters: the node is hasty, and should not have been.
+        """
+        if (undeliverable := self._undeliverable_error(stimuli)) is not None:
+            return TickTransition(self.number, stimuli, before.no, None, (), undeliverable, draw, blames_stimuli=True)
+        progress, messages = self._begin_operation(before.progress, stimuli)
+        machine = self.program_states.machine_in(before.program_state)
+        first_batch = self.batch(before, stimuli, machine.step + 1, draw, before.time)
+        batches: list[TickBatch] = []
+        inbox: tuple[Event, ...] = ()
+        sends_in_order = False
+        try:
+            tally = machine.tally()
+            for batch, tick, sent_to_self in self._run_ticks(machine, before, stimuli, first_batch, before.time, is_atomic, choices):
+                batches.append(batch)
+                inbox = sent_to_self
+                if tick.sent:
+                    sent = self.router.sent_to_others(tick.sent)
+                    sends_in_order |= self.has_ordered_links and self._share_link_and_channel(sent)
+                    messages += sent
+                if self.script is not None:
+                    progress = self.script.after_tick(progress, tick)
+        except Misuse:
+            raise
+        except Exception as error:
+            # A failed tick is rolled back. If it was the first tick, the machine is still in the state `before`, and can be reused.
+            if not batches and before.up:
+                self.program_states.take_back(machine, before.program_state)
+            blames_stimuli = bool(stimuli) and not batches and not isinstance(error, InvariantViolation)
+            blames_stimuli = blames_stimuli and not self._splits(before, stimuli, first_batch)
+            return TickTransition(
+                self.number, stimuli, before.no, None, (), error, draw, blames_stimuli=blames_stimuli, split_choices=choices.made
+            )
+        if sends_in_order and self.is_hasty:
+            raise RowOrderMatters(self.number)
+        self.sends_in_order |= sends_in_order
+        self.has_follow_up_ticks |= is_atomic and len(batches) > 1
+        # The evaluator's program begins with the rules of the node's program. The extra rules for soft tables come after them.
+        self.fired_rules.update(compress(range(len(self.program.rules)), tally.totals))
+        time = before.time
+        if self.timers is not None:
+            time = self.timers.after_ticks(time, machine, is_later_start=not before.up and (before.accepts or self._is_late))
+        left = self.limits.after(before.left, stimuli)
+        program_state = self.program_states.state_after(machine, before.program_state, batches, inbox, self._variant(inbox, left))
+        local_no = self._intern(program_state, inbox, left, time, progress, unheard=before.unheard)
+        if before.unheard:
+            unreached = {self._receiver_numbers[address] for address in before.unheard}
+            messages = [no for no in messages if self._messages[no].node not in unreached]
+        return self._transition(stimuli, local_no, messages, draw, choices.made)
+
+    def _transition(
+        self, stimuli: Stimuli, local_no: int, messages: Sequence[int], draw: float, split_choices: tuple[int, ...]
+    ) -> TickTransition:
+        """Return the transition of a step that has not failed."""
+        # A "set" network does not count copies, so duplicates are removed.
+        sent = tuple(dict.fromkeys(messages)) if self._network.keeps_delivered else tuple(messages)
+        return TickTransition(
+            self.number, stimuli, local_no, self._network.encode(self.number, sent), sent, None, draw, split_choices=split_choices
+        )
+
+    def _share_link_and_channel(self, messages: Sequence[int]) -> bool:
+        """Return whether two of these messages have the same receiver and the same channel."""
+        return len(messages) > 1 and len({(self._messages[no].node, self._messages[no].channel) for no in messages}) < len(messages)
+
+    def _undeliverable_error(self, stimuli: Stimuli) -> Undeliverable | None:
+        """Return an error if the node lacks the channel of a message among the stimuli, and otherwise None."""
+        for no in stimuli:
+            if no >= 0 and not self.has_channel(channel := self._messages[no].channel):
+                hint = f'declare it in {self.program.name}, or write Model(allow="undeliverable") to drop such messages'
+                return Undeliverable(f"{self.address} has no channel {channel!r}", hint=hint)
+        return None
+
+    def _begin_operation(self, progress: ClientProgress, stimuli: Stimuli) -> tuple[ClientProgress, list[int]]:
+        """Begin the client's operation among the stimuli, if there is one. Return the new progress, and the messages of the request."""
+        for no in stimuli:
+            if no < 0 and isinstance(operation := self.inputs[-1 - no], ClientOperation):
+                requests = {operation.collection: operation.rows} if self._is_remote_request(operation) else {}
+                return progress._replace(is_waiting=True), self.router.sent_to_others(requests)
+        return progress, []
+
+    def repeat_ticks(
+        self, machine: Machine, before: LocalState, outcome: TickTransition, batch: TickBatch, time: NodeTime
+    ) -> Iterator[TickRun]:
+        """Run the ticks of a known transition again, on another machine. `batch` is the result of `self.batch` for this `time`."""
+        return self._run_ticks(
+            machine, before, outcome.stimuli, batch, time, self._is_atomic, SplitChoices(outcome.split_choices), outcome.later_draws
+        )
+
+    def _run_ticks(
+        self,
+        machine: Machine,
+        before: LocalState,
+        stimuli: Stimuli,
+        batch: TickBatch,
+        time: NodeTime,
+        is_atomic: bool,
+        choices: SplitChoices,
+        later_draws: Sequence[float] = (),
+    ) -> Iterator[TickRun]:
+        if self.timers is not None:
+            self.timers.load_lifetimes(machine, time)
+        splits_first = self._splits(before, stimuli, batch)
+        arrived = [(self._messages[no].channel, self._messages[no].row) for no in stimuli if no >= 0]
+        return self._step_ticks.run(
+            machine, batch, choices, arrived, splits_first=splits_first, is_atomic=is_atomic, later_draws=later_draws
+        )
+
+    def _splits(self, before: LocalState, stimuli: Stimuli, batch: TickBatch) -> bool:
+        """Return whether the first tick of a step is split if it fails."""
+        if len(stimuli) > 1:
+            return True
+        return self._step_ticks.always_splits and (bool(before.inbox) or before.time.is_due or len(split_into_units(batch)) > 1)
+
+    def has_endless_pending_work(self) -> bool:
+        """Return whether the ticks so far contain a cycle of busy local states that needs no stimulus."""
+        # Following the ticks for pending work from each local state takes O(n) in all, because no state is visited twice.
+        first_visits: dict[int, int] = {}  # For each visited local state, the local state from which the visit began.
+        for origin in self.local_states:
+            local = origin
+            while local.busy and local.no not in first_visits and local.outcomes.get(()):
+                first_visits[local.no] = origin.no
+                local = self.local_states[local.outcomes[()][0].local]
+            if first_visits.get(local.no) == origin.no:
+                return True
+        return False
+
+    def would_react(self, local: LocalState, timer: str, count: int) -> bool:
+        """Return whether the node would send or change something if a timer fired now.
+
+        This tries out a firing that the model itself does not allow.
+
+        Args:
+            local: the state of the node.
+            timer: the name of the periodic.
+            count: the number of this firing.
+        """
+        # We do not give the machine back, because this tick may lead to a state that the model does not have.
+        machine = self.program_states.machine_in(local.program_state)
+        now = self.limits.seconds(local.left)
+        try:
+            tick = machine.run(TickBatch(machine.step + 1, now, self._draws[0], {}, {timer: ((count, now),)}))
+        except Exception:  # An error in the program's rules also counts as a reaction.
+            return True
+        return not self.program_states.has_same_tables(machine, local.program_state) or machine.pending() or any(tick.sent.values())

@@ -1,0 +1,285 @@
+"""The states of one node's program, and machines that are in these states.
+
+A *program state* is what an evaluator carries from one tick to the next: its tables and its pending changes. A *machine* is a running
+instance of the program. To try a tick in a program state, the search needs a machine in that state. There are two ways to get one:
+
+- *Moving* takes any spare machine, changes its tables to the wanted rows, and repeats the one tick that led to the wanted state.
+  That tick derives the views and the pending changes again. We then check that the machine really is in the wanted state.
+- *Replaying* creates a new machine, and runs all ticks since the node's start. This is always right, but many times slower.
+  It is the fallback.
+
+A moved machine has the right rows, but may list them in another order. That changes only the order of the messages that one tick sends.
+A "fifo" network keeps this order, so there we move machines only as long as no tick sends several rows of a channel to one receiver.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Hashable, Mapping, Sequence
+from typing import Any, cast
+
+from attrs import define, frozen
+
+from bloompy.analysis.transient_collections import reads, transient
+from bloompy.checker.view import sorted_rows
+from bloompy.engine.evaluator_protocols import LookaheadEvaluator
+from bloompy.engine.incremental.evaluator import Codegen
+from bloompy.engine.machine import Machine
+from bloompy.engine.rows.tick_types import KeyChange, PendingKeyChange, PlainRow, TickBatch
+from bloompy.ir.nodes import Program
+from bloompy.program import Bloom, machine_of
+from bloompy.schema import Key
+
+MAX_SPARE_MACHINES = 64
+"""The most spare machines that are kept for one node."""
+
+
+@frozen
+class StateOrigin:
+    """The ticks that first led to a program state.
+
+    Attributes:
+        parent: the previous state. If the node is down in that state, the ticks begin with the node's start.
+        batches: the input of each tick since the previous state.
+    """
+
+    parent: ProgramState
+    batches: tuple[TickBatch, ...]
+
+
+@define(eq=False)
+class ProgramState:
+    """The tables and pending changes of a node's program. `ProgramStates` creates each state once, so compare them by identity.
+
+    Attributes:
+        tables: the rows of each table. A node that is down has only its durable tables.
+        beside_tables: everything else that identifies the state, such as the pending changes.
+        rows: the rows of every collection that is visible between ticks, by name.
+        durable: the rows on disk, by table.
+        origin: the ticks that first led to this state, or None if the node is down.
+        pending: those pending changes that can affect the next tick.
+        has_pending: whether the pending changes need a further tick.
+        filled_scratches: the scratches that an input has filled so far. Only scratches that rules also fill are tracked.
+    """
+
+    tables: tuple[frozenset[PlainRow], ...]
+    beside_tables: Hashable
+    rows: Mapping[str, frozenset[PlainRow]]
+    durable: Mapping[str, tuple[PlainRow, ...]]
+    origin: StateOrigin | None = None
+    pending: frozenset[Any] = frozenset()
+    has_pending: bool = False
+    filled_scratches: frozenset[str] = frozenset()
+
+
+class ProgramStates:
+    """All program states of one node so far, and its spare machines.
+
+    Borrow a machine with `machine_in`, and run ticks. Then call `state_after`, which takes the machine back.
+
+    Args:
+        make: a function that creates a new instance of the node's program.
+        program: the rules and collections of the node.
+        staged: the collections that inputs and timers fill from outside.
+        observe: the collections whose rows last only for one tick, but still count as a part of the state.
+        may_move: whether machines may be moved. It must be False if the order of a tick's messages matters.
+        keeps_row_order: whether two states differ if they have the same rows in another order.
+
+    Attributes:
+        visible: the collections whose rows can be read between ticks.
+        has_extra_state: whether a state has more than tables and pending changes, such as `self.step`. If it does, no two ticks commute.
+        replayed_count: how many ticks have run again so far, to bring new machines into old states.
+    """
+
+    def __init__(
+        self,
+        make: Callable[[], Bloom],
+        program: Program,
+        staged: frozenset[str],
+        observe: Collection[str],
+        may_move: bool,
+        keeps_row_order: bool,
+    ) -> None:
+        self._make = make
+        self._schemas = program.schemas
+        self._keeps_row_order = keeps_row_order
+        collections = program.collections
+        self._tables = [collection.name for collection in collections if collection.kind == "table"]
+        self._key_functions = [program.by_name[name].schema.key_of for name in self._tables]
+        self._staged_tables = staged.intersection(self._tables)
+        self._durable_tables = [collection.name for collection in collections if collection.durable]
+        self._reads_step = reads(program, "step")
+        filled_by_rules = {rule.head for rule in program.rules if rule.operator in ("<=", "=")}
+        # Both rules and inputs fill these scratches, so their rows do not follow from the tables alone.
+        self._mixed_scratches = staged.intersection(filled_by_rules) - self._staged_tables
+        transient_names = transient(program, self._mixed_scratches)
+        self.visible = [
+            collection.name
+            for collection in collections
+            if collection.kind != "temporary" and (collection.name not in transient_names or collection.name in observe)
+        ]
+        self._observed = [name for name in self.visible if name in observe]
+        self.has_extra_state = self._reads_step or bool(self._mixed_scratches) or bool(self._observed) or keeps_row_order
+        # An evaluator compiles the program again when an input first fills a mixed scratch, and moving cannot undo that.
+        # The stage `traced` keeps its counts outside the evaluator.
+        self._can_move = may_move and not self._mixed_scratches and not any(collection.counts for collection in collections)
+        self.replayed_count = 0
+        self._states: dict[Hashable, ProgramState] = {}
+        self._spare_machines: dict[ProgramState, Machine] = {}  # The least recently used machine comes first.
+
+    # -- states
+
+    def down(self, durable: Mapping[str, tuple[PlainRow, ...]], variant: Hashable = None) -> ProgramState:
+        """Return the state of a node that is down, and has these rows on disk. States with different variants are never merged."""
+        rows = {name: frozenset(table_rows) for name, table_rows in durable.items()}
+        tables = tuple(rows.values())
+        if self._keeps_row_order:
+            durable = {name: self._in_store_order(name, table_rows) for name, table_rows in durable.items()}
+        return self._states.setdefault((tables, "down", variant), ProgramState(tables, "down", rows, durable))
+
+    def _in_store_order(self, table: str, rows: Sequence[PlainRow]) -> tuple[PlainRow, ...]:
+        """Return the rows of a durable table in the order in which a store loads them: by their encoded keys."""
+        # Few searches get here, so we import this on first use.
+        from bloompy.stores.canonical_key_bytes import key_bytes
+
+        schema = self._schemas[table]
+        return tuple(sorted(rows, key=lambda row: key_bytes(table, schema, schema.key_of(row))))
+
+    def state_after(
+        self, machine: Machine, before: ProgramState, batches: Sequence[TickBatch], inbox: Hashable, variant: Hashable
+    ) -> ProgramState:
+        """Return the state of a machine that has run some ticks since the state `before`. The machine becomes a spare one.
+
+        States with different variants are never merged, so each keeps the ticks that first led to it.
+        `inbox` has the rows that the node has sent to itself. It counts only if the order of rows does.
+        """
+        evaluator = cast(LookaheadEvaluator, machine.evaluator)
+        tables = self._read_tables(evaluator)
+        changes_by_name = evaluator.waiting()
+        pending = self._relevant_changes(changes_by_name)
+        filled = before.filled_scratches
+        if self._mixed_scratches:
+            filled = filled.union(name for batch in batches for name in batch.events if name in self._mixed_scratches)
+        observed = tuple([frozenset(evaluator.read(name).values()) for name in self._observed])
+        # If no rule reads the tick number, it stays out of the state. Otherwise every tick would lead to a new state.
+        beside_tables: tuple[Hashable, ...] = pending, filled, machine.step if self._reads_step else 0, observed
+        if self._keeps_row_order:
+            row_order = tuple([tuple(evaluator.read(name).values()) for name in self.visible])
+            beside_tables += row_order, tuple([(name, tuple(changes)) for name, changes in changes_by_name.items()]), inbox
+        state = self._states.get((tables, beside_tables, variant))
+        if state is None:
+            if before.origin is not None:
+                # Share the unchanged tables with the previous state. That saves memory, and makes them quick to compare.
+                tables = tuple([old if old == new else new for old, new in zip(before.tables, tables, strict=True)])
+            rows = dict(zip(self._tables, tables, strict=True))
+            rows = {name: rows[name] if name in rows else frozenset(evaluator.read(name).values()) for name in self.visible}
+            durable = {name: _rows_on_disk(evaluator.read(name), changes_by_name.get(name, {})) for name in self._durable_tables}
+            origin = StateOrigin(before, tuple(batches))
+            state = ProgramState(tables, beside_tables, rows, durable, origin, pending, machine.pending(), filled)
+            self._states[tables, beside_tables, variant] = state
+        self.take_back(machine, state)
+        return state
+
+    def _read_tables(self, evaluator: LookaheadEvaluator) -> tuple[frozenset[PlainRow], ...]:
+        read = evaluator.read
+        return tuple([frozenset(read(name).values()) for name in self._tables])
+
+    def _relevant_changes(self, changes_by_name: Mapping[str, Mapping[Key, PendingKeyChange]]) -> frozenset[Any]:
+        """Reduce the pending changes of all collections to the parts that can affect the next tick."""
+        relevant: list[tuple[Any, ...]] = []
+        for name, changes in changes_by_name.items():
+            for key, change in changes.items():
+                if name in self._staged_tables:
+                    # An input may change the same key in the next tick. The result then depends on the exact operations.
+                    relevant.append((name, key, change.row, change.upsert, change.deleted and frozenset(change.deleted)))
+                elif change.after != change.held:
+                    relevant.append((name, key, change.after))
+        return frozenset(relevant)
+
+    def has_same_tables(self, machine: Machine, state: ProgramState) -> bool:
+        """Return whether the tables of a machine have the rows of a state."""
+        return self._read_tables(cast(LookaheadEvaluator, machine.evaluator)) == state.tables
+
+    # -- machines
+
+    def machine_in(self, state: ProgramState) -> Machine:
+        """Return a machine in a state. If the node is down in this state, the machine has its durable tables, and has not ticked yet."""
+        if state.origin is None:
+            return self.new_machine(state)
+        return self._spare_machines.pop(state, None) or self._moved_machine(state) or self._replayed_machine(state)
+
+    def take_back(self, machine: Machine, state: ProgramState) -> None:
+        """Keep a machine for later use. `state` is the state in which the machine is now."""
+        self._spare_machines.pop(state, None)  # This makes the next line insert the key at the end.
+        self._spare_machines[state] = machine
+        if len(self._spare_machines) > MAX_SPARE_MACHINES:
+            del self._spare_machines[next(iter(self._spare_machines))]
+
+    def new_machine(self, state: ProgramState) -> Machine:
+        """Return a new machine that has the durable tables of a state, and has not ticked yet."""
+        machine = machine_of(self._make())
+        if state.durable:
+            machine.restore({name: list(rows) for name, rows in state.durable.items()})
+        return machine
+
+    def _moved_machine(self, wanted: ProgramState) -> Machine | None:
+        """Bring a spare machine into a state without a replay. Return None if that is not possible."""
+        if not self._can_move or not self._spare_machines:
+            return None
+        current, machine = self._spare_machines.popitem()
+        evaluator = machine.evaluator
+        if not isinstance(evaluator, Codegen):  # The reference evaluator cannot resume.
+            self._can_move = False
+            return None
+        assert wanted.origin is not None
+        last_batch = wanted.origin.batches[-1]
+        batch = TickBatch(last_batch.step, last_batch.now, last_batch.rand, self._table_changes(current, wanted), last_batch.events)
+        # The repeated tick can differ from the original one. It runs no bootstrap rules, and it lacks the rows that `<+` had put into
+        # scratches. So it may raise an error, or lead to another state. We then drop the machine.
+        try:
+            # `resume` drops the machine's pending changes. If there are none, an ordinary tick does the same, and is quicker.
+            if evaluator.has_no_waiting_changes():
+                evaluator.tick(batch)
+            else:
+                evaluator.resume(batch)
+        except Exception:
+            return None
+        if self._read_tables(evaluator) != wanted.tables or self._relevant_changes(evaluator.waiting()) != wanted.pending:
+            return None
+        machine.step = last_batch.step
+        machine.tally().clear()  # The rows that moving has derived must not count as the work of a rule.
+        return machine
+
+    def _table_changes(self, current: ProgramState, wanted: ProgramState) -> dict[str, dict[Key, KeyChange]]:
+        """Return the staged changes that turn the tables of one state into the tables of another."""
+        changes = {}
+        for name, key_of, old_rows, new_rows in zip(self._tables, self._key_functions, current.tables, wanted.tables, strict=True):
+            if old_rows is not new_rows and old_rows != new_rows:
+                # The order of a set depends on the hash seed, and the order of a tick's messages must not.
+                by_key = {key_of(row): KeyChange([("delete", None)]) for row in sorted_rows(old_rows - new_rows)}
+                by_key |= {key_of(row): KeyChange([("upsert", row)]) for row in sorted_rows(new_rows - old_rows)}
+                changes[name] = by_key
+        return changes
+
+    def _replayed_machine(self, state: ProgramState) -> Machine:
+        """Build a machine in a state: follow the origins back to a start of the node, and run their ticks from there."""
+        origins = []
+        while state.origin is not None:
+            origins.append(state.origin)
+            state = state.origin.parent
+        machine = self.new_machine(state)
+        for origin in reversed(origins):
+            for batch in origin.batches:
+                machine.run(batch)
+                self.replayed_count += 1
+        return machine
+
+
+def _rows_on_disk(table: Mapping[Key, PlainRow], changes: Mapping[Key, PendingKeyChange]) -> tuple[PlainRow, ...]:
+    """Return the rows that a durable table has on disk: its current rows, with the pending changes applied."""
+    rows = dict(table)
+    for key, change in changes.items():
+        if change.after is None:
+            rows.pop(key, None)
+        else:
+            rows[key] = change.after
+    return tuple(rows.values())

@@ -1,0 +1,238 @@
+"""Binds the generated tick function to one instance of a program. This is the fast path of `bloompy.engine.incremental.evaluator`.
+
+`engine/rule_codegen/tick_function.py` generates one function that runs a whole tick. Its code is shared by all instances of a program.
+`TickRunner` executes that code in a namespace that has the relations of one instance, and the helper functions of this module.
+
+The tick function keeps most transient rows, which last for one tick, in local *variables* instead of `Relation` objects.
+The function handles only the common cases. In any other case, it raises `SlowPathNeeded`. The evaluator then repeats the tick on its slower
+*general path*, which handles all cases.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from typing import Any, TypeAlias
+
+from bloompy.engine.incremental.tick_delta import Rows
+from bloompy.engine.rows.pending_changes import PendingChanges, RightSide
+from bloompy.engine.rows.relation import UNCOUNTED, Relation, RelationKind
+from bloompy.engine.rows.rule_tally import RuleCounts, count_new
+from bloompy.engine.rows.tick_agenda import TickAgenda
+from bloompy.engine.rows.tick_types import PlainRow
+from bloompy.engine.rule_codegen.prepared_program import PreparedProgram
+from bloompy.engine.rule_codegen.runtime_support import InvariantRows
+from bloompy.engine.rule_codegen.selection_dispatch import SelectionMasks
+from bloompy.engine.rule_codegen.shared_closure_factories import Workspace
+from bloompy.engine.rule_codegen.single_rule_runner import RuleRunner, depends_on_sizes
+from bloompy.engine.views import counting
+from bloompy.engine.views.component_update import ComponentFixpoint, drivers
+from bloompy.engine.views.counting import Touch, replace_rows
+from bloompy.ir.nodes import Rule
+
+RawPending: TypeAlias = "tuple[Any, ...]"
+"""The changes that `<+`, `<-` and `<+-` request for one table, as the tick function reports them.
+
+The first item maps each changed key to its new row, or to None if the row is deleted. Each further item holds the rows from the right side
+of one statement.
+"""
+
+Gather: TypeAlias = Callable[[int, str, "Sequence[Rows]", object], None]
+"""The type of `Codegen._gather_pending`."""
+
+Replace: TypeAlias = Callable[[int, str], None]
+"""The type of `Codegen._drop_pending`."""
+
+NO_ROWS: Rows = {}
+"""The value of every variable that has no rows. It is shared, so it must never be changed."""
+
+
+class SlowPathNeeded(Exception):
+    """The fast path cannot finish this tick. The general path must run it again, and will raise a precise error if there is one."""
+
+
+class TickRunner:
+    """The tick function of one instance, together with the namespace in which it runs.
+
+    Args:
+        prepared: the compiled program, which has the code of the tick function.
+        workspace: the relations and the agenda of the instance.
+        components: all components of the program, in the order of evaluation.
+        gather: collects the pending changes of a collection, in the cases that the tick function leaves to the evaluator.
+        replace: drops the old pending changes of a table, when the tick function computes the new ones itself.
+        counts: the list to which each rule adds the number of its new rows, or None to turn counting off.
+
+    Attributes:
+        variables: describes the variables of the tick function.
+        takes: the collections for which the fast path accepts transient input.
+        entered: takes the name of an input variable, and returns the bit for that input in the `causes` argument of `run`.
+        run: the tick function, `run(sent, pending, moves, rows, causes, **inputs)`. It fills the first four arguments:
+
+            - `sent` with the messages, by channel;
+            - `pending` with a `RawPending` for each table;
+            - `moves` with the effect of these pending changes, by table;
+            - `rows` with the rows of its variables, by collection.
+
+            `inputs` has the rows of the input variables, and `causes` has a bit for each of them (see
+            `engine/rule_codegen/statement_guards.py`).
+    """
+
+    def __init__(
+        self,
+        prepared: PreparedProgram,
+        workspace: Workspace,
+        components: Sequence[ComponentFixpoint],
+        gather: Gather,
+        replace: Replace,
+        counts: RuleCounts | None,
+    ) -> None:
+        self._prepared = prepared
+        self._workspace = workspace
+        self.variables = prepared.variables
+        runners = {id(runner.derivation): runner for component in components for runner in component.runners}
+        in_variables = self.variables.names
+        inputs = self.variables.entering
+        self.entered = self.variables.entered.__getitem__
+        standing_views = (name for name, relation in workspace.relations.items() if relation.kind is RelationKind.STANDING)
+        self.takes = frozenset(name for name in workspace.relations if name in inputs or name not in in_variables).difference(
+            standing_views
+        )
+        self._runners = [runners[id(derivation)] for derivation in self.variables.derivations]
+        agenda = workspace.agenda
+        relations = workspace.relations
+        # The globals of the tick function. Generated code refers to these names.
+        self._globals: dict[str, Any] = {
+            "_updates": agenda.updates,
+            "_components": components,
+            "_woken": agenda.woken,
+            "_share": partial(share, agenda, relations),
+            "_gather": gather,
+            "_replace": replace,
+            "_renew": partial(replace_rows, agenda.touch),
+            "_put": partial(put_rows, agenda.touch),
+            "_tables": relations,
+            "_none": NO_ROWS,
+            "_few": counting.FEW,
+            "_uncounted": UNCOUNTED,
+            "_Unusual": SlowPathNeeded,
+            "_Lasting": InvariantRows,
+            "_passed": self._new_selection_masks,
+            "_count_new": count_new,
+        }
+        self._selection_masks: list[SelectionMasks] = []
+        self._sized_rules: list[int] = []  # the numbers of the rules whose names are bound to a plan that depends on table sizes
+        for number in range(len(self._runners)):
+            self._bind_rule(number)
+        self.count(counts)
+
+    def count(self, counts: RuleCounts | None) -> None:
+        """Create the tick function `run`. It adds the number of each rule's new rows to `counts`, unless that is None."""
+        code = self._prepared.compile_tick_function() if counts is None else self._prepared.counting_tick_code
+        self._globals["_tally"] = counts
+        self._selection_masks = []  # The generated code fills this again, by calling `_new_selection_masks`.
+        exec(code, self._globals)
+        self.run: Callable[..., None] = self._globals["_tick"]
+
+    def _new_selection_masks(self, name: str, place: int) -> SelectionMasks:
+        """Create the cache that maps each value of a column to the selection tests that it passes, such as `r.op == "rm"`.
+
+        The column is at position `place` in the relation `name`.
+        """
+        tests = [(bit, test) for test, bit in self.variables.asked[name, place].items()]
+        self._selection_masks.append(SelectionMasks(self._workspace.environment.scopes, tests))
+        return self._selection_masks[-1]
+
+    def forget(self) -> None:
+        """Clear the cached results of selections, because a function or constant that the rules use has changed."""
+        for masks in self._selection_masks:
+            masks.clear()
+
+    def reset(self) -> None:
+        """Make each rule whose plan depends on table sizes get a new plan at its next use."""
+        for number in self._sized_rules:
+            self._bind_rule(number)
+        self._sized_rules.clear()
+
+    def _bind_rule(self, number: int) -> None:
+        """Bind the name by which the tick function calls a rule, such as `_rule7`. The rule is planned on first use."""
+        runner = self._runners[number]
+        # An overlay is a scratch with both standing (persistent) and transient rows. A rule that processes the transient rows of
+        # overlays is always called through its `RuleRunner`. For any other rule, `_first_call` binds the name directly to the generated
+        # function.
+        derive = runner.put if runner.derivation.driven_by else partial(derive_driven, runner)
+        self._globals[f"_rule{number}"] = derive if runner.derivation.overlays else partial(self._first_call, number)
+
+    def _first_call(self, number: int, *arguments: Any) -> None:
+        """Plan a rule with the current sizes of the tables, and call its function. Later calls go straight to that function."""
+        function = self._runners[number].passing
+        if depends_on_sizes(function):
+            self._sized_rules.append(number)
+        self._globals[f"_rule{number}"] = function
+        function(*arguments)
+
+    def pending(self, name: str, raw: RawPending) -> PendingChanges:
+        """Convert the raw pending changes of a table into the `PendingChanges` that the general path uses."""
+        moved, *side_rows = raw
+        pending = PendingChanges(name, self._workspace.schemas[name], right_sides(self.variables.targets[name], side_rows))
+        pending.moved = moved
+        return pending
+
+
+def right_sides(rules: Sequence[Rule], rows: Sequence[Rows]) -> list[RightSide]:
+    """Pair each rule with the rows of its right side, leaving out the rules that have no rows."""
+    return [(rule, side.values()) for rule, side in zip(rules, rows, strict=True) if side]
+
+
+def share(agenda: TickAgenda, relations: Mapping[str, Relation], name: str, rows: Rows) -> None:
+    """Put the rows of a variable into the relation `name`, so that updates outside the tick function can read them."""
+    relation = relations[name]
+    agenda.touch(relation)
+    # An empty variable may be the shared NO_ROWS. The relation needs its own dictionary, because the general path writes into it.
+    relation.rows = rows or {}
+    relation.inserted = list(rows.values())
+    if relation.indexes:
+        relation.indexes = {}
+
+
+def derive_driven(runner: RuleRunner, rows: Rows, *_: Rows) -> None:
+    """Run a rule on the transient rows of its overlays, and add the results to `rows`.
+
+    An overlay is a scratch that has both transient and standing (persistent) rows.
+    """
+    for driver, driven in drivers(runner):
+        runner.put(driver, driven, rows, [], [])
+
+
+def put_rows(touch: Touch, head: Relation, rows: Rows) -> None:
+    """Insert rows that this tick has derived into `head`.
+
+    The head is either a table, or a scratch that also has standing (persistent) rows.
+    """
+    if head.rows:
+        new_rows = head.place(rows.values(), touch, lambda *_: SlowPathNeeded())
+    else:
+        # The relation is empty, so it can take over the dictionary.
+        touch(head)
+        head.rows = rows
+        new_rows = [*rows.values()]
+        head.added(new_rows)
+    if head.kind is RelationKind.OVERLAY:
+        head.transient.update(dict.fromkeys(new_rows))
+    elif head.deleted:  # A row that this tick deleted from the table may have been derived again.
+        head.net()
+
+
+def rows_by_key(relation: Relation, rows: Sequence[PlainRow]) -> Rows:
+    """Return input rows in a dictionary by key. If several rows are equal, keep the first.
+
+    Raises:
+        SlowPathNeeded: two different rows have the same key.
+    """
+    if len(rows) == 1:
+        return {relation.key(rows[0]): rows[0]}
+    key_of = relation.key
+    by_key = Rows()
+    for row in rows:
+        if by_key.setdefault(key_of(row), row) != row:
+            raise SlowPathNeeded
+    return by_key

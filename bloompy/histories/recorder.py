@@ -1,0 +1,122 @@
+"""Defines `Recorder`, which records a history while clients work."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable
+from types import TracebackType
+from typing import TYPE_CHECKING, Any, Literal
+
+from bloompy.errors import HistoryError
+from bloompy.histories.history import History
+from bloompy.histories.operation import Event, Kind, Process
+
+if TYPE_CHECKING:
+    from typing import Self
+
+
+class Recorder:
+    """Records what clients ask for, and what they get. Several threads can use it at once.
+
+        recorder = Recorder(lambda: sim.now)
+        with recorder.operation("c1", "put", ("x", 1)) as operation:
+            reply = await client.call("put", ("x", 1), reply="stored", timeout_s=1)
+            operation.ok()
+        with recorder.operation("c1", "get", "x") as operation:
+            reply = await client.call("get", ("x",), reply="found", timeout_s=1)
+            operation.ok(reply.value)
+        assert linearizable(recorder.history(), models.key_value())
+
+    Args:
+        now: a clock, in seconds. The clock does not affect the order of events. Events are ordered by your calls to the recorder.
+    """
+
+    def __init__(self, now: Callable[[], float] = time.monotonic) -> None:
+        self._now = now
+        self._lock = threading.Lock()
+        self._events: list[Event] = []
+        self._in_flight: dict[Process, str] = {}  # For each client with an operation in progress, the function of that operation.
+
+    def operation(self, process: Process, function: str, argument: Any = None) -> Recording:
+        """Record one operation in a `with` block. The operation begins when the block does.
+
+        In the block, call `ok(result)`, `fail(why)` or `info(why)`. If you call none of them, the operation is recorded as `info`.
+        The same holds if an exception ends the block before you call one.
+        """
+        return Recording(self, process, function, argument)
+
+    def invoke(self, process: Process, function: str, argument: Any = None) -> None:
+        """Record that a client begins an operation.
+
+        Raises:
+            HistoryError: if the client's previous operation has not ended.
+        """
+        with self._lock:
+            if process in self._in_flight:
+                raise HistoryError(
+                    f"{process!r} began {function!r} before its {self._in_flight[process]!r} ended",
+                    hint="give each client a name of its own",
+                )
+            self._in_flight[process] = function
+            self._append("invoke", process, function, argument)
+
+    def end(self, process: Process, kind: Literal["ok", "fail", "info"], result: Any = None, error: str = "") -> None:
+        """Record that the operation of a client ends.
+
+        Raises:
+            HistoryError: if the client has no operation in progress.
+        """
+        with self._lock:
+            function = self._in_flight.pop(process, None)
+            if function is None:
+                raise HistoryError(f"{process!r} has no operation that could end", hint="call `invoke` first")
+            self._append(kind, process, function, result, error)
+
+    def _append(self, kind: Kind, process: Process, function: str, value: Any, error: str = "") -> None:
+        """Append an event with the current time. The caller must hold the lock."""
+        self._events.append(Event(kind, process, function, value, self._now(), error))
+
+    def history(self) -> History:
+        """Return the history so far. Operations that are still running get the status `info` (outcome unknown)."""
+        with self._lock:
+            return History.of_events(self._events)
+
+
+class Recording:
+    """One operation that is being recorded. Use it in a `with` block, and call at most one of `ok`, `fail` and `info`."""
+
+    def __init__(self, recorder: Recorder, process: Process, function: str, argument: Any) -> None:
+        self._recorder = recorder
+        self._process = process
+        self._function = function
+        self._argument = argument
+        self._ended = False
+
+    def __enter__(self) -> Self:
+        """Record that the operation begins."""
+        self._recorder.invoke(self._process, self._function, self._argument)
+        return self
+
+    def ok(self, result: Any = None) -> None:
+        """Record that the operation happened, with this result."""
+        self._end("ok", result)
+
+    def fail(self, why: object = "") -> None:
+        """Record that the operation did not happen, and never will."""
+        self._end("fail", None, str(why))
+
+    def info(self, why: object = "") -> None:
+        """Record that the outcome is unknown: the operation may have happened, or may still happen."""
+        self._end("info", None, str(why))
+
+    def _end(self, kind: Literal["ok", "fail", "info"], result: Any, why: str = "") -> None:
+        if self._ended:
+            raise HistoryError(f"{self._function!r} of {self._process!r} has already ended")
+        self._recorder.end(self._process, kind, result, why)
+        self._ended = True
+
+    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
+        """End the operation as `info`, unless it has already ended."""
+        if not self._ended:
+            self.info("" if error is None else f"{type(error).__name__}: {error}")

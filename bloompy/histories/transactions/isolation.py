@@ -1,0 +1,86 @@
+"""Defines `isolated`, which checks a history of transactions against an isolation level.
+
+The checker infers the order of each key's versions, and builds the graph of dependencies between transactions. It collects all anomalies,
+both in single reads and in cycles of the graph. The level only decides which of these anomalies count as violations.
+"""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from attrs import field, frozen
+
+from bloompy.errors import UsageError
+from bloompy.histories.history import History
+from bloompy.histories.result import Result, Violation
+from bloompy.histories.transactions.cycles import cycles
+from bloompy.histories.transactions.dependency_graph import TransactionGraph, add_orders
+from bloompy.histories.transactions.levels import LEVELS
+from bloompy.histories.transactions.list_append import ListVersions
+from bloompy.histories.transactions.rw_registers import RegisterVersions
+from bloompy.histories.transactions.transaction_parsing import Transaction, transactions_of
+from bloompy.histories.weak_history_detection import CoverageGap, coverage_of, no_effects, no_reads
+from bloompy.sim.argument_checks import check_choice
+from bloompy.sim.vacuity.discarded_verdicts import must_use
+
+
+@frozen(repr=False)
+class Isolation(Result):
+    """The result of `isolated`.
+
+    Attributes:
+        permitted: the anomalies that were found, but that the level allows.
+        levels: the levels that allow all anomalies that were found, from the weakest to the strongest.
+    """
+
+    permitted: tuple[Violation, ...] = field(default=())
+    levels: tuple[str, ...] = ()
+
+
+@must_use
+def isolated(history: History, level: str = "serializable", *, objects: Literal["lists", "registers"] = "lists") -> Isolation:
+    """Check that a history has no anomaly that an isolation level forbids.
+
+    Each operation is a transaction. Its argument is a tuple of steps: `("r", key, None)` reads, `("append", key, element)` appends to a
+    list, and `("w", key, value)` writes a register. Its result has the same steps, with the values that were read: a tuple for a list, and
+    None for a register without a value. The test must write each element or value only once for each key.
+
+    Every reported anomaly is real. The check misses anomalies that no read shows. If the test uses lists and reads all of them after the
+    last write, the check is exact for "serializable" and "strict serializable".
+
+    Args:
+        history: the transactions.
+        level: one of `LEVELS`.
+        objects: "lists" if transactions append, or "registers" if they overwrite. Lists show far more anomalies.
+
+    Raises:
+        HistoryError: if an operation is not a transaction, if its result and argument have different steps, or if the test wrote a value
+            twice.
+        UsageError: for an unknown level, or unknown objects.
+    """
+    check_choice("objects", objects, "lists", "registers")
+    if level not in LEVELS:
+        raise UsageError(f"there is no isolation level {level!r}", hint=f"choose one of: {', '.join(LEVELS)}")
+    transactions = transactions_of(history, ("append",) if objects == "lists" else ("w", "write"))
+    versions = ListVersions(transactions) if objects == "lists" else RegisterVersions(transactions)
+    graph = TransactionGraph()
+    versions.add_to(graph)
+    add_orders(graph, [transaction for transaction in transactions if versions.happened(transaction)])
+    anomalies = [*versions.violations, *cycles(graph)]
+    kinds = {violation.kind for violation in anomalies}
+    violations = tuple(anomaly for anomaly in anomalies if anomaly.kind in LEVELS[level])
+    permitted = tuple(anomaly for anomaly in anomalies if anomaly.kind not in LEVELS[level])
+    levels = tuple(name for name, forbidden in LEVELS.items() if not kinds & forbidden)
+    counts = {"transactions": len(history)}
+    scope = coverage_of("isolated", history, _gap(transactions))
+    return Isolation(level, not violations, violations, "", counts, history, permitted, levels, scope=scope)
+
+
+def _gap(transactions: list[Transaction]) -> CoverageGap | None:
+    """Return the reason why these transactions could not reveal an anomaly, or None if they could."""
+    values = [step.value for transaction in transactions for step in transaction.steps if step.reads]
+    if not values:
+        return no_reads("no committed transaction has a read", "let the transactions read, too")
+    if all(value is None or value == () for value in values):
+        return no_effects("no read returned a value")
+    return None

@@ -1,0 +1,23 @@
+"""The interfaces of the parts that a node needs: a clock, a codec, a transport and a store.
+
+A simulation runs the same node with simulated parts. A *frame* is a block of bytes that one node sends to another as a unit.
+"""
+
+from bloompy.interfaces.clock import Clock, Timer
+from bloompy.interfaces.store import ERASE_S, Store, StoreFull, TendedStore
+from bloompy.interfaces.transport import Codec, Letters, Receiver, Refuse, Transport, Unsendable
+
+__all__ = [
+    "Clock",
+    "Codec",
+    "ERASE_S",
+    "Letters",
+    "Receiver",
+    "Refuse",
+    "Store",
+    "StoreFull",
+    "TendedStore",
+    "Timer",
+    "Transport",
+    "Unsendable",
+]

@@ -1,0 +1,293 @@
+"""Warns about lookups that silently skip a result when the row is missing. The warning is a `SyntaxWarning` at class creation.
+
+If `self.c[key]` finds no row, the query skips the current combination of rows. That is surprising in a query like this:
+
+    ```
+    (u for u in self.user if not self.ban[u.name].active)
+    ```
+
+The author expects to get the users without a row in `ban`, but the query skips exactly those users.
+
+We check each lookup by evaluating the query symbolically. We assume that the row is missing, and pretend that the lookup is just false.
+If the query would then yield a result, the author probably expected that result, so we warn. In the example, `not False` is true, so the
+query would yield the user. A query that tests `key in self.c` first never reaches the lookup, and gets no warning.
+"""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Iterable, Sequence
+from typing import Literal, TypeAlias
+
+from attrs import evolve, field, frozen
+
+from bloompy.ir import nodes
+from bloompy.ir.ast_templates import hole, parsed
+from bloompy.ir.equality_condition_classes import EquivalenceClasses, column, equalities
+from bloompy.ir.lookup_key_expressions import columns_of
+from bloompy.ir.walk import parts
+from bloompy.lang.hidden_temporaries import source_text
+from bloompy.lang.mistakes.suspicious_code import warn_at
+from bloompy.lang.symbol_table import MethodNames, shown
+
+Way: TypeAlias = Literal["", "invariant", "all", "not", "if", "or"]
+"""The construct that makes a skipped result surprising, such as the `not` in `not self.c[k].v`.
+
+We call such a construct a *way*. The value "" means that the skip is not surprising.
+"""
+
+Outcome: TypeAlias = tuple[Way | None, bool]
+"""One possible result of evaluating an expression while the row is missing: a pair (way, is_true).
+
+`way` is the construct that makes the skipped result surprising (see `Way`). It is None if the evaluation never reaches the lookup.
+`is_true` is the truth of the expression if we pretend that the lookup is false.
+"""
+
+_INDEPENDENT: frozenset[Outcome] = frozenset({(None, True), (None, False)})
+"""The outcomes of an expression that does not need the missing row: it may be true or false."""
+
+# The end of the warning's message for each way. If several ways apply, the one that comes first in this dict is reported.
+_MESSAGE_ENDS: dict[Way, str] = {
+    "invariant": "and the invariant sees no violation",
+    "all": "even in the last condition of all(…)",
+    "not": "even under `not`",
+    "if": "not even from the `else` part",
+    "or": "even if the part after `or` is true",
+}
+
+
+def check_rows(names: MethodNames, rules: Sequence[nodes.Rule], method: ast.AST) -> None:
+    """Warn about the lookups of a rule method where a missing row would unexpectedly drop a result.
+
+    Args:
+        names: the names of the method.
+        rules: the rules compiled from the method.
+        method: the syntax tree of the method.
+    """
+    violation_heads = _violation_heads(rules)
+    for rule in rules:
+        for lookup in _lookups(rule.query):
+            source = names.collections[lookup.collection]
+            if source.lattice:
+                continue  # A lattice always has its one row.
+            if way := _QueryWithoutRow(source, lookup, rule.head in violation_heads).surprise(rule.query):
+                _warn(names, lookup, way, method)
+
+
+def _violation_heads(rules: Sequence[nodes.Rule]) -> set[str]:
+    """Return the heads of the rules that find violations.
+
+    The result always contains "", which is the head of every invariant. It also contains the collections that invariants read directly or
+    indirectly.
+    """
+    heads = {""}
+    # A temporary is filled before it is read, so one backward pass finds whole chains of temporaries.
+    for rule in reversed(rules):
+        if rule.head in heads:
+            heads |= {clause.collection for clause in rule.query.body if isinstance(clause, nodes.Scan)}
+    return heads
+
+
+def _lookups(query: nodes.Select) -> Iterable[nodes.Lookup]:
+    """Return the distinct lookups in the query and its subqueries. Lookups with a default are not included."""
+    queue: list[nodes.Expression | nodes.Clause] = [*query.body, *query.head]
+    # The search is breadth-first: the loop appends to the list that it iterates over.
+    for node in queue:
+        match node:
+            case nodes.Condition(expression) | nodes.Iterate(_, expression):
+                queue.append(expression)
+            case nodes.Exists(body):
+                queue += body
+            case nodes.Scan():
+                pass
+            case _:
+                queue += parts(node)
+    return dict.fromkeys(node for node in queue if isinstance(node, nodes.Lookup))
+
+
+@frozen
+class _QueryWithoutRow:
+    """Evaluates a query symbolically, under the assumption that one lookup finds no row. `surprise` is the entry point.
+
+    Attributes:
+        source: the collection in which the row is missing.
+        row: the lookup that finds nothing.
+        violates: whether the query finds violations of an invariant. Then any skipped result hides a violation.
+        before: the clauses that come before the clause being evaluated.
+        ways: the surprising constructs found so far. Copies made with `evolve` share this set, so they all add to the same result.
+    """
+
+    source: nodes.Collection
+    row: nodes.Lookup
+    violates: bool
+    before: tuple[nodes.Clause, ...] = ()
+    ways: set[Way] = field(factory=set)
+
+    def surprise(self, query: nodes.Select) -> Way:
+        """Return the construct that makes the missing row surprising in this query, or "" if there is none."""
+        if self.can_pass(query.body):
+            for column_value in query.head:
+                self.record(self.outcomes(column_value), is_value=True)
+        return next((way for way in _MESSAGE_ENDS if way in self.ways), "")
+
+    def can_pass(self, body: Iterable[nodes.Clause]) -> bool:
+        """Return whether a combination of rows can pass all clauses while the row is missing.
+
+        Also add any surprising constructs in the clauses to `ways`.
+        """
+        current = self
+        for clause in body:
+            if not isinstance(clause, nodes.Scan):
+                outcomes = current.outcomes(clause.test if isinstance(clause, nodes.Condition) else clause.source)
+                self.record(outcomes, is_value=isinstance(clause, nodes.Iterate))
+                # To pass, the clause must be true without reaching the lookup.
+                if (None, True) not in outcomes:
+                    return False
+            current = evolve(current, before=(*current.before, clause))
+            if current.is_bound():
+                return False
+        return True
+
+    def record(self, outcomes: Iterable[Outcome], is_value: bool) -> None:
+        """Add the surprising outcomes of an expression to `ways`.
+
+        A condition loses a result only if it would have been true. A value, such as a column of the head, is lost even if it is false.
+        """
+        for way, is_true in outcomes:
+            if way is not None and self.violates:
+                self.ways.add("invariant")
+            elif way and (is_true or is_value):
+                self.ways.add(way)
+
+    def is_bound(self) -> bool:
+        """Return whether an earlier `for` has bound a row of `source` with the lookup's key. Then the row cannot be missing."""
+        schema = self.source.schema
+        key_values = columns_of(self.row.key, len(schema.key_indexes))
+        scans = [clause for clause in self.before if isinstance(clause, nodes.Scan) and clause.collection == self.source.name]
+        if not scans or key_values is None:
+            return False
+        classes = EquivalenceClasses(equalities(self.before))
+        key_columns = list(zip(schema.key_indexes, key_values, strict=True))
+        return any(all(classes.same(column(scan, index, schema), value) for index, value in key_columns) for scan in scans)
+
+    def outcomes(self, expression: nodes.Expression) -> frozenset[Outcome]:
+        """Return all possible outcomes of an expression while the row is missing."""
+        match expression:
+            case nodes.Lookup() if expression == self.row:
+                return frozenset({("", False)})
+            case nodes.Member(collection, key, negated) if (collection, key) == (self.row.collection, self.row.key):
+                # This tests for the missing row itself: `in` is false, and `not in` is true.
+                return frozenset({(None, negated)})
+            case nodes.Exists(body, negated):
+                if negated and isinstance(last := body[-1], nodes.Condition) and isinstance(last.test, nodes.Member):
+                    body = (*body[:-1], evolve(last, test=_with_explicit_not(last.test)))
+                # In `not any(…)`, a skipped row can only make the condition true. The invariant then reports more violations, not fewer.
+                inner = evolve(self, violates=self.violates and not negated)
+                # The subquery can always be empty. It can have rows only if something passes its body.
+                return frozenset({(None, negated), (None, negated != inner.can_pass(body))})
+            case nodes.Const(value):
+                return frozenset({(None, bool(value))})
+            case nodes.Python(template):
+                return self.template_outcomes(parsed(template), expression)
+        return _needing_all(self.outcomes(part) for part in parts(expression))
+
+    def template_outcomes(self, node: ast.AST, python: nodes.Python) -> frozenset[Outcome]:
+        """Return the outcomes of one node in the template of a plain Python expression.
+
+        A template is source text such as "_0 or _1". Its holes `_0`, `_1`, … stand for the expressions in `python.parts`.
+        """
+        if (number := hole(node)) is not None:
+            return self.outcomes(python.parts[number])
+        match node:
+            case ast.UnaryOp(ast.Not(), operand):
+                # `all(p for …)` is compiled as `not any(not p for …)`. That generated `not` has the same source position as `p`.
+                construct: Way = "all" if python.span == python.parts[0].span else "not"
+                return frozenset(
+                    (construct if way is not None and not is_true else way, not is_true)
+                    for way, is_true in self.condition_outcomes(operand, python)
+                )
+            case ast.BoolOp(operator, values):
+                return self.and_or_outcomes(isinstance(operator, ast.Or), values, python)
+            case ast.IfExp(test, then, otherwise):
+                return frozenset(
+                    _in_sequence(test_way, "if", branch_outcome)
+                    for test_way, test_is_true in self.condition_outcomes(test, python)
+                    for branch_outcome in self.template_outcomes(then if test_is_true else otherwise, python)
+                )
+        return _needing_all(self.template_outcomes(child, python) for child in ast.iter_child_nodes(node))
+
+    def condition_outcomes(self, node: ast.expr, python: nodes.Python) -> frozenset[Outcome]:
+        """Return the outcomes of a template node that is tested for truth.
+
+        We ignore a test of a whole row, as in `not self.c[k]`, because the module `rows_as_scalars` already warns about such a test.
+        """
+        number = hole(node)
+        if number is not None and isinstance(python.parts[number], nodes.Lookup):
+            return _INDEPENDENT
+        return self.template_outcomes(node, python)
+
+    def and_or_outcomes(self, is_or: bool, operands: Sequence[ast.expr], python: nodes.Python) -> frozenset[Outcome]:
+        """Return the outcomes of `a or b or …`, or of `a and b and …`. Both short-circuit, as in Python."""
+        construct: Way = "or" if is_or else ""
+        outcomes = self.condition_outcomes(operands[0], python)
+        for operand in operands[1:]:
+            # `or` goes on to the next operand after a false one, and `and` after a true one.
+            undecided = {(way, is_true) for way, is_true in outcomes if is_true != is_or}
+            if undecided:
+                continued = {
+                    _in_sequence(way, construct, next_outcome)
+                    for way, _ in undecided
+                    for next_outcome in self.condition_outcomes(operand, python)
+                }
+                outcomes = (outcomes - undecided) | continued
+        return outcomes
+
+
+def _with_explicit_not(test: nodes.Member) -> nodes.Expression:
+    """Rewrite `k not in self.c` as `not (k in self.c)`, so that `template_outcomes` sees the negation.
+
+    This matters for `all(k in self.c for …)`, which is compiled as `not any(k not in self.c for …)`.
+    """
+    return nodes.Python("not _0", (evolve(test, negated=False),), test.span) if test.negated else test
+
+
+def _in_sequence(first_way: Way | None, construct: Way, second: Outcome) -> Outcome:
+    """Return the outcome of evaluating two parts in turn. The second part gives the result, as `b` does in `False or b`."""
+    second_way, is_true = second
+    if first_way is None:
+        return second_way, is_true
+    if first_way:
+        return first_way, is_true
+    # The first part reached the lookup. If the second part does not need the row, the author expected its result.
+    # So `construct`, which joins the two parts, makes the skip surprising.
+    return construct if second_way is None else second_way, is_true
+
+
+def _needing_all(outcomes_of_parts: Iterable[frozenset[Outcome]]) -> frozenset[Outcome]:
+    """Return the outcomes of an expression that evaluates all its parts, such as `a + b` or `f(a, b)`."""
+    outcome_sets = list(outcomes_of_parts)
+    ways = {way for outcomes in outcome_sets for way, _ in outcomes if way is not None}
+    # A value computed straight from the missing row counts as false. If the value has passed through `not`, `or` or `if`, it can be true or
+    # false.
+    reaching_lookup = frozenset((way, is_true) for way in ways for is_true in ((True, False) if way else (False,)))
+    can_avoid_lookup = all(any(way is None for way, _ in outcomes) for outcomes in outcome_sets)
+    return reaching_lookup | _INDEPENDENT if can_avoid_lookup else reaching_lookup
+
+
+def _warn(names: MethodNames, row: nodes.Lookup, way: Way, method: ast.AST) -> None:
+    """Find the lookup `row` in the syntax tree of the method, and issue the warning there."""
+    for node in ast.walk(method):
+        if isinstance(node, ast.Subscript | ast.Attribute | ast.Call) and names.span(node) == row.span:
+            message = f"if {source_text(names, node)} finds no row, the query derives nothing, {_MESSAGE_ENDS[way]}"
+            warn_at(names, node, message, _hint(names.collections[row.collection], node, way))
+            return
+
+
+def _hint(source: nodes.Collection, node: ast.Subscript | ast.Attribute | ast.Call, way: Way) -> str:
+    """Return the hint that says how to handle the missing row of the lookup `node`."""
+    if isinstance(node, ast.Call):
+        # The call is `min(…)` or `max(…)` over a query, which is compiled to a lookup.
+        return "give it a default="
+    row_test = ast.Compare(node.slice, [ast.In()], [node.value]) if isinstance(node, ast.Subscript) else node.value
+    hint = "put the part that needs no row first" if way == "or" else f"also check `{ast.unparse(row_test)}`"
+    return f"{hint}, or declare {shown(source.name)} with a default=" if source.kind in ("table", "scratch") else hint

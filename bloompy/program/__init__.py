@@ -1,0 +1,17 @@
+"""`Bloom`, and the steps by which it turns a class body into a program and sets up the instances of that class.
+
+Begin with `Bloom._compile` and `Bloom.__init__` in `bloom.py`, which call these steps in order:
+
+- `class_protocol.py`: the attributes in which a class stores the results of the steps.
+- `class_body.py`: prepares and checks the members of a class body.
+- `inheritance.py`: merges them with the members of the base classes.
+- `assembly.py`: compiles the rule methods, and assembles collections, rules and inner modules into a program.
+- `param_values.py`: computes and checks the values of params.
+- `instance_setup.py`: gives an instance its collections, and gives its rules access to Python variables and helper methods.
+
+`bloom.py` imports the steps, so they cannot import `Bloom`. Functions that need that class get it through an argument called `root`.
+"""
+
+from bloompy.program.bloom import ITSELF, RESERVED, Bloom, ModuleHandle, create_codegen_evaluator, machine_of
+
+__all__ = ["Bloom", "ITSELF", "ModuleHandle", "RESERVED", "create_codegen_evaluator", "machine_of"]

@@ -1,0 +1,425 @@
+"""`Bloom`, the base class of all programs.
+
+A program has two phases:
+
+1. When Python defines a subclass, `Bloom._compile` reads its declarations and rule methods. It checks them, and assembles them into a
+   program in the intermediate representation (IR) of `bloompy.ir`.
+2. When you create an instance, `Bloom.__init__` gives that program to a `Machine` (`bloompy.engine.machine`). The machine holds the rows
+   and runs the ticks. Most methods of `Bloom` only forward to the machine.
+
+The individual steps of both phases are in `bloompy.program`. Rarely needed modules are imported inside methods, so that importing
+`Bloom` stays fast.
+"""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Callable, Iterable
+from numbers import Real
+from types import FunctionType
+from typing import TYPE_CHECKING, Any, ClassVar, TypeAlias
+
+from bloompy.analysis.on_demand_views import check_readers
+from bloompy.analysis.transient_collections import check_soft
+from bloompy.base.human_readable_text import counted
+from bloompy.declarations import Collection
+from bloompy.engine.evaluator_protocols import Evaluator
+from bloompy.engine.machine import Machine
+from bloompy.engine.rows.tick_types import Environment, Tick
+from bloompy.engine.rule_codegen.disk_cache import rules_cache_entry
+from bloompy.errors import ParameterError, RuleError, UsageError
+from bloompy.errors.cell_tracebacks import shorten_tracebacks_in_cells
+from bloompy.ir import nodes
+from bloompy.lang.compile import check_helper
+from bloompy.program.assembly import (
+    DEAD_LETTER,
+    CompiledMethod,
+    LazyClassAttribute,
+    all_collections,
+    assemble_lazily,
+    cluster_program,
+    compile_rule_methods,
+    global_program,
+    node_program,
+)
+from bloompy.program.class_body import (
+    add_migrations_table,
+    check_declaration,
+    collect_stages,
+    is_helper,
+    prepare_members,
+    reserved_names,
+)
+from bloompy.program.inheritance import DECLARATIONS, Declaration, check_mixins, merge_declarations
+from bloompy.program.instance_setup import ModuleHandle as ModuleHandle
+from bloompy.program.instance_setup import bound_helpers, instance_attributes, rule_scopes
+from bloompy.program.param_values import ITSELF as ITSELF
+from bloompy.program.param_values import param_values
+from bloompy.program.reloaded_bases import note_sources, warn_if_outdated
+
+if TYPE_CHECKING:
+    from bloompy.analysis.dataflow.graph import Dataflow
+    from bloompy.engine.explain.explanation import Explanation
+    from bloompy.engine.provenance.answers import Why, WhyNot
+    from bloompy.ir.catalog import Relations
+    from bloompy.stages.pipeline import AnyStage, StageAdditions
+
+
+_EvaluatorFactory: TypeAlias = Callable[[nodes.Program, Environment], Evaluator]
+"""A function that creates the evaluator for one instance of a program."""
+
+
+def _catalog_of(program: nodes.Program) -> Relations:
+    """Return the catalog of a program: tables that describe its collections and rules."""
+    from bloompy.lang.program_reflection_relations import catalog_of
+
+    return catalog_of(program)
+
+
+# `Program.catalog` needs this function. We install it from here, because importing it in `bloompy.ir` would create an import cycle.
+nodes.Program.catalog_of = _catalog_of
+
+
+class Bloom:
+    """The base class of your programs: declare collections as class attributes, and write rules as methods.
+
+    Args:
+        me: the address of this node. Rules read it as `self.me`.
+        seed: makes the random numbers of `self.rand` repeatable.
+        clock: a function that returns seconds. Timers use it.
+        evaluator: how rules are evaluated. "codegen" is fast. "naive" is slow and simple, and is meant for checking the results of
+            "codegen".
+        debug: check every derived row against its schema.
+        profile: count and time every rule. `explain` shows the result.
+        provenance: keep the input of every tick, so that you can ask `why` and `why_not`.
+        **parameters: values for the params that the class declares.
+
+    Raises:
+        ParameterError: the class does not declare a param of that name, or the value does not have the type of the param's default.
+            If the default is None, any value fits.
+
+    If a class body has a mistake, Python raises a `RuleError` when you define the class (see `bloompy.errors`). The class keyword `stages`
+    takes functions that change the program (see `bloompy.stages`).
+    """
+
+    program_ir: ClassVar[nodes.Program] = nodes.Program("Bloom", (), ())
+    """The program that each node runs."""
+    cluster_ir: ClassVar[nodes.Program] = nodes.Program("Bloom", (), ())
+    """The invariants of the whole cluster. They can read the rows of all its nodes."""
+    global_ir: ClassVar[nodes.Program] = program_ir
+    """The program as it would run if a single node held all rows.
+
+    It differs from `program_ir` only if a table, scratch or output has an `@` column.
+    """
+
+    # These attributes hold intermediate results. `ProgramClass` in `bloompy/program/class_protocol.py` explains each of them.
+    _stages: ClassVar[tuple[Any, ...]] = ()
+    _added: ClassVar[StageAdditions | None] = None
+    _declared: ClassVar[dict[str, Declaration]] = {}
+    _owners: ClassVar[dict[str, type[Any]]] = {}
+    _own_rules: ClassVar[dict[str, CompiledMethod]] = {}
+    _helper_names: ClassVar[tuple[str, ...]]
+
+    _machine: Machine
+    """Holds the rows of this instance, and runs its ticks."""
+
+    dead_letter = DEAD_LETTER
+    """The last 1,000 messages whose tick failed, each with the error. You can only read this table."""
+
+    def __init_subclass__(cls, *, stages: Iterable[AnyStage | classmethod[Any, ..., nodes.Program]] = (), **options: Any) -> None:
+        super().__init_subclass__(**options)
+        # This is not done on import, because IPython may start after that.
+        shorten_tracebacks_in_cells()
+        try:
+            cls._stages = collect_stages(cls, stages)
+            # `cls._compile()` would fail if the class body declares something called `_compile`. So we call `Bloom._compile` directly.
+            # It then reports that the name `_compile` is reserved.
+            Bloom._compile.__func__(cls)  # type: ignore[attr-defined]
+        except RuleError as error:
+            # The error already points to the user's line. The frames of the compiler would only distract from it.
+            raise error.with_traceback(None) from None
+        note_sources(cls)
+
+    @classmethod
+    def _compile(cls) -> None:
+        """Compile the body of a new subclass into `program_ir`, `cluster_ir` and `global_ir`. Raise a RuleError for the first mistake."""
+        prepare_members(cls, Bloom)
+        add_migrations_table(cls)
+        body_declarations = {name: value for name, value in cls.__dict__.items() if isinstance(value, DECLARATIONS)}
+
+        # The compiled rules of bloompy's own classes are cached on disk. A class with a cache entry has already passed all checks below.
+        cached_rules = rules_cache_entry(cls)
+        if cached_rules.found:
+            cls._declared, cls._owners = merge_declarations(cls, body_declarations, Bloom)
+            assemble_lazily(cls, cached_rules, Bloom)
+            return
+
+        # A process that uses only cached classes does not need these checks, and starts faster without importing them.
+        from bloompy.analysis.stratification import strata
+        from bloompy.lang.mistakes.duplicate_declarations import check_body
+
+        # Check the declarations. `check_body` finds the class statement by walking up the stack, and expects to be called from `_compile`.
+        check_body(cls, body_declarations)
+        for name, declaration in body_declarations.items():
+            check_declaration(name, declaration, Bloom)
+        check_mixins(cls, Bloom)
+        cls._declared, cls._owners = merge_declarations(cls, body_declarations, Bloom)
+
+        # Compile the rule methods, and reject Bloom statements in methods that lack a decorator.
+        collections = all_collections(cls)
+        cls._own_rules = compile_rule_methods(cls, collections, Bloom)
+        for name, value in cls.__dict__.items():
+            if isinstance(value, FunctionType) and is_helper(cls, name, value, Bloom):
+                check_helper(value)
+
+        cls.program_ir = node_program(cls, collections)
+        LazyClassAttribute.install(cls, "global_ir", lambda: global_program(cls))
+        cls.cluster_ir = cluster_program(cls, collections)
+
+        # These checks need the whole program. `strata` is called only because it raises an error if the rules cannot be stratified.
+        check_readers(cls.program_ir, (*cls.program_ir.rules, *cls.cluster_ir.rules))
+        strata(cls.program_ir)
+        check_soft(cls.program_ir)
+
+        cached_rules.save(cls._own_rules)
+        if cached_rules.found:
+            # Switch to the rules that we just saved, because the next process will load them from the cache too.
+            # The engine caches its generated code under a hash of the pickled program. Freshly compiled rules can pickle differently than
+            # loaded rules, and the next process would then miss that code.
+            assemble_lazily(cls, cached_rules, Bloom)
+
+    def __init__(
+        self,
+        me: str = "local",
+        *,
+        seed: int = 0,
+        clock: Callable[[], float] = time.time,
+        evaluator: str = "codegen",
+        debug: bool = False,
+        profile: bool = False,
+        provenance: bool = False,
+        **parameters: Any,
+    ) -> None:
+        cls = type(self)
+        if not isinstance(me, str):
+            raise ParameterError(
+                f"{cls.__qualname__}(me={me!r:.200}): an address must be a str", hint='write me="…", and parameters by name'
+            )
+        if not callable(clock):
+            raise ParameterError(f"{cls.__qualname__}(clock={clock!r:.200}) cannot be called", hint="give a function that returns seconds")
+        warn_if_outdated(cls)
+        params = param_values(cls, parameters)
+        # Read `program_ir` before the helpers and attributes are built. Reading it may run the stages, which set `cls._added`.
+        program = cls.program_ir
+        scopes = rule_scopes(cls)
+        helpers = bound_helpers(cls, params, Bloom)
+
+        def make_environment(address: str) -> Environment:
+            return Environment(address, scopes, params, helpers, debug, profile)
+
+        make_evaluator = _evaluator_factory(evaluator)
+        if provenance:
+            make_evaluator = _with_input_recording(make_evaluator)
+        machine = Machine(program, make_environment, make_evaluator, me, seed, clock)
+        # Write to `__dict__` directly, because `__setattr__` rejects the names of collections and params.
+        self.__dict__["_machine"] = machine
+        for name, attribute in instance_attributes(cls, machine, params).items():
+            self.__dict__[name] = attribute
+
+    @property
+    def me(self) -> str:
+        """The address of this node."""
+        return self._machine.me
+
+    @property
+    def now(self) -> float:
+        """The time of the last tick, in seconds. In a rule, it is the time of the current tick."""
+        return self._machine.now
+
+    @property
+    def step(self) -> int:
+        """The number of ticks that have run. In a rule, it is the number of the current tick."""
+        return self._machine.step
+
+    @property
+    def rand(self) -> float:
+        """A random number from 0 to 1 that changes with each tick. Only rules can read it."""
+        raise UsageError("only rules can read self.rand", hint="outside rules, use the random module")
+
+    def tick(self, now: float | None = None) -> Tick:
+        """Run one tick, with all rows that you inserted or deleted since the last tick.
+
+        Messages that the node sends to itself arrive in its next tick. If the tick fails, it is rolled back, and the exception's attribute
+        `batch` holds the tick's input.
+
+        Args:
+            now: the time of the tick, in seconds. By default, it is read from the clock.
+
+        Returns:
+            the tick, with the messages that it sent.
+
+        Raises:
+            KeyConflict: two rows have the same key, but different values.
+            InvariantViolation: an invariant does not hold.
+            Exception: whatever an expression in a rule raises.
+        """
+        machine: Machine = self._machine
+        # Only a node sets the callback `on_stage`, to learn when rows are inserted or deleted. So if it is set, a node runs this program.
+        if machine.on_stage is not None:
+            raise UsageError(
+                "this program runs in a node, which calls tick() itself", hint="insert rows, and then read or await the result"
+            )
+        if now is not None and not _is_time(now):
+            raise UsageError(f"tick(now={now!r}): this is not a time", hint="give seconds of the clock, or leave it out")
+        return machine.tick_by_hand(now)
+
+    def explain(self, part: str | None = None) -> Explanation:
+        """Show how the program is evaluated: its strata, its indexes, and what each rule does when something changes.
+
+        For a program created with `profile=True`, the explanation also shows how often each rule ran, for how many rows, and how long that
+        took.
+
+        Args:
+            part: show only the rules that fill this collection, or only this rule ("Class.method", or just "method").
+
+        Returns:
+            an explanation that you can print, or display in a notebook.
+
+        Raises:
+            UsageError: the program has no such collection or rule.
+        """
+        from bloompy.engine.explain.plan_description import explain
+
+        with self._machine.lock:
+            return explain(self._machine.evaluator.workings(), part)
+
+    def why(self, what: Any, row: Any = None, *, tick: int | None = None, limit: int | None = None, made: bool = False) -> Why:
+        """Explain why a row exists, or existed. The answer shows which rules derived the row from which other rows, back through all ticks.
+
+        The program must have been made with `provenance=True`. Name the row by its key, `p.why("best", ("a", "c"))`, or give the whole row,
+        `p.why("best", ("a", "c", 3))`. You can also pass a row that you read from a collection: `p.why(row)`.
+
+        Args:
+            what: the full name of a collection, or a row that you read from one.
+            row: the row, or its key.
+            tick: explain the row as it was at the end of this tick. The default is the last tick in which the row existed.
+            limit: follow at most this many rows. The default is 1,000.
+            made: also show generated rules and messages. bloompy generates them from each rule that spans several nodes.
+
+        Returns:
+            a tree that you can print, or display in a notebook.
+
+        Raises:
+            UsageError: the row did not exist, or the program was made without `provenance=True`.
+        """
+        from bloompy.engine.provenance import why_graph_builder
+
+        machine: Machine = self._machine
+        with machine.lock:
+            prover = why_graph_builder.prover_of(machine)
+            collection, row_or_key = why_graph_builder.resolve_question(machine, what, row)
+            max_rows = why_graph_builder.DEFAULT_FACT_LIMIT if limit is None else limit
+            return why_graph_builder.why(prover, collection, row_or_key, tick, max_rows, made)
+
+    def why_not(self, what: Any, row: Any = None, *, tick: int | None = None) -> WhyNot:
+        """Explain why a row is missing. For each rule that could derive the row, show which missing row or false condition prevented that.
+
+        The program must have been made with `provenance=True`.
+
+        Args:
+            what: the full name of a collection, or a row that you read from one.
+            row: the row, or its key. Write `...` for a value that does not matter.
+            tick: explain why the row was missing at the end of this tick. By default, the last tick.
+
+        Returns:
+            an answer that you can print. It begins with the rule that came closest to deriving the row.
+
+        Raises:
+            UsageError: the row exists, or the program was made without `provenance=True`.
+        """
+        from bloompy.engine.provenance import why_graph_builder
+        from bloompy.engine.provenance.why_not import why_not as explain_absence
+
+        machine: Machine = self._machine
+        with machine.lock:
+            prover = why_graph_builder.prover_of(machine)
+            collection, row_or_key = why_graph_builder.resolve_question(machine, what, row)
+            return explain_absence(prover, collection, row_or_key, tick)
+
+    @classmethod
+    def dataflow(cls) -> Dataflow:
+        """Return the program as a graph of its collections and rules, which notebooks can draw.
+
+        The graph marks the points of order: the places where the order of messages can change the result.
+
+        `str(…)`, `.svg()`, `.mermaid()`, `.dot()` and `.html()` return the graph as text. `.around("collection")` returns a part of the
+        graph.
+        """
+        from bloompy.analysis.dataflow.graph import Dataflow
+
+        return Dataflow.of(cls.program_ir)
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        """Reject assignments to collections, params, modules and rule methods, since the running program would not see them."""
+        if name in self._declared or (self._added is not None and name in self._added.collections):
+            raise UsageError(f"{name!r} belongs to the program and cannot be set", hint="use .insert(…), .upsert(…), or a parameter")
+        super().__setattr__(name, value)
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} {self.me}, {counted(self.step, 'tick')}>"
+
+    def _repr_html_(self) -> str:
+        """Return an HTML table for each collection that has rows. Notebooks call this method."""
+        return "".join(value._repr_html_() for value in vars(self).values() if isinstance(value, Collection) and len(value))
+
+
+RESERVED = reserved_names(Bloom)
+"""The names that a program cannot declare, because `Bloom` has attributes of these names."""
+
+
+def _is_time(value: object) -> bool:
+    """Return whether a value is a finite number, and not a bool."""
+    try:
+        return isinstance(value, Real) and not isinstance(value, bool) and math.isfinite(value)
+    except OverflowError:
+        # `isfinite` raises this for a number that is too large for a float.
+        return False
+
+
+def machine_of(program: Bloom) -> Machine:
+    """Return the machine of an instance. Nodes and simulations use the machine to run the program.
+
+    Raises:
+        UsageError: `program` is not an instance of a Bloom class. Usually it is the class itself.
+    """
+    if not isinstance(program, Bloom):
+        name = program.__name__ if isinstance(program, type) else "Program"
+        raise UsageError(f"{program!r:.200} is not an instance of a Bloom class", hint=f"make one: {name}()")
+    return program._machine
+
+
+def _with_input_recording(make_evaluator: _EvaluatorFactory) -> _EvaluatorFactory:
+    """Return a factory whose evaluators also record the input of every tick. `why` and `why_not` replay that input."""
+    from bloompy.engine.provenance.replay import BatchRecorder
+
+    return BatchRecorder.of(make_evaluator)
+
+
+def _evaluator_factory(name: str) -> _EvaluatorFactory:
+    """Return the factory for the evaluator "codegen" or "naive". Raise UsageError for any other name."""
+    if name == "codegen":
+        return create_codegen_evaluator
+    if name == "naive":
+        from bloompy.engine.reference.naive import Naive
+
+        return Naive
+    raise UsageError(f"there is no evaluator {name!r}", hint="'codegen' or 'naive'")
+
+
+def create_codegen_evaluator(program: nodes.Program, environment: Environment) -> Evaluator:
+    """Create the default evaluator, which generates Python functions from the rules."""
+    # We import this late for the sake of MapReduce workers. They create program instances that never run a tick, and so need no evaluator.
+    from bloompy.engine.incremental.evaluator import Codegen
+
+    return Codegen(program, environment)

@@ -1,0 +1,156 @@
+"""Builds the parts of a new instance of a `Bloom` class.
+
+The rules of an instance need the Python names that they use (`rule_scopes`) and the helper methods that they call (`bound_helpers`).
+The user's code needs the collections, params and modules as attributes (`instance_attributes`).
+
+These three functions recurse into inner modules. The argument `prefix` is the dotted name of the current module with a final dot,
+such as "kvs.". For the outermost program, the prefix is empty. `root` is always the class `Bloom`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from types import FunctionType
+from typing import TYPE_CHECKING, Any
+from weakref import WeakValueDictionary
+
+from bloompy.declarations import Collection, CollectionHost, LatticeCollection, ModuleDeclaration, Param
+from bloompy.engine.rows.tick_types import Scope
+from bloompy.lang.rule_decorators import RuleMethod
+from bloompy.program.assembly import DEAD_LETTER, bottom_scope_name, method_scope_name
+from bloompy.program.class_body import is_helper
+
+if TYPE_CHECKING:
+    from bloompy.program.class_protocol import ProgramClass
+
+_EMPTY_SCOPE = Scope({}, {})
+"""The scope of the rules that a stage (a compiler pass) generates.
+
+These rules do not come from a method, so they have neither globals nor a closure.
+"""
+
+
+class _ClassScopes(dict[str, Scope]):
+    """The scopes of the rules of one class, by name.
+
+    Attributes:
+        program_class: the class. This reference keeps it alive, so its id stays a valid key of `_SHARED_SCOPES`.
+        has_closures: whether any rule uses variables of an enclosing function.
+    """
+
+    def __init__(self, program_class: type[ProgramClass]) -> None:
+        super().__init__({"": _EMPTY_SCOPE})
+        self.program_class = program_class
+        self.has_closures = False
+
+
+_SHARED_SCOPES: WeakValueDictionary[int, _ClassScopes] = WeakValueDictionary()
+"""The scopes of each class without closure variables, by the id of the class. An entry lasts while an instance or evaluator uses it."""
+
+
+def rule_scopes(cls: type[ProgramClass]) -> Mapping[str, Scope]:
+    """Return the globals and the closure variables for each `Rule.scope` in a class and its inner modules.
+
+    Simulations create very many instances, so the instances of a class share the result. But each instance gets scopes of its own if a
+    rule has closure variables, because the enclosing function may have assigned them in the meantime.
+    """
+    scopes = _SHARED_SCOPES.get(id(cls))
+    if scopes is None:
+        scopes = _new_scopes(cls)
+        if not scopes.has_closures:
+            _SHARED_SCOPES[id(cls)] = scopes
+    return scopes
+
+
+def _new_scopes(cls: type[ProgramClass]) -> _ClassScopes:
+    """Build the scopes of a class and of its inner modules, with the current values of the closure variables."""
+    scopes = _ClassScopes(cls)
+    for name, declaration in cls._declared.items():
+        if isinstance(declaration, RuleMethod):
+            function = declaration.function
+            scopes[method_scope_name(name, declaration)] = Scope(function.__globals__, _closure_values(function))
+            scopes.has_closures |= function.__closure__ is not None
+        elif isinstance(declaration, ModuleDeclaration):
+            inner_scopes = _new_scopes(declaration.program)
+            scopes.update({f"{name}.{scope_name}": scope for scope_name, scope in inner_scopes.items()})
+            scopes.has_closures |= inner_scopes.has_closures
+        elif isinstance(declaration, LatticeCollection):
+            scopes[bottom_scope_name(name)] = Scope({"bottom": declaration.lattice.bottom}, {})
+    return scopes
+
+
+def _closure_values(function: FunctionType) -> dict[str, Any]:
+    """Return the current values of the variables that a function takes from enclosing functions, by name."""
+    values = {}
+    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
+        try:
+            values[name] = cell.cell_contents
+        except ValueError:
+            # The cell is empty: the enclosing function has not assigned the variable yet, or has deleted it.
+            continue
+    return values
+
+
+def bound_helpers(cls: type[ProgramClass], params: Mapping[str, Any], root: type, prefix: str = "") -> dict[str, Callable[..., Any]]:
+    """Return the helper methods of a class and its inner modules, by dotted name.
+
+    The result also has the functions that stages (compiler passes) have added.
+
+    The methods are not bound to the real instance, but to a stand-in that has only the params. So a helper method can read params, but
+    cannot read the rows of a collection.
+    """
+    stand_in = object.__new__(cls)
+    # Take the params of this class only. A name that still has a dot after the prefix belongs to an inner module.
+    start = len(prefix)
+    stand_in.__dict__.update({name[start:]: value for name, value in params.items() if name.startswith(prefix) and "." not in name[start:]})
+    helpers: dict[str, Callable[..., Any]] = {}
+    for name in _helper_names(cls, root):
+        helpers[prefix + name] = getattr(stand_in, name)
+    for name, declaration in cls._declared.items():
+        if isinstance(declaration, ModuleDeclaration):
+            helpers |= bound_helpers(declaration.program, params, root, f"{prefix}{name}.")
+    if cls._added is not None:
+        helpers |= cls._added.functions
+    return helpers
+
+
+def _helper_names(cls: type[ProgramClass], root: type) -> Sequence[str]:
+    """Return the names of the helper methods of a class. They are cached in the class, because simulations create very many instances."""
+    # Read `__dict__` and not the attribute, or a subclass would find the cached names of its base class.
+    cached_names = cls.__dict__.get("_helper_names")
+    if cached_names is None:
+        names = (name for base in cls.__mro__ for name, value in vars(base).items() if is_helper(base, name, value, root))
+        cached_names = cls._helper_names = tuple(dict.fromkeys(names))
+    return cached_names
+
+
+class ModuleHandle:
+    """An inner module of an instance, such as `program.kvs`. Its attributes are the module's collections, params and modules."""
+
+    def __init__(self, name: str, attributes: Mapping[str, Any]) -> None:
+        self.__dict__.update(attributes)
+        # The module's own name is stored under the empty string, because any identifier could be the name of a collection.
+        self.__dict__[""] = name
+
+    def __repr__(self) -> str:
+        public_names = [name for name in vars(self) if name and not name.startswith("_")]
+        return f"<module {vars(self)['']}: {', '.join(public_names)}>"
+
+
+def instance_attributes(cls: type[ProgramClass], host: CollectionHost, params: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
+    """Return the attributes of an instance by name: a handle for each collection and inner module, and the value of each param.
+
+    A collection's handle reads and writes rows through `host`, the engine object that runs the instance.
+    """
+    attributes: dict[str, Any] = {"dead_letter": DEAD_LETTER.bind("dead_letter", host)}
+    for name, declaration in cls._declared.items():
+        full_name = prefix + name
+        if isinstance(declaration, Collection):
+            attributes[name] = declaration.bind(full_name, host)
+        elif isinstance(declaration, Param):
+            attributes[name] = params[full_name]
+        elif isinstance(declaration, ModuleDeclaration):
+            attributes[name] = ModuleHandle(full_name, instance_attributes(declaration.program, host, params, f"{full_name}."))
+    if cls._added is not None:
+        attributes |= {name: collection.bind(prefix + name, host) for name, collection in cls._added.collections.items()}
+    return attributes

@@ -1,0 +1,262 @@
+"""Builds the report of a failing run.
+
+A *schedule* records the faults and random choices of a run. *Shrinking* removes as many of them as possible, while the run still fails.
+The report lists the remaining faults, draws a space-time diagram, explains the rows behind the failure, and says how to repeat the run.
+"""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Iterator
+from types import TracebackType
+
+from attrs import field, frozen
+
+from bloompy.base.markup import result_cards
+from bloompy.base.markup.value_format import one_line
+from bloompy.base.notebook_cells import print_as_text, shows_html
+from bloompy.errors import NodeStopped, OutcomeMissing
+from bloompy.failures import fault_descriptions
+from bloompy.failures.explanation import why_lines
+from bloompy.search import run_display
+from bloompy.search.running import Outcome
+from bloompy.search.shrinking import Shrunk
+from bloompy.sim.address_names import AddressNames
+from bloompy.sim.schedule import Decision, Schedule
+from bloompy.sim.simulation import Simulation
+from bloompy.sim.vacuity.weak_tests import is_our_frame
+
+REPORT = "bloompy_report"
+"""The name of the attribute in which an exception carries its `Report`."""
+
+_DOWN = "{} was down"
+_PAUSED = "{} was paused"
+_PARTITIONED = "a partition had not ended"
+
+
+@frozen(kw_only=True)
+class Report:
+    """The report of a failing run. `str(report)` is the text that the user sees.
+
+    Attributes:
+        origin: a sentence that says how the run was found.
+        shrunk: a sentence that says what shrinking did, or "" if the run was not shrunk.
+        schedule: the faults and random choices of the run.
+        operations: how many operations the test has, and how many of them shrinking left out.
+        word: the replay token, or "" if the run cannot be repeated.
+        test: pytest's id of the test, or the name of its function.
+        diagram: the space-time diagram, as text.
+        why: the lines that explain the rows behind the failure.
+        faults: a line for each fault, which names the messages that it hit. If this is empty, the schedule's own wording is used.
+        under_pytest: whether to show a pytest command that repeats the run. Otherwise a Python call is shown.
+        page: the path of the HTML page that shows the run, or "" if there is none.
+        note: a warning that the test may have checked too early, or "".
+        final_state: the lines that list the last rows of all nodes. Only the run of a model has them.
+        call: the Python call that repeats the run, if no test function does.
+        is_failure: False for a run that only shows an example. Its report has no section about faults.
+        picture: the space-time diagram as HTML. It is drawn only in a notebook.
+    """
+
+    origin: str
+    schedule: Schedule = field(factory=Schedule)
+    word: str
+    test: str
+    shrunk: str = ""
+    operations: tuple[int, int] = (0, 0)
+    diagram: str = ""
+    why: tuple[str, ...] = ()
+    faults: tuple[str, ...] = ()
+    under_pytest: bool = False
+    page: str = ""
+    note: str = ""
+    final_state: tuple[str, ...] = ()
+    call: str = ""
+    is_failure: bool = True
+    picture: str = field(default="", repr=False, eq=False)
+
+    def __str__(self) -> str:
+        return "\n".join(self._lines())
+
+    _repr_pretty_ = print_as_text
+
+    def _repr_html_(self) -> str:
+        return result_cards.card(
+            "failed" if self.is_failure else "passed", self.origin, result_cards.remarks(self.shrunk), self._sections()
+        )
+
+    def _sections(self) -> str:
+        """Return the sections of the report as HTML."""
+        return result_cards.run_sections(
+            faults=[line.removeprefix("  ") for line in self._fault_lines()] if self.is_failure else [],
+            picture=self.picture or result_cards.text_picture(self.diagram),
+            why=self.why,
+            final_state=self.final_state,
+            again=self.again if self.word else "",
+        )
+
+    def _lines(self) -> Iterator[str]:
+        """Yield the lines of the report. Sections without content are left out."""
+        yield one_line(self.origin)
+        if self.shrunk:
+            yield one_line(self.shrunk)
+        if self.is_failure:
+            yield from ("", "what goes wrong:", *self._fault_lines())
+        if self.diagram:
+            yield from ("", "what happens:", self.diagram)
+        if self.why:
+            yield from ("", "why:", *self.why)
+        if self.final_state:
+            yield from ("", "at the end:", *self.final_state)
+        if self.word:
+            yield from ("", "again:", f"  {self.again}")
+        if self.page:
+            yield from ("", f"as a page: {self.page}")
+
+    def _fault_lines(self) -> Iterator[str]:
+        """Yield the lines of the section "what goes wrong"."""
+        faults = [one_line(line) for line in self.faults or fault_lines(self.schedule)] or ["nothing: the test fails without faults"]
+        yield from (f"  {number}. {line}" if len(faults) > 1 else f"  {line}" for number, line in enumerate(faults, 1))
+        yield from _test_decision_lines(self)
+        if self.note:
+            yield f"  note: {one_line(self.note)}"
+
+    @property
+    def again(self) -> str:
+        """The command or Python call that repeats the run."""
+        if self.under_pytest:
+            return f"pytest {_shell_quoted(self.test)} --bloompy-replay={self.word}"
+        return self.call or f'bloompy.testing.replay({self.test}, "{self.word}")'
+
+
+def fault_lines(schedule: Schedule) -> list[str]:
+    """Return a line for each fault of a schedule. The test's own random choices and skipped operations are left out."""
+    return [decision.words for decision in schedule.decisions if decision.kind not in ("skip", "draw")]
+
+
+def report_of(outcome: Outcome, origin: str, test: str, *, shrunk: str = "", under_pytest: bool = False) -> Report:
+    """Build the report of a failing run.
+
+    Args:
+        outcome: the run, with its trace.
+        origin: a sentence that says how the run was found.
+        test: pytest's id of the test, or the name of its function.
+        shrunk: a sentence that says what shrinking did.
+        under_pytest: whether to show a pytest command that repeats the run. Otherwise a Python call is shown.
+    """
+    skipped = sum(decision.kind == "skip" for decision in outcome.schedule.decisions)
+    with_node_names = AddressNames.of(outcome.sim).text
+    return Report(
+        origin=origin,
+        shrunk=shrunk,
+        schedule=outcome.schedule,
+        word=outcome.word,
+        test=test,
+        operations=(outcome.sim.operation_count, skipped),
+        diagram=diagram_of(outcome.sim, outcome.error),
+        picture=run_display.picture_html(outcome.sim, outcome.error) if shows_html() else "",
+        why=tuple(map(with_node_names, why_lines(outcome.sim, outcome.error))),
+        faults=tuple(map(with_node_names, fault_descriptions.describe_faults(outcome.schedule, outcome.sim))),
+        under_pytest=under_pytest,
+    )
+
+
+def unfinished_fault_note(first: Outcome, shrunk: Outcome) -> str:
+    """Return a note if a check of the test failed while a fault was still active. Return "" if no fault was active.
+
+    The test may then have checked too early, and the protocol may be correct.
+
+    Args:
+        first: the run that the search has found.
+        shrunk: the run that the report shows. A fault counts only if this run needs it.
+    """
+    if first.sim.is_calm or first.sim.failure is not None or not isinstance(first.error, AssertionError | OutcomeMissing | NodeStopped):
+        return ""
+    needed = {fault for decision in shrunk.schedule.decisions if (fault := _lasting_fault_text(decision))}
+    needed.update(_active_faults(shrunk.sim))  # These include the faults that the test causes itself.
+    ongoing = [fault for fault in _active_faults(first.sim) if fault in needed]
+    if not ongoing:
+        return ""
+    return f"{ongoing[0]} when the test checked. If you expect this result only after the faults, wait for it with sim.must(…)"
+
+
+def _active_faults(sim: Simulation) -> list[str]:
+    """Describe each fault that is active now, and would have ended by itself."""
+    hosts = sim.hosts.values()
+    down = [host for host in hosts if not host.up and host.planned_restart and not host.planned_restart.cancelled]
+    paused = [host for host in hosts if host.paused_until(sim.now) is not None]
+    partitions = [cut for cut in sim.network.partitions if cut.end is not None and cut.start <= sim.now < cut.end]
+    return [
+        *(_DOWN.format(host.address) for host in down),
+        *(_PAUSED.format(host.address) for host in paused),
+        *(_PARTITIONED for _ in partitions),
+    ]
+
+
+def _lasting_fault_text(decision: Decision) -> str:
+    """Return the text that `_active_faults` has for the fault of a decision. Return "" if such a fault does not last."""
+    template = {"crash": _DOWN, "disk": _DOWN, "pause": _PAUSED, "partition": _PARTITIONED}.get(decision.kind, "")
+    return template.format(*decision.at)
+
+
+def shrinking_summary(shrunk: Shrunk) -> str:
+    """Return a sentence that says what shrinking did, or "" if there was nothing to shrink."""
+    return shrunk._summary
+
+
+def diagram_of(sim: Simulation, error: BaseException | None = None) -> str:
+    """Return the space-time diagram of a simulation as text, as wide as the terminal. Return "" if the simulation has no trace."""
+    if not len(sim.trace):
+        return ""
+    diagram = run_display.diagram_of(sim, error).text(report_width())
+    return f"{diagram}\n{note}" if (note := sim.notes.folded_log_note()) else diagram
+
+
+def report_width() -> int:
+    """Return how many columns a report may have: those of the terminal, within sensible limits."""
+    return max(60, min(shutil.get_terminal_size((110, 24)).columns, 160))
+
+
+def shorten_tracebacks(error: BaseException) -> None:
+    """Remove bloompy's own frames from the tracebacks of `error` and of its causes.
+
+    If `error` itself has only frames of bloompy, it keeps its whole traceback.
+    """
+    error.with_traceback(_traceback_without_bloompy(error) or error.__traceback__)
+    seen = {id(error)}
+    cause = error.__cause__ or error.__context__
+    while cause is not None and id(cause) not in seen:
+        seen.add(id(cause))
+        cause.with_traceback(_traceback_without_bloompy(cause))
+        cause = cause.__cause__ or cause.__context__
+
+
+def _traceback_without_bloompy(error: BaseException) -> TracebackType | None:
+    """Return a copy of the error's traceback without bloompy's own frames, or None if no frame remains."""
+    frames = []
+    traceback = error.__traceback__
+    while traceback is not None:
+        if not is_our_frame(traceback.tb_frame):
+            frames.append(traceback)
+        traceback = traceback.tb_next
+    shortened: TracebackType | None = None
+    for entry in reversed(frames):
+        shortened = TracebackType(shortened, entry.tb_frame, entry.tb_lasti, entry.tb_lineno)
+    return shortened
+
+
+def _test_decision_lines(report: Report) -> Iterator[str]:
+    """Yield the lines about the test's own decisions: the operations that shrinking left out, and the random choices."""
+    total, skipped = report.operations
+    decisions = report.schedule.decisions
+    # For a draw or a skip, `at[0]` is the number of the random choice or of the operation.
+    drawn = [f"draw {decision.at[0]} gives {decision.value}" for decision in decisions if decision.kind == "draw"]
+    if skipped:
+        left_out = sorted(int(decision.at[0]) for decision in decisions if decision.kind == "skip")
+        yield f"  the test needs {total - skipped} of its {total} operations (left out: {', '.join(map(str, left_out))})"
+    if drawn:
+        yield f"  random choices of the test: {', '.join(drawn)}; all others give their least value"
+
+
+def _shell_quoted(text: str) -> str:
+    """Put `text` in single quotes for a POSIX shell."""
+    return "'" + text.replace("'", "'\"'\"'") + "'"

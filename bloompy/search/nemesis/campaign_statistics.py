@@ -1,0 +1,137 @@
+"""Counts the ticks, frames and faults of a campaign's runs.
+
+A campaign is a series of runs of one test. The *nemesis* injects the faults, and uses these statistics to choose their times.
+The coverage summary of a test also reports the statistics. A run is *exposed* from its start until the test ends the faults.
+New faults can begin only during this time. The *signature* of a tick says which rules fired and which rows arrived.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import Counter, defaultdict
+
+from attrs import define, field
+
+from bloompy.search.nemesis.situations import Moment, Situation
+from bloompy.search.nemesis.tick_signatures import TickFeature, TickSignature, TickSignatureTable
+
+PARTS = ("first", "second", "last")
+"""The names of the three parts of a run. Each part has a third of the ticks that happen before the test ends the faults."""
+
+_LEAST_LEADER_TICKS = 5
+"""A leader fires one of its sending rules in at least so many ticks of the first run, and so many times as often as all its peers."""
+
+
+@define(kw_only=True)
+class RunStatistics:
+    """The statistics of one run.
+
+    Attributes:
+        programs: the signature table of each class that ran. The dict serves as an ordered set.
+        ticks: the number of ticks with each signature while the run was exposed.
+        ticks_by_node: the same by address and signature. Only the first run counts these.
+        later: the signatures of the ticks after the test ended the faults.
+        frames: the number of frames on each channel while the run was exposed.
+        faults: for each crash, pause, partition, disk error and jump, its kind and the number of ticks before this fault.
+        situations: the first moment of each situation that the run has reached while it was exposed.
+        ticks_until_calm: the number of ticks until the test ended the faults, or the run ended.
+        exposed_s: for how many seconds the run was exposed.
+        length_s: how many virtual seconds the run took.
+        has_read_seed: whether the test has read `sim.seed`.
+    """
+
+    programs: dict[TickSignatureTable, None] = field(factory=dict)
+    ticks: Counter[TickSignature] = field(factory=Counter)
+    ticks_by_node: Counter[tuple[str, TickSignature]] = field(factory=Counter)
+    later: set[TickSignature] = field(factory=set)
+    frames: Counter[str] = field(factory=Counter)
+    faults: list[tuple[str, int]] = field(factory=list)
+    situations: dict[Situation, Moment] = field(factory=dict)
+    ticks_until_calm: int = 0
+    exposed_s: float = 0.0
+    length_s: float = 0.0
+    has_read_seed: bool = False
+
+
+@define
+class CampaignStatistics:
+    """The statistics of all runs so far. The first run has no faults.
+
+    Attributes:
+        runs: the number of runs.
+        first: the statistics of the first run.
+        ticks, frames: as in `RunStatistics`, added up over all runs.
+        struck: the pairs `(kind of fault, part)` of all faults so far. The part is the third of the run in which the fault began.
+        longest_s: the length of the longest run.
+    """
+
+    runs: int = 0
+    first: RunStatistics = field(factory=RunStatistics)
+    ticks: Counter[TickSignature] = field(factory=Counter)
+    frames: Counter[str] = field(factory=Counter)
+    struck: set[tuple[str, str]] = field(factory=set)
+    longest_s: float = 0.0
+    _rules: dict[str, None] = field(factory=dict)  # The rules of all classes that ran, as an ordered set.
+    _channels: dict[str, None] = field(factory=dict)  # The channels of these classes, as an ordered set.
+    _later: set[TickSignature] = field(factory=set)  # The union of `RunStatistics.later`.
+    _least_exposed_s: float = math.inf
+    _most_exposed_s: float = 0.0
+
+    def add(self, run: RunStatistics) -> None:
+        """Add the statistics of a finished run."""
+        if not self.runs:
+            self.first = run
+        self.runs += 1
+        self.ticks.update(run.ticks)
+        self.frames.update(run.frames)
+        for signature_table in run.programs:
+            self._rules |= dict.fromkeys(feature.rule for feature in signature_table.rules if feature is not None)
+            self._channels |= dict.fromkeys(signature_table.channels)
+        self._later |= run.later
+        self.longest_s = max(self.longest_s, run.length_s)
+        self._least_exposed_s = min(self._least_exposed_s, run.exposed_s)
+        self._most_exposed_s = max(self._most_exposed_s, run.exposed_s)
+        for kind, ticks_before in run.faults:
+            # The `max` keeps the index below `len(PARTS)`, and prevents a division by zero.
+            part = len(PARTS) * ticks_before // max(run.ticks_until_calm, ticks_before + 1)
+            self.struck.add((kind, PARTS[part]))
+
+    @property
+    def has_timetable(self) -> bool:
+        """Whether all runs are exposed for about equally long, so that the length of the next run is predictable.
+
+        This is false if a test waits with `settle`, because faults then make its runs many times longer.
+        """
+        return self.runs > 2 and 0 < self._most_exposed_s <= 1.5 * self._least_exposed_s
+
+    @property
+    def has_leader(self) -> bool:
+        """Whether one of several nodes of a class seems to lead: in the first run, it kept sending what its peers hardly sent."""
+        addresses_by_class: defaultdict[str, set[str]] = defaultdict(set)
+        ticks_by_rule: defaultdict[TickFeature, Counter[str]] = defaultdict(Counter)
+        for (address, signature), ticks in self.first.ticks_by_node.items():
+            for feature in signature.moments:
+                addresses_by_class[feature.program].add(address)
+                if feature.operator == "<~":
+                    ticks_by_rule[feature][address] += ticks
+        for feature, ticks_by_address in ticks_by_rule.items():
+            most_ticks = max(ticks_by_address.values())
+            ticks_of_peers = ticks_by_address.total() - most_ticks
+            if len(addresses_by_class[feature.program]) > 1 and most_ticks >= _LEAST_LEADER_TICKS * max(ticks_of_peers, 1):
+                return True
+        return False
+
+    def rules(self) -> dict[str, bool]:
+        """Return a dict that says, for each rule, whether it has fired in any run. The keys look like "Raft.vote (raft.py:31)"."""
+        fired = {feature.rule for feature in self._all_features()}
+        return {rule: rule in fired for rule in self._rules}
+
+    def channels(self) -> dict[str, bool]:
+        """Return a dict that says, for each channel name, whether any node has received a message on the channel."""
+        # A feature without an operator stands for rows that arrived from outside the node.
+        received = {feature.collection for feature in self._all_features() if not feature.operator}
+        return {channel: channel in received for channel in self._channels}
+
+    def _all_features(self) -> set[TickFeature]:
+        """Return the features of all ticks so far, including the ticks after the faults ended."""
+        return {feature for signature in (*self.ticks, *self._later) for feature in signature.moments}

@@ -1,0 +1,183 @@
+"""Plans the next run of a campaign: the shape of its faults (`shapes.py`), and how it spreads lost and late frames."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from random import Random
+
+from attrs import evolve
+
+from bloompy.search.nemesis.campaign_statistics import CampaignStatistics
+from bloompy.search.nemesis.fault_plan import Branch, FaultPlan
+from bloompy.search.nemesis.fault_timing_weights import TickWeights
+from bloompy.search.nemesis.random_draws import pick
+from bloompy.search.nemesis.shapes import SCALE_OF, Shape, ShapePlanner
+from bloompy.sim.faults import Faults
+
+_SHAPES: dict[Shape, float] = {"scattered": 3.7, "lagging": 2.3, "absent": 1, "rolling": 1.7, "racing": 1.3}
+_SHAPES_WITH_LEADER: dict[Shape, float] = {"scattered": 2.7, "lagging": 0.9, "absent": 1.6, "rolling": 1.5, "chasing": 3.3}
+"""The relative probability of each shape of a run, in a cluster without a leader and in one with a leader."""
+
+_FIRST_SHAPES: dict[Shape, float] = {"scattered": 1}
+"""The shape of the catch-up runs. It has all kinds of faults, and a test may have no further runs."""
+
+_SPREADS = {"none": 2.5, "even": 3.5, "focused": 4}
+"""How a run spreads a rate of the mix, such as `drop`, over its frames: not at all, evenly, or focused on a few channels."""
+
+_UNDISTURBED_RELAY_CHANCE = 0.6
+"""The chance that a chasing or rolling run loses no frames at random. Its cutoffs then get all the losses that the mix allows."""
+
+_OVERTAKE_CHANCE = 0.5
+"""The chance that a run delays frames on all channels, and lets them wait to be overtaken. A racing run always does."""
+
+_OVERTAKING_WAITS_S = {0.1: 2, 0.3: 1, 1.0: 1}
+"""The shares of the times for which those frames wait at most. After a long wait, the receiver may have given up on a frame."""
+
+_CATCH_UP_RUNS = 3
+"""The number of catch-up runs, which follow the first run.
+
+If some kinds of faults have not happened yet, such a run plans only those kinds.
+"""
+
+_REFRESH_RUNS = 8
+"""The number of runs between two recomputations of the weights.
+
+The weights change quickly at first, so until then they are recomputed for every run.
+"""
+
+
+class FaultPlanner:
+    """Plans the runs of one campaign. Create it after the first run, and call `plan` or `plan_branch` for each further run.
+
+    Args:
+        statistics: the statistics of the campaign. They must include the first run, and the campaign keeps adding to them.
+        mix: the faults that the test allows.
+    """
+
+    def __init__(self, statistics: CampaignStatistics, mix: Faults) -> None:
+        self._statistics = statistics
+        self._mix = mix
+        self._shapes = _SHAPES_WITH_LEADER if statistics.has_leader else _SHAPES
+        self._weights = TickWeights(statistics)
+        self._weighed_runs = statistics.runs
+        self._random = Random(0)  # It gets a new seed for each run.
+
+    def plan(self, seed: int, missing: Collection[str]) -> FaultPlan:
+        """Return the plan of the next run.
+
+        Args:
+            seed: the seed of the run.
+            missing: the kinds of faults that the mix allows, but that have not happened in any run yet.
+        """
+        statistics = self._statistics
+        random = self._random
+        planner = self._shape_planner(f"{seed} plan")
+        outages = planner.draw_outages()
+        shape = pick(random, self._shapes if statistics.runs > _CATCH_UP_RUNS else _FIRST_SHAPES)
+        if statistics.runs > _CATCH_UP_RUNS:
+            missing = ()
+        if any(kind in missing for kind in SCALE_OF):
+            # A test fails if a kind of fault that it asks for never happens, and the test may have only a few runs.
+            # It may also choose its workload at random, so that a run is much shorter than the first, and a threshold is never reached.
+            # So from the third run onwards, these faults begin at the first possible tick.
+            faults = planner.plan_one_of_each([kind for kind in SCALE_OF if kind in missing], 0.4 if statistics.runs == 1 else 0.0)
+        else:
+            faults = planner.plan_shape(shape, outages)
+        background, focus = self._spread_rates(missing)
+        plan = FaultPlan(
+            faults=tuple(faults),
+            weights=self._weights,
+            background=background,
+            focus=focus,
+            extreme_clocks=random.random() < 0.5,
+            exposed_s=statistics.first.exposed_s,
+            has_timetable=statistics.has_timetable,
+            frames=statistics.first.frames.total(),
+        )
+        return plan if statistics.runs <= _CATCH_UP_RUNS else self._with_varied_frames(plan, shape)
+
+    def plan_branch(self, seed: int, tick: int, begun: Iterable[str]) -> Branch:
+        """Plan the rest of a run that repeats an earlier run up to a tick. `begun` has the kinds of the faults before this tick."""
+        planner = self._shape_planner(f"{seed} branch")
+        outages = planner.draw_outages()
+        for kind in begun:
+            if kind in outages:
+                outages.remove(kind)
+        faults = planner.plan_rest(pick(self._random, self._shapes), outages)
+        return Branch(tick=tick, seed=seed, faults=tuple(faults), weights=self._weights)
+
+    def _shape_planner(self, seed: str) -> ShapePlanner:
+        """Begin to plan a run: seed the random numbers, and recompute the weights if they are due."""
+        self._random.seed(seed)
+        runs = self._statistics.runs
+        if runs != self._weighed_runs and (runs < _REFRESH_RUNS or runs % _REFRESH_RUNS == 0):
+            self._weights = TickWeights(self._statistics)
+            self._weighed_runs = runs
+        return ShapePlanner(self._mix, self._weights.unit, self._random)
+
+    # -- frames
+
+    def _with_varied_frames(self, plan: FaultPlan, shape: Shape) -> FaultPlan:
+        """Perhaps take the random losses out of a plan, and perhaps let its late frames wait to be overtaken."""
+        random = self._random
+        background = plan.background
+        focus = dict(plan.focus)
+        is_racing = shape == "racing" and bool(self._mix.delay)
+        if is_racing or (shape in ("chasing", "rolling") and random.random() < _UNDISTURBED_RELAY_CHANCE):
+            background = evolve(background, drop=0.0, delay=0.0)
+            focus.pop("drop", None)
+            focus.pop("delay", None)
+        wait_s = 0.0
+        if is_racing or (self._mix.delay and random.random() < _OVERTAKE_CHANCE):
+            wait_s = pick(random, _OVERTAKING_WAITS_S)
+            background = evolve(background, delay=0.0)
+            share = min(1.0, self._mix.delay * pick(random, {2.0: 1, 3.0: 1} if is_racing else {1.0: 1, 2.0: 1}))
+            focus["delay"] = dict.fromkeys(self._statistics.frames, share)
+        return evolve(plan, background=background, focus=focus, overtaking_wait_s=wait_s)
+
+    def _spread_rates(self, missing: Collection[str]) -> tuple[Faults, dict[str, dict[str, float]]]:
+        """Decide how this run applies each rate of the mix, such as `drop`.
+
+        The run may skip the rate, spread it evenly, or focus it on a few channels.
+
+        Args:
+            missing: the kinds of faults that have not happened in any run yet.
+
+        Returns:
+            the `background` and the `focus` of the `FaultPlan`.
+        """
+        mix = self._mix
+        random = self._random
+        even_rates: dict[str, float] = {}
+        focus: dict[str, dict[str, float]] = {}
+        for kind, rate in (("drop", mix.drop), ("duplicate", mix.duplicate), ("delay", mix.delay), ("corrupt", mix.corrupt)):
+            spread = pick(random, _SPREADS) if rate else "none"
+            # Heavy losses on a few channels resemble a partition, so we use them only if the test allows partitions too.
+            may_focus = kind in ("duplicate", "delay") or (kind == "drop" and mix.partitions > 0)
+            even_rates[kind] = 0.0
+            if kind == "corrupt" and kind in missing:
+                # No planned fault corrupts a frame, so only a high rate can make this kind happen soon.
+                even_rates[kind] = min(1.0, 3 * rate)
+            elif spread == "focused" and may_focus and self._statistics.frames:
+                focus[kind] = self._draw_focus(rate)
+            elif spread != "none":
+                factor = pick(random, {0.3: 1, 1.0: 2, 3.0: 1})
+                even_rates[kind] = min(1.0, rate * factor)
+        # All outages and jumps are planned, so the background has none.
+        background = evolve(mix, crashes=0, pauses=0, partitions=0, disk_errors=0, clock_jumps=0, **even_rates)  # type: ignore[arg-type]
+        return background, focus
+
+    def _draw_focus(self, rate: float) -> dict[str, float]:
+        """Choose up to three channels, preferring rare ones.
+
+        Return a dict that maps each channel to the share of its frames that the fault hits.
+
+        `rate` is the share of all frames that the mix allows the fault to hit.
+        """
+        random = self._random
+        frames = self._statistics.frames
+        by_rarity = {channel: count**-0.3 for channel, count in frames.items()}
+        channels = [pick(random, by_rarity) for _ in range(1 + int(random.random() * 3))]
+        wanted_share = max(rate, 0.25 if random.random() < 0.5 else 0.5)
+        # Without a focus, a run hits at most `3 * rate` of all frames. The `min` keeps the faults on one channel within that total.
+        return {channel: min(wanted_share, 3 * rate * frames.total() / frames[channel]) for channel in channels}

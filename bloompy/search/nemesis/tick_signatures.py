@@ -1,0 +1,176 @@
+"""Classifies ticks by what they did, so that the nemesis (the fault injector) can tell a rare tick from a heartbeat.
+
+A *feature* is one thing that a tick did: it fired a rule, got rows for a collection, or started the node.
+The *signature* of a tick lists all its features.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import compress
+from operator import gt
+from typing import NamedTuple
+from weakref import WeakKeyDictionary, WeakValueDictionary
+
+from attrs import define
+
+from bloompy.base.human_readable_text import short_place
+from bloompy.engine.evaluator_protocols import tally_of
+from bloompy.engine.rows.rule_tally import is_listed
+from bloompy.engine.rows.tick_types import TickBatch
+from bloompy.ir.nodes import Program, Rule
+from bloompy.program import Bloom
+from bloompy.sim.node_host import SimHost
+
+START = "start"
+"""The `operator` of the feature that marks the first tick of a node."""
+
+RESTART = "restart"
+"""The `operator` of the feature that marks the first tick after a crash."""
+
+
+class TickFeature(NamedTuple):
+    """One thing that a tick did: it fired a certain rule, got rows for a certain collection, or started the node.
+
+    Attributes:
+        program: the name of the node's class.
+        collection: the collection that the rule changes, or that gets rows from a message, a timer or the test. Empty for a start.
+        operator: the operator of the rule, such as "<~". It is `START` or `RESTART` for a start, and empty for rows from outside.
+        rule: the name and source location of the rule, such as "Raft.vote (raft.py:31)". Empty if the feature is not a rule.
+    """
+
+    program: str
+    collection: str
+    operator: str = ""
+    rule: str = ""
+
+
+@define(eq=False)
+class TickSignature:
+    """All features of a tick. If two ticks of one class have the same features, they share one signature object, so counting them is cheap.
+
+    Attributes:
+        moments: the features. First come the rules in the order of the program, then the arrivals, and then the start.
+        idle_start: `START` or `RESTART` if this is the first tick after a start or restart, and it has no input. Otherwise empty.
+        forgets: whether a node of this class loses any state in a crash.
+        remembers: whether the tick both receives a message and stores a row that a crash right after the tick would lose.
+        is_fed: whether the tick has rows for an input interface.
+        sends: whether a rule of the tick sends messages.
+        acts: whether the tick fires a rule.
+        reacts: whether the tick has a message or rows for an input interface, and fires a rule.
+    """
+
+    moments: tuple[TickFeature, ...]
+    idle_start: str
+    forgets: bool
+    remembers: bool
+    is_fed: bool
+    sends: bool
+    acts: bool
+    reacts: bool
+
+
+_BY_CONTENT: WeakValueDictionary[tuple[object, ...], TickSignature] = WeakValueDictionary()
+"""All signatures, by their content.
+
+A test may define its class again in each run. It still gets the same signature objects, so the counts of its runs add up.
+"""
+
+
+class TickSignatureTable:
+    """Computes and caches the signatures of the ticks of one class.
+
+    Attributes:
+        rules: the feature of each rule, by the position of the rule in the program. It is None for invariants and generated rules.
+        channels: the names of the class's channels.
+        forgets: whether a node loses any state in a crash. This is true if the class has bootstrap rules, or a table that is not durable or
+            is written to disk with a delay.
+    """
+
+    def __init__(self, name: str, program: Program) -> None:
+        self._name = name
+        self._cache: dict[tuple[object, ...], TickSignature] = {}
+        self.rules = [_feature_of(name, rule) if _is_user_statement(rule, program) else None for rule in program.rules]
+        self.channels = tuple(collection.name for collection in program.collections if collection.kind == "channel")
+        self._inputs = frozenset(collection.name for collection in program.collections if collection.kind == "input")
+        tables = (collection for collection in program.collections if collection.kind == "table" and collection.name != "dead_letter")
+        # A crash can lose rows of these tables.
+        self._volatile = frozenset(table.name for table in tables if table.delayed or not table.durable)
+        self.forgets = bool(self._volatile) or program.forgets or any(rule.kind == "bootstrap" for rule in program.rules)
+
+    def signature_of(self, batch: TickBatch, fired: bytes, start: str) -> TickSignature:
+        """Return the signature of a tick.
+
+        Args:
+            batch: the input of the tick.
+            fired: a byte for each rule, which is 1 if the rule fired.
+            start: `START` or `RESTART` if the tick starts its node. Otherwise empty.
+        """
+        key = (fired, start, *batch.events, *batch.changes)  # The key has only the names of the collections, not their rows.
+        signature = self._cache.get(key)
+        if signature is None:
+            features = tuple(dict.fromkeys(self._features(batch, fired, start)))
+            stores = any(feature.operator in ("<=", "<+", "<+-") and feature.collection in self._volatile for feature in features)
+            receives = any(channel in batch.events for channel in self.channels)
+            remembers = stores and receives
+            is_fed = not self._inputs.isdisjoint(batch.events)
+            sends = any(feature.operator == "<~" for feature in features)
+            acts = any(feature.rule for feature in features)
+            reacts = acts and (receives or is_fed)
+            idle_start = start if batch.empty else ""
+            content = features, idle_start, self.forgets, remembers, is_fed, sends, acts, reacts
+            signature = self._cache[key] = _BY_CONTENT.setdefault(content, TickSignature(*content))
+        return signature
+
+    def _features(self, batch: TickBatch, fired: bytes, start: str) -> Iterator[TickFeature]:
+        """Yield the features of a tick: first the rules that fired, then the collections that got rows, and then the start."""
+        yield from filter(None, compress(self.rules, fired))
+        yield from (TickFeature(self._name, collection) for collection in sorted({*batch.events, *batch.changes}))
+        if start:
+            yield TickFeature(self._name, "", start)
+
+
+_SIGNATURES: WeakKeyDictionary[type[Bloom], TickSignatureTable] = WeakKeyDictionary()
+"""The signature table of each class. All nodes and runs of the class share this table."""
+
+
+class TickSignatureReader:
+    """Finds the signature of each tick of a node. Create a reader at each start of the node, and call `read` after every tick.
+
+    The evaluator counts the new rows of each rule. A rule has fired if its count has grown since the previous tick.
+
+    Attributes:
+        signatures: the signature table of the node's class.
+    """
+
+    def __init__(self, node: SimHost) -> None:
+        evaluator = node.machine.evaluator
+        program_class = type(node.program)
+        self._tally = tally_of(evaluator) if hasattr(evaluator, "tally") else None
+        self._counts = self._tally.totals if self._tally is not None else []
+        self._start = START if node.incarnation == 1 else RESTART
+        if program_class not in _SIGNATURES:
+            program = node.machine.program if self._tally is None else self._tally.program
+            _SIGNATURES[program_class] = TickSignatureTable(program_class.__name__, program)
+        self.signatures = _SIGNATURES[program_class]
+
+    def read(self, batch: TickBatch) -> TickSignature:
+        """Return the signature of the tick that the node has just computed. `batch` is the input of this tick."""
+        previous_counts = self._counts
+        start = self._start
+        self._counts = self._tally.totals if self._tally is not None else []
+        self._start = ""  # Only the first tick is a start.
+        fired = bytes(map(gt, self._counts, previous_counts))
+        return self.signatures.signature_of(batch, fired, start)
+
+
+def _is_user_statement(rule: Rule, program: Program) -> bool:
+    """Return whether the user wrote a rule as a statement that changes a collection.
+
+    bloompy also generates rules, for temporaries and for values such as `len(…)`.
+    """
+    return is_listed(rule) and program.by_name[rule.head].kind != "temporary"
+
+
+def _feature_of(class_name: str, rule: Rule) -> TickFeature:
+    return TickFeature(class_name, rule.head, rule.operator, f"{rule.label} ({short_place(str(rule.span))})")

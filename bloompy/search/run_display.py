@@ -1,0 +1,45 @@
+"""Builds what a notebook shows of a simulated run: its faults, its picture, and the reasons for its failure."""
+
+from __future__ import annotations
+
+from bloompy.base.markup import result_cards
+from bloompy.errors.rule_notes import rule_lines
+from bloompy.failures.explanation import why_lines
+from bloompy.failures.fault_descriptions import describe_faults
+from bloompy.pictures.spacetime import SpaceTime
+from bloompy.sim.address_names import AddressNames
+from bloompy.sim.core.simulation import SimulationCore
+from bloompy.sim.schedule import Schedule
+
+
+def error_text(sim: SimulationCore, error: BaseException) -> str:
+    """Return the class and the message of a run's error, followed by the notes that name a failing rule and its variables."""
+    notes = rule_lines(error.__cause__ or error) or rule_lines(error)
+    message = f"{type(error).__name__}: {error}".removesuffix(": ")
+    return AddressNames.of(sim).text("\n".join([message, *(note for note in notes if note not in message)]))
+
+
+def diagram_of(sim: SimulationCore, error: BaseException | None) -> SpaceTime:
+    """Return the space-time diagram of a run that has a trace. `error` is the error that ended the run."""
+    naming = AddressNames.of(sim)
+    failure = None if error is None else naming.text(f"{type(error).__name__}: {error}")
+    return SpaceTime(naming.trace(sim.trace), failure=failure)
+
+
+def picture_html(sim: SimulationCore, error: BaseException | None) -> str:
+    """Return the space-time diagram of a run as HTML, or "" if the run has no trace."""
+    return diagram_of(sim, error)._repr_html_() + result_cards.remarks(sim.notes.folded_log_note()) if len(sim.trace) else ""
+
+
+def run_html(sim: SimulationCore, schedule: Schedule, error: BaseException | None, token: str = "") -> str:
+    """Return the sections about a run, for `result_cards.card`. `token` is its replay token, if it has one."""
+    with_node_names = AddressNames.of(sim).text
+    faults = [with_node_names(line) for line in describe_faults(schedule, sim)]
+    if error is not None and not faults:
+        faults = ["nothing: the test fails without faults"]
+    return result_cards.run_sections(
+        faults=faults,
+        picture=picture_html(sim, error),
+        why=[] if error is None else [with_node_names(line) for line in why_lines(sim, error)],
+        again=token and f'bloompy.testing.replay(test, "{token}")',
+    )

@@ -1,0 +1,34 @@
+"""`RunSummary`: all that a campaign keeps of a finished run. Unlike an `Outcome`, it can be sent to another process."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import NamedTuple
+
+from bloompy.search.nemesis.campaign_statistics import RunStatistics
+from bloompy.search.nemesis.simulation import NemesisSimulation
+from bloompy.search.running import Outcome
+from bloompy.sim.vacuity.evidence import Ledger
+
+
+class RunSummary(NamedTuple):
+    """The counts of one run.
+
+    Attributes:
+        counts, reached, evidence, frames: as in `Outcome`.
+        statistics: the ticks, frames and faults for the planning of later runs. None if the run had no plan of faults.
+        untraced: whether the run kept no trace.
+    """
+
+    counts: Counter[str]
+    reached: Counter[str]
+    evidence: Ledger
+    frames: int
+    statistics: RunStatistics | None
+    untraced: bool
+
+
+def summary_of(outcome: Outcome) -> RunSummary:
+    """Return the summary of a run whose simulation is still open."""
+    statistics = outcome.sim.run_statistics() if isinstance(outcome.sim, NemesisSimulation) else None
+    return RunSummary(outcome.counts, outcome.reached, outcome.evidence, outcome.frames, statistics, outcome.plan.untraced)

@@ -1,0 +1,95 @@
+"""`RunningNode`: a simulated node as its `main` sees it, with the methods of a real `Node`."""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+from collections.abc import Callable, Coroutine, Sequence
+from types import FrameType
+from typing import Any
+
+from bloompy.program import Bloom
+from bloompy.recording.trace_events import shown
+from bloompy.runtime.driver import Driver
+from bloompy.runtime.node_requests import ask_node, call_node, checked_messages, send_from_node
+from bloompy.sim.coroutines.asyncio_loop import is_closing_coroutine, node_stopped
+
+
+class RunningNode:
+    """One start of a simulated node. `sim.add(Program, address, main=work)` passes it to `work`.
+
+        async def work(node):
+            reply = await node.call("ask", ("server", node.address, 1), reply="grant")
+            node.program.granted.insert(reply.no)
+
+    It has `address`, `program`, `call`, `send` and `ask` of a real `Node`, so the same function runs on both.
+    In a simulation, you can also write `node.granted` for `node.program.granted`.
+
+    Attributes:
+        address: the address of the node.
+        program: the instance that this start of the node runs.
+        incarnation: 1 for the node's first start, 2 for its second, and so on. A real node does not have this attribute.
+    """
+
+    def __init__(
+        self,
+        address: str,
+        program: Bloom,
+        incarnation: int,
+        driver: Driver,
+        note: Callable[[str], None] | None,
+        note_send: Callable[[str, Sequence[Any], FrameType], None] | None,
+    ) -> None:
+        self.address = address
+        self.program = program
+        self.incarnation = incarnation
+        self._driver = driver
+        self._note = note  # writes an operation into the trace; None if the run has no trace
+        self._note_send = note_send  # remembers the line that sends rows of a channel; None likewise
+
+    def __repr__(self) -> str:
+        return f"<RunningNode {type(self.program).__name__} {self.address}, start {self.incarnation}>"
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("_"):
+            raise AttributeError(name)
+        return getattr(self.program, name)
+
+    def send(self, channel: str, *rows: Any) -> None:
+        """Send rows of a channel without a tick, each to its address, as `Node.send` does."""
+        driver = self._running_driver()
+        send_from_node(driver, channel, checked_messages(driver, channel, rows))
+        if self._note_send is not None:
+            self._note_send(channel, rows, sys._getframe(1))
+
+    def call(self, request: str, row: Any, *, reply: str, timeout_s: float = 10.0) -> Coroutine[Any, Any, Any]:
+        """Send a request, and wait for the reply, as `Node.call` does. The timeout counts the seconds of the node's clock."""
+        # This method is not an `async def`, because a task that runs the coroutine no longer knows the line that called us.
+        if self._note_send is not None:
+            self._note_send(request, (row,), sys._getframe(1))
+        return self._call(request, row, reply, timeout_s)
+
+    async def _call(self, request: str, row: Any, reply: str, timeout_s: float) -> Any:
+        if is_closing_coroutine():
+            await asyncio.get_running_loop().create_future()  # The loop interrupts this wait. No reply could come.
+        driver = self._running_driver()
+        if self._note is None:
+            return await call_node(driver, request, row, reply, timeout_s)
+        operation = f"{request}{shown(driver.calls.collection(request).schema.check(request, row))}"
+        self._note(operation)
+        try:
+            result = await call_node(driver, request, row, reply, timeout_s)
+        except (Exception, asyncio.CancelledError) as error:
+            self._note(f"{operation} -> {type(error).__name__}")
+            raise
+        self._note(f"{operation} -> {shown(result)}")
+        return result
+
+    async def ask(self, view: str, /, **columns: Any) -> frozenset[Any]:
+        """Return all rows of a view that have these column values, as `Node.ask` does."""
+        return await ask_node(self._running_driver(), view, columns)
+
+    def _running_driver(self) -> Driver:
+        if self._driver.stopped:
+            raise node_stopped(f"{self.address} went down", hint="each start of a node passes a new object to `main`; use the newest")
+        return self._driver

@@ -1,0 +1,6 @@
+"""Detects vacuous tests, which pass only because they have checked nothing.
+
+- `audit.py` inspects the runs of a test. Begin here.
+- `evidence.py` counts how often each check has applied to something.
+- `reporting.py` and `weak_tests.py` fail or warn, unless the test says with `allow=` that it intends this.
+"""

@@ -1,0 +1,295 @@
+"""Detect mistakes in a test itself: checks that never applied, code that never ran, and messages that no node can receive.
+
+A test with such a mistake passes *vacuously*: it checks less than its author thinks. `VacuityAudit` looks for these mistakes.
+They are not failures of the protocol, so the audit never interrupts a run. The audit reports only when the test has passed:
+
+- A *search* (a series of runs) or the pytest fixture `sim` calls `finish`. A search then adds up the findings of all its runs
+  (`evidence.py`).
+- In a script, nothing calls `finish`, so the audit gives warnings. It warns about messages whenever `run` returns.
+  It warns about everything else when Python frees the simulation.
+"""
+
+from __future__ import annotations
+
+import weakref
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from inspect import CORO_SUSPENDED, getcoroutinestate
+from types import CoroutineType, FrameType
+from typing import TYPE_CHECKING, Any
+
+from bloompy.base.human_readable_text import did_you_mean, printable
+from bloompy.program import Bloom
+from bloompy.sim.argument_checks import allowed
+from bloompy.sim.cluster_invariants import blind_spots
+from bloompy.sim.coroutines import unsimulated_io
+from bloompy.sim.vacuity import unreached_code
+from bloompy.sim.vacuity.evidence import Ledger, gathering, is_gathering, note_check, note_doubt
+from bloompy.sim.vacuity.failure_comparison import failure_of
+from bloompy.sim.vacuity.unreached_code import CodeProgress
+from bloompy.sim.vacuity.weak_tests import is_code_of_test, is_our_frame
+
+if TYPE_CHECKING:
+    import asyncio
+
+ALLOWED = ("undeliverable", unreached_code.ALLOW, "no ticks", "unknown nodes", "separate classes", unsimulated_io.ALLOW)
+"""The names that `Simulation(allow=…)` accepts. Each turns off one kind of report."""
+
+_MAX_REJECTION_WARNINGS = 3
+"""How many rejected messages of one node get a warning. Further rejections usually have the same cause."""
+
+
+class VacuityAudit:
+    """Watches one simulation for signs that its test checks nothing, and reports them.
+
+    The audit holds no strong reference to the simulation or its nodes. So Python can free the simulation.
+    In a script, freeing the simulation triggers the final report.
+
+    Args:
+        simulation: the simulation to watch.
+        allow: the argument `allow` of the simulation.
+
+    Attributes:
+        has_end: whether a search or a fixture runs the test and will call `finish`. False in a script.
+        addresses: the addresses of all nodes, as an ordered set.
+        ticks: the total number of ticks of all nodes.
+    """
+
+    def __init__(self, simulation: object, allow: str | Iterable[str] | None) -> None:
+        self._allow = allowed("Simulation", allow, ALLOWED)
+        self._simulation = weakref.ref(simulation)
+        self._finalizer: weakref.finalize[[], object] | None = None
+        self.has_end = is_gathering()
+        self.addresses: dict[str, None] = {}
+        self.ticks = 0
+        self._always: list[tuple[str, int]] = []  # for each `always`, its name and the number of ticks before it was added
+        self._started: list[CodeProgress] = []  # the clients and callbacks of the test
+        self._running_tasks: dict[CodeProgress, weakref.ref[asyncio.Task[Any]]] = {}  # those of them that are tasks
+        self._test_frames: list[FrameType] = []  # the stack frames of the test; `finish` reads in which lines they returned
+        self._early_links: dict[str, None] = {}  # the addresses that `sim.link` got before there was any node
+        self._unknown_receivers: dict[str, tuple[str, tuple[str, ...]]] = {}  # by address, (sender, channels) of the first frame to it
+        self._doubts: dict[str, str] = {}  # the warnings to give: each warning's text, with its hint
+        self._during_runs = Ledger()  # outside a search, collects what checkers note while the simulation runs
+        self._reported: set[str] = set()  # the messages of the warnings that were given already
+        self._rejections: Counter[str] = Counter()  # how many messages each node has rejected
+        self._classes: list[type[Bloom]] = []  # the program classes of all nodes
+
+    # -- what the test does
+
+    def node_added(self, address: str, caller: FrameType | None) -> None:
+        """Record a new node. For the first node, also remember the stack frames of the test, beginning at `caller`."""
+        if not self.addresses and is_gathering():
+            self._test_frames = _frames_of_test(caller)
+        self.addresses[address] = None
+
+    def always_added(self, name: str) -> None:
+        """Record that the test has added a check with `always`."""
+        self._always.append((name, self.ticks))
+        self._ensure_final_report()
+
+    def code_started(self, progress: CodeProgress) -> None:
+        """Record that the test has started a client or scheduled a callback."""
+        if unreached_code.ALLOW not in self._allow:
+            self._started.append(progress)
+            self._ensure_final_report()
+
+    def task_created(self, task: asyncio.Task[Any]) -> None:
+        """Record that a coroutine of the test has started an asyncio task."""
+        coroutine = task.get_coro()
+        if not isinstance(coroutine, CoroutineType) or not is_code_of_test(coroutine.cr_code):
+            return
+        progress = CodeProgress(coroutine.cr_code, role="the task")
+        self.code_started(progress)
+        self._running_tasks[progress] = weakref.ref(task)
+        task.add_done_callback(lambda task: self._task_ended(progress))
+
+    def _task_ended(self, progress: CodeProgress) -> None:
+        progress.end()
+        self._running_tasks.pop(progress, None)
+
+    def note_waiting_tasks(self) -> None:
+        """Record the line in which each task waits. Call this when the test has ended, before the tasks are closed."""
+        tasks, self._running_tasks = self._running_tasks, {}
+        for progress, reference in tasks.items():
+            task = reference()
+            # A test can end before asyncio has called the done-callbacks of a task, or has delivered its cancellation.
+            if task is None or task.done() or task.cancelling():
+                progress.end()
+                continue
+            coroutine: Any = task.get_coro()
+            if getcoroutinestate(coroutine) == CORO_SUSPENDED:
+                progress.line = coroutine.cr_frame.f_lineno
+
+    def link_named(self, address: str) -> None:
+        """Record an address that the test gave to `sim.link` before it had added any node."""
+        self._early_links[address] = None
+
+    # -- what happens in the run
+
+    def no_receiver(self, source: str, destination: str, channels: Collection[str]) -> None:
+        """Record that a frame arrived at an address without a node."""
+        self._unknown_receivers.setdefault(destination, (source, tuple(channels)))
+
+    def rejected(self, source: str, destination: str, error: Exception) -> None:
+        """Record that a node has rejected a message that was not corrupted. Usually the two nodes declare the channel differently."""
+        self._rejections[destination] += 1
+        if "undeliverable" not in self._allow and self._rejections[destination] <= _MAX_REJECTION_WARNINGS:
+            why = printable(str(getattr(error, "message", error))[:500])
+            hint = f"declare the same channel in both classes; {_allow_hint('undeliverable')}"
+            self._doubts[f"{destination} rejected a message from {source}: {why}"] = hint
+
+    def real_io_used(self, message: str, hint: str) -> None:
+        """Record that the `main` of a node has used a real file, socket, database, thread or process, or a task a real clock."""
+        if unsimulated_io.ALLOW not in self._allow:
+            self._doubts[message] = f"{hint}; {_allow_hint(unsimulated_io.ALLOW)}"
+
+    def class_started(self, program: type[Bloom]) -> None:
+        """Record the class of a starting node.
+
+        A cluster invariant sees only the nodes of one class. So prepare a warning if an invariant seems meant to cover another class too.
+        """
+        if program in self._classes:
+            return
+        if "separate classes" not in self._allow:
+            for other in self._classes:
+                # One warning for each pair of classes is enough.
+                messages = (*blind_spots(program, other), *blind_spots(other, program))
+                if messages:
+                    hint = f"run one class on all these nodes, or check them with sim.always; {_allow_hint('separate classes')}"
+                    self._doubts[messages[0]] = hint
+        self._classes.append(program)
+
+    def failed(self) -> None:
+        """Cancel the final report of a script. The run has failed, so nobody can mistake it for a pass."""
+        if self._finalizer is not None:
+            self._finalizer.detach()
+
+    def gathering_checks(self) -> AbstractContextManager[object]:
+        """Return the context in which checkers add up their counts. A task keeps the context in which it was created."""
+        return nullcontext() if is_gathering() else gathering(self._during_runs)
+
+    @contextmanager
+    def running(self) -> Iterator[None]:
+        """Wrap a block in which the simulation runs events. In a script, warn about messages and links afterwards.
+
+        A client or an `always` may call a checker before there is anything to check. So we add up what the checkers examined over the whole
+        test, and judge only the total. In a search, the search adds up these counts itself.
+        """
+        if is_gathering():
+            yield
+            return
+        with gathering(self._during_runs):
+            yield
+        if self._during_runs.tallies or self._during_runs.doubts:
+            self._ensure_final_report()
+        if not self.has_end:
+            self._note_doubts()
+            self._note_links(only_warn=True)
+
+    # -- reports
+
+    def finish(self, spare: Collection[str], any_node_is_up: bool) -> None:
+        """After a test has passed, report the checks and code that had no effect.
+
+        Args:
+            spare: the addresses in `Faults.spare`. Each should belong to a node.
+            any_node_is_up: whether there is a node that could have ticked.
+
+        Raises:
+            NothingChecked: a check applied to nothing. In a search, the search raises this instead, after its last run.
+        """
+        self._note_doubts()
+        self._note_links(only_warn=False)
+        self._note_always()
+        self._during_runs.raise_if_vacuous(runs=1)
+        self.note_waiting_tasks()
+        unreached_code.note_progress(self._started, only_checks=False)
+        frames, self._test_frames = self._test_frames, []
+        if unreached_code.ALLOW not in self._allow:
+            for frame in frames:
+                # A frame that has returned still knows the line of its `return`.
+                unreached_code.note_return(frame.f_code, frame.f_lineno)
+        if "unknown nodes" not in self._allow:
+            for address in sorted(spare):
+                name = f"Faults(spare={address!r})"
+                hint = self._hint_for(address, "unknown nodes")
+                note_check(name, applied=int(address in self.addresses), missing="there is no such node", hint=hint, only_warn=True)
+        if is_gathering() and any_node_is_up and "no ticks" not in self._allow:
+            hint = f"call sim.run(…) or sim.settle(); {_allow_hint('no ticks')}"
+            note_check("the test", applied=self.ticks, missing="no node ever ticked", hint=hint)
+
+    def _note_always(self) -> None:
+        """Report how many ticks each check of `always` has seen."""
+        if "no ticks" in self._allow:
+            return
+        for name, ticks_before in self._always:
+            hint = f"call sim.always before you run the simulation; {_allow_hint('no ticks')}"
+            note_check(f"sim.always({name})", applied=self.ticks - ticks_before, missing="no node ticked after it was added", hint=hint)
+
+    def _note_links(self, only_warn: bool) -> None:
+        """Report the addresses that `sim.link` got before any node existed, and that still have no node.
+
+        Each address is reported only once.
+        """
+        addresses, self._early_links = self._early_links, {}
+        if not self.addresses or "unknown nodes" in self._allow:
+            return
+        for address in addresses:
+            name = f"sim.link with {address!r}"
+            hint = self._hint_for(address, "unknown nodes")
+            note_check(name, applied=int(address in self.addresses), missing="there is no such node", hint=hint, only_warn=only_warn)
+
+    def _note_doubts(self) -> None:
+        """Give each pending warning once, including those about messages to addresses that still have no node."""
+        for address, (source, channels) in self._unknown_receivers.items():
+            if address not in self.addresses and "undeliverable" not in self._allow:
+                message = f"{source} sent {' and '.join(channels) or 'a message'} to {address!r:.80}, but there is no such node"
+                self._doubts[message] = self._hint_for(address, "undeliverable")
+        for message, hint in self._doubts.items():
+            if message not in self._reported:
+                self._reported.add(message)
+                note_doubt(message, hint=hint)
+
+    def _hint_for(self, address: str, allow_name: str) -> str:
+        """Return the hint for an address without a node: a similar address if there is one, and how to turn the report off."""
+        same_but_case = [existing for existing in self.addresses if existing.casefold() == address.casefold()]
+        remedy = (
+            f"did you mean {same_but_case[0]}?"
+            if same_but_case
+            else did_you_mean(address, self.addresses, "add the node, or correct the address")
+        )
+        return f"{remedy} ({_allow_hint(allow_name)})"
+
+    def _ensure_final_report(self) -> None:
+        """In a script, make sure that the final report runs when Python frees the simulation, or when Python exits."""
+        simulation = self._simulation()
+        if self._finalizer is None and not self.has_end and simulation is not None:
+            self._finalizer = weakref.finalize(simulation, self._warn_of_checks_that_never_ran)
+
+    def _warn_of_checks_that_never_ran(self) -> None:
+        """Give the final report of a script. It runs as a finalizer, so it only warns and does not fail."""
+        # Python may have freed the tasks already, and then we do not know how far they came.
+        started = [progress for progress in self._started if progress.role != "the task"]
+        with gathering(self._during_runs) as ledger:
+            self._note_always()
+            unreached_code.note_progress(started, only_checks=True)
+        ledger.warn_if_vacuous(runs=1)
+
+
+def _allow_hint(name: str) -> str:
+    """Return the part of a hint that says how to turn a report off with `allow=name`."""
+    return f"if you intend that, give allow={name!r} to the simulation or its decorator"
+
+
+def _frames_of_test(frame: FrameType | None) -> list[FrameType]:
+    """Return the stack frames of the test and its helpers, from `frame` up to `failure_of`. A search calls each test through `failure_of`.
+
+    Frames of bloompy itself are left out. The result is empty if `failure_of` is not on the stack.
+    """
+    frames: list[FrameType] = []
+    while frame is not None and frame.f_code is not failure_of.__code__:
+        if not is_our_frame(frame):
+            frames.append(frame)
+        frame = frame.f_back
+    return frames if frame is not None else []

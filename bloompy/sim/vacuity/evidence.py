@@ -1,0 +1,196 @@
+"""Detect checks that pass only because they had nothing to check.
+
+A check *applies to* the things that it examines, such as the answered operations of a history.
+
+With random faults, it is normal that a check has nothing to examine in some runs. For example, a long partition leaves every request
+without an answer. So a check only records how many things it applied to, with `note_check`. A *search* is a series of runs.
+It adds up these counts in a `Ledger`, inside a `with gathering()` block. It fails if a check never applied to anything in any run.
+
+The ledger also collects *doubts*: signs that a test is weaker than its author thinks. Each doubt gives one warning for the whole search.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from itertools import islice
+
+from attrs import define, evolve, field, frozen
+
+from bloompy.base.gc_pause import gc_disabled
+from bloompy.base.human_readable_text import counted
+from bloompy.errors import NothingChecked
+from bloompy.sim.vacuity.weak_tests import warn_doubtful
+
+_MAX_DOUBTS = 5
+"""A search warns about at most this many doubts.
+
+One mistake can cause a different message in each run, for example if the message contains a random address.
+"""
+
+
+@frozen(kw_only=True)
+class Tally:
+    """How many things one check applied to, and what to report if there were none.
+
+    Attributes:
+        applied: the number of things, such as answered operations.
+        missing: the text that says what is missing if the total is 0.
+        hint: how to correct the test in that case.
+        only_warn: whether a total of 0 gives a warning instead of an error.
+    """
+
+    applied: int
+    missing: str
+    hint: str
+    only_warn: bool = False
+
+
+@define
+class Ledger:
+    """The totals of the checks of one run, or of several runs.
+
+    Attributes:
+        tallies: how many things each check applied to, by the name of the check.
+        doubts: the message of each warning about the test, with its hint.
+    """
+
+    tallies: dict[str, Tally] = field(factory=dict)
+    doubts: dict[str, str] = field(factory=dict)
+
+    def add(self, name: str, tally: Tally) -> None:
+        """Add a tally to the total of a check.
+
+        The total keeps the `missing` and `hint` of its first tally. They come from the first run of a search, which has no faults.
+        """
+        total = self.tallies.get(name)
+        if total is not None:
+            tally = evolve(total, applied=total.applied + tally.applied, only_warn=total.only_warn and tally.only_warn)
+        self.tallies[name] = tally
+
+    def update(self, other: Ledger) -> None:
+        """Add all totals of another ledger."""
+        for name, tally in other.tallies.items():
+            self.add(name, tally)
+        self.doubts |= other.doubts
+
+    def raise_if_vacuous(self, runs: int) -> None:
+        """Fail if a check applied to nothing. For a check with `only_warn`, give a warning instead.
+
+        Args:
+            runs: how many runs the ledger covers, for the message.
+
+        Raises:
+            NothingChecked: the total of a check is 0.
+        """
+        for name, tally in self.tallies.items():
+            if not tally.applied and not tally.only_warn:
+                raise NothingChecked(f"{name} checked nothing{_in_runs(runs)}: {tally.missing}", hint=tally.hint)
+        self.warn_if_vacuous(runs)
+
+    def warn_if_vacuous(self, runs: int) -> None:
+        """Warn about each check that applied to nothing, and about the first five doubts.
+
+        Args:
+            runs: how many runs the ledger covers, for the message.
+        """
+        for name, tally in self.tallies.items():
+            if not tally.applied:
+                warn_doubtful(f"{name} may have checked nothing{_in_runs(runs)}: {tally.missing}", hint=tally.hint)
+        for message, hint in islice(self.doubts.items(), _MAX_DOUBTS):
+            warn_doubtful(message, hint=hint)
+
+
+def _in_runs(runs: int) -> str:
+    return f" in {counted(runs, 'run')}" if runs > 1 else ""
+
+
+_LEDGER: ContextVar[Ledger | None] = ContextVar("bloompy ledger of checks", default=None)
+"""The ledger of the innermost active `gathering`, or None."""
+
+
+def note_check(name: str, *, applied: int, missing: str, hint: str, only_warn: bool = False) -> None:
+    """Record how many things a check applied to.
+
+    A count of 0 raises an error, unless a `gathering` is adding up the counts of several runs.
+
+    Args:
+        name: the name of the check, as the subject of a sentence. Counts with the same name add up.
+        applied: how many things the check applied to, such as answered operations.
+        missing: the text that says what is missing if the total is 0, such as "no operation was answered".
+        hint: how to correct the test in that case, and how to state that a total of 0 is intended.
+        only_warn: True if a total of 0 may be intended. It then gives a `DoubtfulTest` warning instead of an error.
+
+    Raises:
+        NothingChecked: `applied` is 0, and no `gathering` is active, so no other run can add to the total.
+    """
+    tally = Tally(applied=applied, missing=missing, hint=hint, only_warn=only_warn)
+    ledger = _LEDGER.get()
+    if ledger is not None:
+        ledger.add(name, tally)
+        return
+    if is_example_of_hypothesis():
+        # The `hypothesis` library runs the test with many examples, and often generates empty input.
+        # We cannot add up its examples, because hypothesis does not tell us when the last one has ended.
+        tally = evolve(tally, only_warn=True)
+    Ledger({name: tally}).raise_if_vacuous(runs=1)
+
+
+def note_doubt(message: str, *, hint: str) -> None:
+    """Record a sign that the test is weak.
+
+    A search gives one warning, even if many runs show the sign. Outside a search, the warning comes at once.
+
+    Args:
+        message: the text of the warning.
+        hint: how to correct the test.
+    """
+    ledger = _LEDGER.get()
+    if ledger is None:
+        warn_doubtful(message, hint=hint)
+    else:
+        ledger.doubts.setdefault(message, hint)
+
+
+def is_example_of_hypothesis() -> bool:
+    """Return whether the `hypothesis` library is running the test, with one of many generated examples."""
+    # We do not import hypothesis, because it is optional. A test that uses it has already imported it.
+    hypothesis = sys.modules.get("hypothesis")
+    return hypothesis is not None and bool(hypothesis.currently_in_test_context())
+
+
+def is_gathering() -> bool:
+    """Return whether a `gathering` block is active.
+
+    In such a block, a check may apply to nothing in one run, because the counts of all runs are added up.
+    """
+    return _LEDGER.get() is not None
+
+
+@contextmanager
+def gathering(ledger: Ledger | None = None) -> Iterator[Ledger]:
+    """Collect the counts of all checks in a block. Inside the block, a check does not fail just because it applied to nothing.
+
+    If blocks are nested, only the innermost block gets the counts.
+
+    Args:
+        ledger: a ledger to which the counts are added. By default, the block gets a new ledger.
+
+    Example:
+        with gathering() as ledger:
+            for seed in range(100):
+                test(Simulation(seed, faults=Faults.mix()))
+        ledger.raise_if_vacuous(runs=100)
+    """
+    ledger = Ledger() if ledger is None else ledger
+    # CPython 3.11 can start a garbage collection while a context variable changes. It can crash if a finalizer then changes the same
+    # context, as the tasks of an old simulation do.
+    with gc_disabled():
+        token = _LEDGER.set(ledger)
+    try:
+        yield ledger
+    finally:
+        with gc_disabled():
+            _LEDGER.reset(token)

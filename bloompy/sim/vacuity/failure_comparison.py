@@ -1,0 +1,99 @@
+"""Catches the failure of a test, and decides whether two failures are the same.
+
+Shrinking accepts a smaller run only if its failure has the same `Kind` as the original failure.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+from types import FrameType
+from typing import Protocol, TypeAlias, TypeVar
+
+from bloompy.base.notebook_cells import without_cell_numbers
+from bloompy.errors import ClusterViolation, DeadLetter, InvariantViolation, KeyConflict, NoProgress
+from bloompy.sim.vacuity.evidence import note_doubt
+from bloompy.sim.vacuity.predicate_validation import check_has_run
+from bloompy.sim.vacuity.weak_tests import is_asyncio_frame, is_our_frame
+
+Kind: TypeAlias = tuple[str, ...]
+"""The identity of a failure: the class name of its error, followed by texts that say where the error arose."""
+
+
+class _EndsCoroutines(Protocol):
+    """The methods of a simulation that end the coroutines of a test."""
+
+    def raise_unseen_errors(self) -> None: ...
+
+    def close_loops(self) -> None: ...
+
+
+T = TypeVar("T", bound=_EndsCoroutines)
+
+
+def is_failure(error: BaseException) -> bool:
+    """Return whether an exception means that a run failed.
+
+    Any `Exception` counts as a failure, and so does `pytest.fail`. Ctrl-C and `pytest.skip` do not count.
+    """
+    # We do not import pytest, because it is optional. A test that calls `pytest.fail` has already imported it.
+    outcomes = sys.modules.get("_pytest.outcomes")
+    return isinstance(error, Exception) or (outcomes is not None and isinstance(error, outcomes.Failed))
+
+
+def failure_of(test: Callable[[T], object], sim: T) -> BaseException | None:
+    """Run a test in a simulation. Return its error, or None if it passed. Ctrl-C and `pytest.skip` are not caught."""
+    try:
+        result = test(sim)
+        check_has_run("the test", result, hint="write a plain function without `yield`, and start clients that wait by sim.spawn(…)")
+        if isinstance(result, bool):
+            note_doubt("the test returns True or False, but only an error fails it", hint="write `assert` instead of `return`")
+        sim.raise_unseen_errors()
+    except BaseException as error:
+        if not is_failure(error):
+            raise
+        return error
+    finally:
+        sim.close_loops()
+    return None
+
+
+def kind_of(error: BaseException) -> Kind:
+    """Return the identity of a failure: the class of its error, and its origin.
+
+    The origin is the violated invariant, the missed goal, or the collection and rules of a key conflict.
+    For a dead letter, the origin is the identity of the error that caused it. For any other error, the origin is the innermost line outside
+    bloompy in the traceback.
+    """
+    name = f"{type(error).__module__}.{type(error).__qualname__}"
+    if isinstance(error, InvariantViolation):
+        return name, without_cell_numbers(error.rule)
+    if isinstance(error, ClusterViolation):
+        return name, error.message.partition(" does not hold")[0]
+    if isinstance(error, NoProgress):
+        return name, error.name
+    if isinstance(error, KeyConflict):
+        return name, error.collection, *sorted(map(without_cell_numbers, error.rules))
+    if isinstance(error, DeadLetter) and error.__cause__ is not None:
+        return name, *kind_of(error.__cause__)
+    return name, place_of(error)
+
+
+def place_of(error: BaseException) -> str:
+    """Return the innermost line outside bloompy in an exception's traceback, as "file:line". Return "" if there is no such line."""
+    location = failing_line(error)
+    if location is None:
+        return ""
+    frame, line_number = location
+    return f"{frame.f_code.co_filename}:{line_number}"
+
+
+def failing_line(error: BaseException) -> tuple[FrameType, int] | None:
+    """Return the innermost frame outside bloompy and asyncio in an exception's traceback, with its line number, or None."""
+    innermost = None
+    traceback = error.__traceback__
+    while traceback is not None:
+        if not is_our_frame(traceback.tb_frame) and not is_asyncio_frame(traceback.tb_frame):
+            innermost = traceback.tb_frame, traceback.tb_lineno
+        traceback = traceback.tb_next
+    return innermost

@@ -1,0 +1,140 @@
+"""Scans a DataNode's chunks in the background, so that lost or damaged replicas are repaired before a client needs them.
+
+There are two scans:
+
+- `watch` compares file metadata, such as size and change time. This is cheap, so it runs often.
+  It detects changes that people or other programs have made.
+- `scrub` reads all data, continuously but slowly. Only this scan detects corruption that the disk itself caused.
+"""
+
+from __future__ import annotations
+
+import logging
+import random
+import time
+from collections.abc import Mapping
+from typing import Any
+
+import anyio
+from anyio import to_thread
+from attrs import define, field
+
+from bloompy.errors import ParameterError
+from bloompy_fs.chunks.background_error_handling import BackgroundTask
+from bloompy_fs.chunks.store import ChunkDamaged, ChunkFileStamp
+from bloompy_fs.dataport.server import DataPortServer
+
+log = logging.getLogger("bloompy_fs.chunks.scanner")  # Operators filter their logs by this name.
+
+_SEEK_BYTES = 64 * 1024
+"""The rate limit counts every read as at least this many bytes, to account for the seek."""
+_BURST_S = 0.1
+"""Reading may get this many seconds ahead of the rate limit, because one long pause is cheaper than many short ones."""
+
+
+@define
+class ChunkScanner:
+    """Checks the chunks of one DataNode, and reports its findings to the DataNode's rules.
+
+    Args:
+        plane: the DataNode's data port server, which verifies chunks and reports the results.
+        known: a live view of the chunks that the rules believe to be stored. It maps chunk numbers to lengths in bytes.
+        bytes_per_s: the rate limit for reading chunks.
+    """
+
+    plane: DataPortServer
+    known: Mapping[int, int]
+    bytes_per_s: float
+    _seen: dict[int, ChunkFileStamp] = field(factory=dict)  # each chunk file's metadata at the last scan, or after our own write
+    _invalid_files: dict[int, ChunkFileStamp] = field(factory=dict)  # files that are named like a chunk, but failed verification
+    _ahead_s: float = 0.0  # how far reading was ahead of the rate limit at the time `_paced`
+    _paced: float = field(factory=time.monotonic)  # the time of the last call of `_pace`
+
+    async def watch(self, period_s: float) -> None:
+        """Call `look` forever, with a pause of `period_s` seconds between the calls."""
+        task = BackgroundTask("look at its chunks")
+        while True:
+            await task.do(self.look)
+            await anyio.sleep(period_s)
+
+    async def look(self) -> None:
+        """Compare the files on disk with the known chunks.
+
+        Verify a chunk if its file is missing, if the rules do not know it, or if its file has changed since the last scan.
+        """
+        store = self.plane.store
+        await to_thread.run_sync(store.clean)
+        growing = store.growing()
+        # The store's own writes change the metadata too, and must not count as outside changes.
+        written, store.written = store.written, {}
+        self._seen |= written
+        stamps = await to_thread.run_sync(store.stamps)
+        for chunk in self.known.keys() - stamps.keys():
+            if not store.has(chunk):  # If the store has the chunk, it is still being written or has just appeared.
+                await self.plane.verify(chunk)
+        for chunk, stamp in stamps.items():
+            if chunk not in self.known:
+                await self._check_unknown_file(chunk, stamp)
+            elif self._seen.get(chunk, stamp) != stamp and stamp.inode not in growing:
+                await self.plane.verify(chunk, self._pace)
+        self._seen = stamps  # This comes last: if this scan fails, the next scan must find the same changes again.
+
+    async def _check_unknown_file(self, chunk: int, stamp: ChunkFileStamp) -> None:
+        """Verify an unknown file that is named like a chunk, and report it as stored if it is valid.
+
+        An invalid file might belong to someone else, so it is left alone. It is logged once, and not read again until it changes.
+        """
+        if self._invalid_files.get(chunk) == stamp:
+            return
+        try:
+            length = await to_thread.run_sync(self.plane.store.verify, chunk)
+        except FileNotFoundError:
+            return
+        except ChunkDamaged as error:
+            self._invalid_files[chunk] = stamp
+            path = self.plane.store.directory / str(chunk)
+            log.warning(
+                "DataNode %s: %s does not contain the chunk with this number, so it is left alone: %s", self.plane.node, path, error
+            )
+        else:
+            if chunk not in self.known:
+                self.plane.events.stored(chunk, length)
+
+    async def scrub(self, pause_s: float) -> None:
+        """Read and verify every chunk, in endless rounds with a pause of `pause_s` seconds between them."""
+        task = BackgroundTask("check its chunks")
+        while True:
+            chunks = list(self.known)
+            # With a fixed order, a DataNode that never stays up for a whole round would never check the last chunks.
+            random.shuffle(chunks)
+            for chunk in chunks:
+                if chunk in self.known:
+                    await task.do(self.plane.verify, chunk, self._pace)
+            await anyio.sleep(pause_s)
+
+    async def _pace(self, read_bytes: int) -> None:
+        """Count `read_bytes` against the rate limit, and sleep if reading is too far ahead."""
+        now = time.monotonic()
+        elapsed_s = now - self._paced
+        cost_s = max(read_bytes, _SEEK_BYTES) / self.bytes_per_s
+        self._ahead_s = max(0.0, self._ahead_s - elapsed_s) + cost_s
+        self._paced = now
+        if self._ahead_s > _BURST_S:
+            await anyio.sleep(self._ahead_s)
+
+
+_MIN_BY_SETTING = {"look_s": 0.01, "scrub_s": 0.01, "scrub_bytes_per_s": 1.0, "timeout_s": 0.01}
+_MAX_SETTING = 1e9
+
+
+def check_scanner_settings(**settings: Any) -> None:
+    """Validate the settings that a user gives for a DataNode's scans and its timeout.
+
+    Raises:
+        ParameterError: a setting is unknown, or its value is not a number in the allowed range.
+    """
+    for name, value in settings.items():
+        if name not in _MIN_BY_SETTING:
+            raise ParameterError(f"a DataNode has no parameter {name!r}", hint=f"its parameters are {', '.join(_MIN_BY_SETTING)}")
+        if isinstance(value, bool) or not isinstance(value, int | float) or not _MIN_BY_SETTING[name] <= value <= _MAX_SETTING:
+            raise ParameterError(f"{name}={value!r}", hint=f"{name} must be a number from {_MIN_BY_SETTING[name]:g} to {_MAX_SETTING:g}")

@@ -1,0 +1,20 @@
+"""Columnar evaluation: applies the rules of a flow to whole columns, with pyarrow and numpy, instead of row by row.
+
+The result is always the same as that of row-by-row evaluation, to the last bit. Where the two could differ, the package falls back to rows
+by raising one of two exceptions:
+
+- The compiler raises `NotColumnar` for a rule that it cannot translate. That rule is evaluated row by row.
+- At run time, this package raises `RowFallback` if pyarrow or numpy might treat a value differently from Python.
+  The affected rows are then evaluated row by row.
+
+Where to begin:
+
+- `rule_planner` compiles a rule into a plan, and `expression_compiler` compiles the expressions in it.
+- `files/` reads files into columnar tables, which `tables` defines.
+- `group_accumulator` applies compiled rules to these tables.
+- `join_steps` joins with small collections, and `partitioned_joins` with large ones.
+- `group_by` holds the aggregated groups, and `group_rows` turns them into rows.
+- `array_conversion` converts between pyarrow, numpy and Python.
+
+pyarrow is an optional dependency, so the rest of bloompy imports the modules that use pyarrow only on demand.
+"""

@@ -1,0 +1,204 @@
+"""Converts columns between pyarrow arrays, numpy arrays and lists of Python values. The arrays share their memory where possible.
+
+pyarrow has its own conversion functions, but they import pandas, which takes longer than running a small flow. So this package avoids
+`pa.array`, `pa.scalar`, `to_numpy` and `group_by`, and never passes a Python value to an operator of pyarrow.
+"""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Sequence
+from datetime import date, datetime
+from decimal import Decimal
+from functools import cache
+from typing import Any, TypeAlias
+
+import numpy as np
+import pyarrow as pa
+
+from bloompy.errors import BloomError
+from bloompy_mr.flows.columns import arrow_compute as pc
+from bloompy_mr.flows.columns import decimals, epochs
+
+Array: TypeAlias = Any
+"""A pyarrow array of one of the `ARROW_TYPES`. It may be dictionary-encoded."""
+NumpyArray: TypeAlias = Any
+"""A numpy array of numbers or bools."""
+
+ARROW_TYPES = {int: pa.int64(), float: pa.float64(), str: pa.string(), bool: pa.bool_(), date: pa.date32(), datetime: pa.timestamp("us")}
+ARROW_TYPES[Decimal] = decimals.decimal_type(0)
+"""The Python types that a column can hold besides None, each with its pyarrow type.
+
+The type of an actual array may be more specific: a timestamp can have a time zone, and a decimal can have decimal places.
+"""
+KEY_TYPES = (int, str, date)
+"""The types that joins and `in` support.
+
+Two equal values of such a type are interchangeable. Floats are excluded, because 0.0 and -0.0 are equal but not interchangeable.
+"""
+MAX_EXACT_INTEGER = 2**53
+"""A float can represent every integer up to this size exactly."""
+
+
+class RowFallback(Exception):
+    """The current rows must be evaluated row by row, because Python might give a different result or raise an error."""
+
+
+def warn_if_unexpected(error: Exception) -> None:
+    """Warn about an error of columnar evaluation, unless the error is of an expected kind.
+
+    An unexpected error means a bug in bloompy. The caller falls back to row-by-row evaluation, so the result is still right.
+    """
+    if not isinstance(error, RowFallback | BloomError | MemoryError):
+        message = (
+            f"bloompy failed to go by columns ({type(error).__name__}: {error}) and goes by rows, which takes longer; please report this"
+        )
+        warnings.warn(message, RuntimeWarning, stacklevel=3)
+
+
+def as_numpy(array: Array) -> NumpyArray:
+    """Return the values of a pyarrow array as a numpy array, with bools as 0 and 1. Raises `RowFallback` if a value is None."""
+    if array.null_count:
+        raise RowFallback("None among numbers")
+    if array.type == pa.bool_():
+        bits = np.frombuffer(array.buffers()[1] or b"", np.uint8)
+        return np.unpackbits(bits, count=array.offset + len(array), bitorder="little")[array.offset :]
+    return _raw_numbers(array)
+
+
+def _raw_numbers(array: Array) -> NumpyArray:
+    """Return the numbers in the data buffer of an array. A null appears as an arbitrary number.
+
+    Dates are days since 1970, timestamps are microseconds since 1970, and decimals are their digits without the decimal point.
+    """
+    if array.type.id == ARROW_TYPES[Decimal].id:
+        return decimals.to_unscaled(array)
+    dtype = _numpy_dtype(array.type)
+    return np.frombuffer(array.buffers()[1], dtype, len(array), array.offset * dtype.itemsize) if len(array) else np.empty(0, dtype)
+
+
+@cache
+def _numpy_dtype(type_: Any) -> Any:
+    """Return the numpy dtype of the numbers that an array of this pyarrow type stores."""
+    return np.dtype(_DATE_DTYPES.get(type_.id) or str(type_).replace("double", "float64"))
+
+
+_DATE_DTYPES = {pa.date32().id: "int32", pa.timestamp("us").id: "int64"}
+
+
+def from_numpy(values: NumpyArray) -> Array:
+    """Return a numpy array as a pyarrow array."""
+    values = np.ascontiguousarray(values)
+    return pa.Array.from_buffers(pa.from_numpy_dtype(values.dtype), len(values), [None, pa.py_buffer(values)])
+
+
+def from_mask(mask: NumpyArray) -> Array:
+    """Return a numpy array of bools as a pyarrow array."""
+    return pa.Array.from_buffers(pa.bool_(), len(mask), [None, pa.py_buffer(np.packbits(mask, bitorder="little"))])
+
+
+def python_type_of(type_: Any) -> Any:
+    """Return the Python type that corresponds to a pyarrow type."""
+    return next(kind for kind, arrow_type in ARROW_TYPES.items() if arrow_type.id == type_.id)
+
+
+def from_python(values: Sequence[Any], kind: Any = None) -> Array:
+    """Return Python values as a pyarrow array, in which each None is a null.
+
+    Args:
+        kind: the Python type that the values must have. By default, it is inferred from the values.
+
+    Raises:
+        RowFallback: a value has the wrong type, the values have several types, or no array can hold them exactly.
+    """
+    kinds = set(map(type, values)) - {type(None)}
+    if len(kinds) > 1 or not kinds <= (ARROW_TYPES.keys() if kind is None else {kind}):
+        raise RowFallback("values of other types")
+    kind = kind or (kinds.pop() if kinds else str)
+    validity_bitmap = None if None not in values else pa.py_buffer(np.packbits([value is not None for value in values], bitorder="little"))
+    try:
+        if kind is str:
+            return _string_array(values, validity_bitmap)
+        type_ = ARROW_TYPES[kind]
+        if validity_bitmap:
+            # The data buffer needs a filler value at each null. Use one of the real values, because all values must have the same time zone
+            # or number of decimal places.
+            filler = next((value for value in values if value is not None), _NULL_FILLERS[kind])
+            values = [filler if value is None else value for value in values]
+        if kind in (date, datetime):
+            data, type_ = epochs.numbers_of(values, kind)
+        elif kind is Decimal:
+            data, type_ = decimals.numbers_of(values)
+        elif kind is bool:
+            data = np.packbits(np.array(values, bool), bitorder="little")
+        else:
+            data = np.array(values, _numpy_dtype(type_))
+        return pa.Array.from_buffers(type_, len(values), [validity_bitmap, pa.py_buffer(data)])
+    except (ValueError, OverflowError) as error:
+        raise RowFallback(str(error)) from None
+
+
+_NULL_FILLERS = {int: 0, float: 0.0, bool: False, date: date.min, datetime: datetime.min, Decimal: Decimal()}
+"""The filler value for an array that has only nulls, by Python type."""
+
+
+def _string_array(values: Sequence[str | None], validity_bitmap: Any) -> Array:
+    """Return strings as a pyarrow array. The bitmap marks the values that are not None; it is None itself if there are no nulls."""
+    encoded = [(value or "").encode() for value in values]
+    offsets = np.cumsum([0, *map(len, encoded)])
+    if offsets[-1] >= 2**31:  # A string array has offsets of 32 bits.
+        raise RowFallback("texts of many bytes")
+    buffers = [validity_bitmap, pa.py_buffer(offsets.astype(np.int32)), pa.py_buffer(b"".join(encoded))]
+    return pa.Array.from_buffers(pa.string(), len(values), buffers)
+
+
+def to_scalar(value: Any) -> Any:
+    """Return a Python value as a pyarrow scalar. Raises `RowFallback` if no array can hold the value."""
+    return from_python([value])[0]
+
+
+def null_scalar(type_: Any) -> Any:
+    """Return the null scalar of a pyarrow type."""
+    return pa.nulls(1, type_)[0]
+
+
+def to_python(array: Array) -> list[Any]:
+    """Return the values of an array as a Python list. For numbers this is faster than `to_pylist`, which creates a scalar for each."""
+    if is_dictionary(array) and len(array.dictionary) > len(array):
+        return to_python(dictionary_decoded(array))
+    if is_dictionary(array):
+        return list(map(to_python(array.dictionary).__getitem__, as_numpy(array.indices).tolist()))
+    if array.type.id in epochs.NUMPY_DTYPES:
+        numbers = _raw_numbers(array)
+        if array.null_count:
+            # numpy reads the smallest int64 as NaT ("not a time"), and converts NaT to None.
+            numbers = np.where(as_numpy(pc.is_valid(array)), numbers.astype(np.int64), np.iinfo(np.int64).min)
+        return epochs.values_of(numbers, array.type)
+    if array.null_count or array.type not in (pa.int64(), pa.float64()):
+        return array.to_pylist()  # type: ignore[no-any-return]
+    return as_numpy(array).tolist()  # type: ignore[no-any-return]
+
+
+def dictionary_encoded(array: Array) -> Array:
+    """Return an array in dictionary encoding: its distinct values, and an index into them for each row. None gets an index, too."""
+    return array if is_dictionary(array) else pc.dictionary_encode(array, "encode")
+
+
+def dictionary_decoded(array: Array) -> Array:
+    """Return an array without dictionary encoding."""
+    return pc.take(array.dictionary, array.indices) if is_dictionary(array) else array
+
+
+def is_dictionary(array: Array) -> bool:
+    """Return whether an array is dictionary-encoded."""
+    return isinstance(array, pa.DictionaryArray)
+
+
+def concatenated(arrays: Sequence[Array]) -> Array:
+    """Concatenate arrays. Raises `RowFallback` if their types differ, for example in the time zone."""
+    if len(arrays) == 1:
+        return arrays[0]
+    arrays = list(map(dictionary_decoded, arrays))
+    if any(array.type != arrays[0].type for array in arrays):
+        raise RowFallback("times of several zones, or decimals with different numbers of places")
+    return pa.concat_arrays(arrays)

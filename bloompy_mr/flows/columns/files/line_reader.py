@@ -1,0 +1,106 @@
+"""Reads files of plain lines into columns. `reader_dispatch` calls this module.
+
+Such a data set has one declared column. If that column holds strings, the lines are used unchanged.
+Otherwise they are parsed like a CSV file with one column.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from csv import QUOTE_NONE
+from typing import Any
+
+import numpy as np
+import pyarrow as pa
+
+from bloompy_mr.flows.columns import arrow_compute as pc
+from bloompy_mr.flows.columns.array_conversion import RowFallback, from_numpy
+from bloompy_mr.flows.columns.files.csv_parser import TextTableParser, kinds_in, tables_of
+from bloompy_mr.flows.columns.string_methods import string_array_of
+from bloompy_mr.flows.columns.tables import ColumnTable
+from bloompy_mr.flows.formats.csv_layout import CsvLayout
+from bloompy_mr.flows.formats.reader import Bad, RowBatch
+from bloompy_mr.flows.formats.text_pieces import LineReader, TextPiece
+from bloompy_mr.io.file_systems import TaskFileSystem
+from bloompy_mr.io.line_reader import chunks_in
+from bloompy_mr.io.splits import Split
+from bloompy_mr.text.encodings import UNICODE
+
+PIECE_BYTES = 4 << 20
+"""A file of strings is read in pieces of about this size."""
+# The positions of the declared column and of the extra column `file`.
+_TEXT = 0
+_FILE = 1
+
+
+def kinds_of(reader: LineReader, _: object) -> Mapping[int, Any]:
+    """Return the Python type of each supported column by position.
+
+    If the declared column holds strings, the extra column `at` (the line's byte offset) is not supported.
+    """
+    return {_TEXT: str, _FILE: str} if holds_texts(reader) else kinds_in(reader.shape)
+
+
+def holds_texts(reader: LineReader) -> bool:
+    """Return whether the declared column holds strings, so that the lines need no parsing."""
+    return reader.shape.columns[_TEXT].type in (str, Any)
+
+
+def tables(
+    reader: LineReader, files: TaskFileSystem, split: Split, wanted: Mapping[int, Any], bad: Bad
+) -> Iterator[tuple[float, ColumnTable]]:
+    """Yield the lines of a split as tables, each with the fraction of the split that has been read.
+
+    Args:
+        wanted: the types of the columns that the rules read, by position.
+        bad: counts the good records and the skipped ones.
+
+    Raises:
+        RowFallback: the file has bytes that are not valid in its encoding.
+    """
+    read_tables = _text_tables if holds_texts(reader) else _typed_tables
+    return read_tables(reader, files, split, wanted, bad)
+
+
+_ONE_COLUMN = CsvLayout({"delimiter": "\x1f", "quoting": QUOTE_NONE}, (0,), 1)
+"""The CSV layout that makes each line a single field: quotes are ordinary characters, and the delimiter is a rare control character."""
+
+
+def _typed_tables(
+    reader: LineReader, files: TaskFileSystem, split: Split, wanted: Mapping[int, Any], bad: Bad
+) -> Iterator[tuple[float, ColumnTable]]:
+    """Yield tables for a column that holds numbers or other parsed values, each with the fraction of the split that has been read."""
+
+    def parse_in_python(piece: TextPiece) -> Iterator[RowBatch]:
+        yield RowBatch(piece.done, reader.shape.rows(piece.records([piece.lines]), piece.split.path, frozenset(wanted), bad))
+
+    return tables_of(files, split, lambda _: TextTableParser(reader.shape, _ONE_COLUMN, parse_in_python, wanted, bad))
+
+
+def _text_tables(
+    reader: LineReader, files: TaskFileSystem, split: Split, wanted: Mapping[int, Any], bad: Bad
+) -> Iterator[tuple[float, ColumnTable]]:
+    """Yield tables for a column that holds strings, each with the fraction of the split that has been read."""
+    for number, file_split in enumerate(split.pieces):
+        path = string_array_of(reader.shape.name(file_split.path).encode())
+        for chunk, done in chunks_in(files, file_split, PIECE_BYTES):
+            texts = string_array_of(_utf8_lines(TextPiece(files, file_split, chunk, done)))
+            # If `reader.together` is set, the rules only split the text into words. Line boundaries then do not matter, so the whole piece
+            # stays one row.
+            if not reader.together:
+                texts = pc.split_pattern(texts, "\n").values
+                bad.good += len(texts)
+            paths = pa.DictionaryArray.from_arrays(from_numpy(np.zeros(len(texts), np.int32)), path)
+            yield (number + done) / len(split.pieces), ColumnTable({_TEXT: texts, _FILE: paths}, len(texts))
+
+
+def _utf8_lines(piece: TextPiece) -> bytes:
+    """Return the lines of a piece in UTF-8, with an LF between them but none at the end. Raises `RowFallback` for invalid bytes."""
+    data = piece.chunk.data
+    # ASCII data without a CR is in the right form already, and need not be decoded.
+    if piece.chunk.form.encoding == UNICODE and data.isascii() and b"\r" not in data:
+        return data.removesuffix(b"\n")
+    try:
+        return piece.text[:-1].encode()
+    except UnicodeEncodeError:
+        raise RowFallback("bytes that are no characters") from None

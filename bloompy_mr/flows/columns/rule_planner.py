@@ -1,0 +1,389 @@
+"""Compiles a rule into a `ColumnPlan`. Begin with `plan_of`.
+
+One `for` clause of the rule, the driver, reads the large input a table at a time. Each other clause joins a collection, iterates over the
+words of a string, or binds a single value. Of the joins that are possible, the one with the fewest expected matches comes next.
+
+Conditions keep their order, because one may guard the next. But a transparent one (see `python_conditions`) is also tried as soon as its
+variables are bound. If that fails, nothing is lost, and it waits for its turn.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from decimal import Decimal
+from itertools import count
+from typing import Any, NamedTuple, cast
+
+import numpy as np
+from attrs import define, field, frozen
+
+from bloompy.ir.lookup_key_expressions import columns_of
+from bloompy.ir.nodes import Aggregate, Clause, Condition, Exists, Expression, Get, Iterate, Lookup, Member, Python, Rule, Scan
+from bloompy.ir.walk import free_names, has_aggregate, walk
+from bloompy.ir.walk import parts as parts_in
+from bloompy_mr.flows.columns.array_conversion import ARROW_TYPES, KEY_TYPES, RowFallback
+from bloompy_mr.flows.columns.expression_compiler import ColumnarCompiler
+from bloompy_mr.flows.columns.expressions import ColumnExpression, NotColumnar, condition_mask
+from bloompy_mr.flows.columns.join_steps import Join, OuterJoin, SemiJoin, Step
+from bloompy_mr.flows.columns.join_tables import JoinTable, LargeInput
+from bloompy_mr.flows.columns.python_conditions import source_text
+from bloompy_mr.flows.columns.python_operators import require_no_nulls
+from bloompy_mr.flows.columns.rule_plans import DRIVER, ColumnPlan, LargeJoin, Place
+from bloompy_mr.flows.columns.string_methods import split_words
+from bloompy_mr.flows.columns.supported_aggregates import REDUCTIONS_BY_AGGREGATE, SUM_OF_BRANCHES, is_supported
+from bloompy_mr.flows.columns.tables import ColumnBindings, ColumnTable
+
+_TUPLE = re.compile(r"\((_\d+, ?)+(_\d+)?\)")
+"""Matches the template of a tuple, such as "(_0, _1)" or "(_0,)"."""
+_MAX_CROSS_ROWS = 32
+"""A collection of at most so many rows may be joined without an equality."""
+_OTHER_TYPE = "another type than int, float, str, bool, date, datetime and Decimal"
+
+
+@frozen
+class ColumnPlanContext:
+    """Everything outside a rule that is needed to compile it.
+
+    Attributes:
+        kinds: the Python type of each column of the large input, by position; None for a column that no array can hold.
+        parameters: the values of the flow's params, by name.
+        scope: returns the value of a global name. Raises `NotColumnar` if the name is unknown.
+        partner: returns a collection to join with, given its name. May raise `NotColumnar`.
+    """
+
+    kinds: Mapping[int, Any]
+    parameters: Mapping[str, Any]
+    scope: Callable[[str], Any]
+    partner: Callable[[str], JoinTable | LargeInput]
+
+
+def plan_of(rule: Rule, driver: Scan, context: ColumnPlanContext) -> ColumnPlan:
+    """Compile a rule for columnar evaluation.
+
+    Args:
+        driver: the `for` clause of the rule that reads the large input.
+
+    Raises:
+        NotColumnar: the rule cannot be evaluated by columns.
+    """
+    try:
+        return _plan(rule, driver, context)
+    except NotColumnar:
+        partners = [context.partner(clause.collection) for clause in rule.query.body if isinstance(clause, Scan) and clause != driver]
+        if not any(isinstance(partner, JoinTable) and not partner.count for partner in partners):
+            raise
+    # A table without rows has no types with which to compile the rule. But the rule derives nothing anyway.
+    return ColumnPlan({}, (), (), (), (lambda bindings: bindings.take(np.arange(0)),))
+
+
+def _plan(rule: Rule, driver: Scan, context: ColumnPlanContext) -> ColumnPlan:
+    tables = _Tables(context, {DRIVER: context.kinds.get})
+    planner = _ColumnPlanner(tables, _variables_of(DRIVER, driver), rule.query.body, driver)
+    steps = planner.steps()
+    head = rule.query.head
+    grouping = [column for column in head if not has_aggregate(column)]
+    calls = {(node.function, node.arguments): node for column in head for node in walk(column) if isinstance(node, Aggregate)}
+    # Plan the head's lookups before compiling its expressions, because the expressions read the tables that the lookups bind.
+    for expression in (*grouping, *calls.values()):
+        steps += planner.reads(expression)
+    groups = tuple(map(planner.expressions.value, grouping))
+    for column, compiled in zip(grouping, groups, strict=True):
+        if compiled.kind not in ARROW_TYPES:
+            raise NotColumnar(f"yields {source_text(column)}, which has {'several types' if compiled.branches else _OTHER_TYPE}")
+    aggregates = tuple(map(planner.aggregate, calls.values()))
+    used = {index: tables.kind(name, index) for name, index in tables.read_from(0) if name == DRIVER}
+    return ColumnPlan(used, groups, aggregates, tuple(tables.large_joins(steps)), tuple(steps), tuple(planner.filters))
+
+
+class _Equality(NamedTuple):
+    """A condition that a join can use: the column at `position` must equal `probe`."""
+
+    condition: Condition
+    position: int
+    probe: ColumnExpression
+
+
+@define
+class _Tables:
+    """The tables that the steps of one rule and of its subqueries bind, and the columns that they read.
+
+    Attributes:
+        kinds: for each table name, a function that returns the Python type of the column at a position.
+        used: the columns that have been read since the last large join.
+        partial: the names of the tables that outer joins bind.
+        cuts: for each large join so far, the names of the tables that are bound before it, and the columns that the steps have read
+            since the previous large join.
+    """
+
+    context: ColumnPlanContext
+    kinds: dict[str, Callable[[int], Any]]
+    used: set[Place] = field(factory=set)
+    partial: set[str] = field(factory=set)
+    cuts: list[tuple[frozenset[str], frozenset[Place]]] = field(factory=list)
+    _numbers: Iterator[int] = field(factory=lambda: count(1))
+
+    def new_name(self) -> str:
+        """Return a name for one more table."""
+        return str(next(self._numbers))
+
+    def kind(self, name: str, index: int) -> Any:
+        """Return the Python type of a column of the table `name`. Raises `NotColumnar` if no array can hold that column."""
+        if (kind := self.kinds[name](index)) is None:
+            raise NotColumnar(f"reads a column of {_OTHER_TYPE}")
+        return kind
+
+    def join(self, name: str, collection: str, probes: Mapping[int, ColumnExpression]) -> Join:
+        """Return a step that joins a collection, and binds the result under `name`. `probes` has the value for each join column."""
+        partner = self.context.partner(collection)
+        columns = tuple(sorted(probes))
+        if isinstance(partner, LargeInput):
+            if not columns:
+                raise NotColumnar("joins without an equality")
+            # Begin a new set of used columns, so that we can tell later which of them the partitions must carry.
+            self.cuts.append((frozenset(self.kinds), frozenset(self.used)))
+            self.used.clear()
+        self.kinds[name] = partner.kind
+        index = partner if isinstance(partner, LargeInput) else partner.index(columns)
+        return Join(name, index, columns, tuple(probes[column] for column in columns))
+
+    def read_from(self, number: int) -> list[Place]:
+        """Return the columns that the rule reads after so many large joins."""
+        return sorted(self.used.union(*(used for _, used in self.cuts[number:])))
+
+    def large_joins(self, steps: list[Step]) -> Iterator[LargeJoin]:
+        """Describe each step that joins a large collection. The whole rule must be compiled."""
+        number = 0
+        for position, step in enumerate(steps):
+            if isinstance(step, Join) and isinstance(step.partner, LargeInput):
+                bound_before, _ = self.cuts[number]
+                number += 1
+                read_later = self.read_from(number)
+                joined_columns = [index for name, index in read_later if name == step.name]
+                partner_used = {index: self.kind(step.name, index) for index in (*step.columns, *joined_columns)}
+                carried = tuple(place for place in read_later if place[0] in bound_before)
+                for name, index in carried:
+                    self.kind(name, index)  # Partitions can carry only arrays.
+                    if name in self.partial:
+                        raise NotColumnar("uses a lookup that may find no row beside a further large input")
+                yield LargeJoin(step, position, step.partner.name, partner_used, carried)
+
+
+def _variables_of(name: str, clause: Scan | Iterate) -> dict[str, tuple[str, int | None]]:
+    """Return the table name and the column for each variable of a `for` clause. The column is None for a whole row."""
+    if isinstance(clause.target, str):
+        # In `for row in self.users`, the variable is a whole row. In `for word in text.split()`, it is the only column.
+        return {clause.target: (name, 0 if isinstance(clause, Iterate) else None)}
+    if not all(isinstance(part, str) for part in clause.target):
+        raise NotColumnar("takes columns apart")
+    return {str(part): (name, index) for index, part in enumerate(clause.target)}
+
+
+class _ColumnPlanner:
+    """Orders the clauses of a rule or subquery, and compiles them into steps. Call `steps` first, and then compile the head.
+
+    Args:
+        bound: the variables that have values from the start.
+        driver: the clause among `body` that needs no step, if any.
+
+    Attributes:
+        expressions: the compiler for the expressions of these clauses.
+        filters: the conditions that every result satisfies.
+    """
+
+    def __init__(
+        self, tables: _Tables, bound: Mapping[str, tuple[str, int | None]], body: tuple[Clause, ...], driver: Scan | None = None
+    ) -> None:
+        clauses = list(body)
+        if driver is not None:
+            clauses.remove(driver)
+        self._tables = tables
+        self._conditions = [clause for clause in clauses if isinstance(clause, Condition)]
+        # The `for` clauses that have no step yet, by the name of their table.
+        self._waiting = {tables.new_name(): clause for clause in clauses if not isinstance(clause, Condition)}
+        self._names = dict(bound)
+        for name, clause in self._waiting.items():
+            self._names |= _variables_of(name, clause)
+        self.expressions = ColumnarCompiler(self._names, tables.kind, tables.context.parameters, tables.context.scope, tables.used)
+        self.filters: list[ColumnExpression] = []
+
+    def _is_bound(self, node: Expression) -> bool:
+        """Return whether all variables in an expression are bound by the steps planned so far."""
+        table_names = (self._names[variable][0] for variable in free_names(node) if variable in self._names)
+        return all(name not in self._waiting for name in table_names)
+
+    def steps(self) -> list[Step]:
+        """Return the steps for the clauses that are left."""
+        steps = list[Step]()
+        conditions = self._conditions
+        tried: dict[int, object] = {}  # a token for each condition that was tried ahead of its turn, by its `id`
+        while conditions or self._waiting:
+            if conditions and self._is_bound(conditions[0].test):
+                condition = conditions.pop(0)
+                steps += self.reads(condition.test)
+                self.filters.append(self.expressions.condition(condition.test))
+                steps.append(_filter_step(self.filters[-1], tried.get(id(condition))))
+            elif early := [condition for condition in conditions if id(condition) not in tried and self._can_try(condition.test)]:
+                tried[id(early[0])] = token = object()
+                steps.append(_early_filter_step(self.expressions.condition(early[0].test), token))
+            elif ready := [name for name, clause in self._waiting.items() if isinstance(clause, Iterate) and self._is_bound(clause.source)]:
+                steps += self.reads(cast(Iterate, self._waiting[ready[0]]).source)
+                steps.append(self._iterate(ready[0]))
+            else:
+                steps.append(self._join())
+        return steps
+
+    def _can_try(self, test: Expression) -> bool:
+        has_reads = any(isinstance(node, Lookup | Get | Member | Exists) for node in walk(test))
+        return self._is_bound(test) and not has_reads and self.expressions.is_transparent(test)
+
+    def _iterate(self, name: str) -> Step:
+        """Return the step for a `for` clause over `text.split()` or over a single value, as in `for x in [value]`."""
+        match self._waiting.pop(name):
+            case Iterate(str(), Python("_0()", (Python("_0.split", (text,)),))) if (value := self.expressions.value(text)).kind is str:
+                self._tables.kinds[name] = lambda _: str
+                return lambda bindings: _bind_words(bindings, name, value)
+            case Iterate(str(), Python("(_0,)" | "[_0]", (element,))):
+                value = self.expressions.value(element)
+                self._tables.kinds[name] = lambda _: value.kind
+                return lambda bindings: bindings.bind(name, ColumnTable({0: value.array(bindings)}, bindings.count))
+        raise NotColumnar("has a `for` over other values than those of split()")
+
+    def _join(self, is_subquery: bool = False) -> Join:
+        """Return the step that joins one more collection, and remove the join's conditions.
+
+        The join uses all equalities that it can. With only some of them, it might find far more pairs than the rule needs.
+        """
+        scans = {name: clause for name, clause in self._waiting.items() if isinstance(clause, Scan)}
+        partners = {name: self._tables.context.partner(scan.collection) for name, scan in scans.items()}
+        candidates: dict[str, dict[int, _Equality]] = {}
+        obstacle = NotColumnar("joins without an equality")
+        for condition in self._conditions:
+            try:
+                for name, equality in self._equalities(condition):
+                    candidates.setdefault(name, {}).setdefault(equality.position, equality)
+            except NotColumnar as error:  # The condition can still be a filter, if another one joins.
+                obstacle = error
+        if not candidates:
+            # A subquery without conditions ends at its first row, however many there are.
+            is_bare = is_subquery and not self._conditions
+            tables = {name: partner for name, partner in partners.items() if isinstance(partner, JoinTable)}
+            candidates = {name: {} for name, table in tables.items() if is_bare or table.count <= _MAX_CROSS_ROWS}
+        if not candidates:
+            raise obstacle
+
+        def cost(name: str) -> tuple[bool, float]:
+            # Equalities with constants alone would pair each row with all rows of a kind, so they come last.
+            is_unconnected = all(equality.probe.known for equality in candidates[name].values())
+            return is_unconnected, partners[name].fan_out(tuple(sorted(candidates[name])))
+
+        name = min(candidates, key=cost) if len(candidates) > 1 else next(iter(candidates))
+        for equality in candidates[name].values():
+            self._conditions.remove(equality.condition)
+        del self._waiting[name]
+        return self._tables.join(
+            name, scans[name].collection, {position: equality.probe for position, equality in candidates[name].items()}
+        )
+
+    def _equalities(self, condition: Condition) -> Iterator[tuple[str, _Equality]]:
+        """If a condition can join a waiting collection, yield that collection's table name and the equality.
+
+        The condition must have the form `column == expression`, or the reverse. The expression's variables must be bound already.
+        """
+        match condition.test:
+            case Python("_0 == _1", (left, right)):
+                for column_side, probe in ((left, right), (right, left)):
+                    name, position = self.expressions.place(column_side) or ("", 0)
+                    if isinstance(scan := self._waiting.get(name), Scan) and self._is_bound(probe):
+                        yield name, _Equality(condition, position, self._probe(probe, scan.collection, position))
+
+    def aggregate(self, node: Aggregate) -> tuple[str, tuple[ColumnExpression, ...]]:
+        """Return the name and the compiled arguments of an aggregate."""
+        if node.user or node.function not in REDUCTIONS_BY_AGGREGATE:
+            raise NotColumnar(f"uses {'' if node.user else 'agg.'}{node.function}()")
+        function = node.function
+        values = tuple(map(self._argument, node.arguments))
+        if function == "sum" and values[0].branches and values[0].kind in (object, Decimal):
+            function, values = SUM_OF_BRANCHES, values[0].branches
+        if not is_supported(function, values):
+            raise NotColumnar(f"uses agg.{node.function}() with values of this type")
+        return function, values
+
+    def _argument(self, node: Expression) -> ColumnExpression:
+        """Compile an argument of an aggregate. Unlike other expressions, it may be a tuple."""
+        match node:
+            case Python(template, parts) if _TUPLE.fullmatch(template):
+                return ColumnExpression(tuple, _reject_tuple, parts=tuple(map(self.expressions.value, parts)))
+        return self.expressions.value(node)
+
+    def reads(self, node: Expression) -> list[Step]:
+        """Return a step for each new lookup, test with `in` and subquery in an expression, the innermost first."""
+        steps = [step for part in parts_in(node) for step in self.reads(part)]
+        tables = self._tables
+        if isinstance(node, Lookup | Get) and node not in self.expressions.lookups:
+            join = self._join_by_key(node)
+            self.expressions.lookups[node] = join.name
+            tables.partial.add(join.name)
+            steps.append(OuterJoin(join.name, join.partner, join.columns, join.probes))
+        elif isinstance(node, Member | Exists) and node not in self.expressions.tests:
+            join, further = (self._join_by_key(node), []) if isinstance(node, Member) else self._subquery(node)
+            answers = self.expressions.tests[node] = tables.new_name()
+            tables.kinds[answers] = lambda _: bool
+            steps.append(SemiJoin(join.name, join.partner, join.columns, join.probes, answers, node.negated, tuple(further)))
+        return steps
+
+    def _subquery(self, node: Exists) -> tuple[Join, list[Step]]:
+        """Return the first join of a subquery, and the steps after it."""
+        inner = _ColumnPlanner(self._tables, self._names, node.body)
+        join = inner._join(is_subquery=True)
+        large_joins = len(self._tables.cuts)
+        further = inner.steps()
+        if len(self._tables.cuts) > large_joins:
+            raise NotColumnar("joins a further large input inside any(…) or all(…)")
+        return join, further
+
+    def _join_by_key(self, node: Lookup | Get | Member) -> Join:
+        positions = self._tables.context.partner(node.collection).key_indexes
+        parts = columns_of(node.key, len(positions)) if positions else ()
+        if parts is None:
+            raise NotColumnar("looks for a key that is not written as a tuple of its columns")
+        probes = {position: self._probe(part, node.collection, position) for position, part in zip(positions, parts, strict=True)}
+        return self._tables.join(self._tables.new_name(), node.collection, probes)
+
+    def _probe(self, node: Expression, collection: str, position: int) -> ColumnExpression:
+        """Compile an expression that a column of a collection must equal."""
+        value = self.expressions.value(node)
+        partner = self._tables.context.partner(collection)
+        is_empty = isinstance(partner, JoinTable) and not partner.count
+        if value.kind not in KEY_TYPES or not (is_empty or partner.kind(position) is value.kind):
+            raise NotColumnar("joins by other values than integers, texts and dates")
+        return value
+
+
+def _bind_words(bindings: ColumnBindings, name: str, text: ColumnExpression) -> None:
+    """Repeat each row once for each word in its `text`, and bind the words as the table `name`."""
+    rows, words = split_words(require_no_nulls(text.array(bindings)))
+    bindings.take(rows)
+    bindings.bind(name, ColumnTable({0: words}, len(words)))
+
+
+def _reject_tuple(_: ColumnBindings) -> Any:
+    """Raise `RowFallback`, because a tuple cannot be evaluated as one column. Aggregates evaluate its `parts` instead."""
+    raise RowFallback("a tuple has no column of its own")
+
+
+def _filter_step(test: ColumnExpression, token: object) -> Step:
+    """Return a step that keeps the rows for which `test` is true, unless the early step with this token has done so."""
+    return lambda bindings: None if token in bindings.passed else bindings.keep(condition_mask(test, bindings))
+
+
+def _early_filter_step(test: ColumnExpression, token: object) -> Step:
+    """Return a step that tries a condition ahead of its turn."""
+
+    def step(bindings: ColumnBindings) -> None:
+        with suppress(RowFallback):
+            bindings.keep(condition_mask(test, bindings))
+            bindings.passed |= {token}
+
+    return step

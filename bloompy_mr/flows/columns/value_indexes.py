@@ -1,0 +1,122 @@
+"""Finds a row of a column for each of many values. `index_of` chooses the fastest way.
+
+pyarrow's `index_in` builds its hash table anew in each call. That suits a short column, or one search. For a long column that many batches
+search, this module keeps a table in numpy.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import TypeAlias
+
+import numpy as np
+import pyarrow as pa
+
+from bloompy_mr.flows.columns import arrow_compute as pc
+from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, as_numpy, from_numpy, is_dictionary
+from bloompy_mr.flows.columns.hash_partitions import MULTIPLIER, wide_hashes_of
+
+Find: TypeAlias = Callable[[Array], NumpyArray]
+"""Returns the number of a row for each value, or -1. Equal values get the same row. As in Python, None equals None."""
+
+SHORT_ROWS = 1 << 14
+"""Up to this length, building a hash table costs less than searching it for one batch."""
+MAX_SPAN = 1 << 23
+"""Integers within this span get a table with a slot for each possible value."""
+_ABSENT = from_numpy(np.array([-1], np.int32))[0]
+
+
+def index_of(column: Array, is_reused: bool) -> Find:
+    """Index a column of integers, texts or dates. `is_reused` says whether many batches will search it."""
+    find: Find = partial(_find_by_arrow, column)
+    if is_reused and len(column) > column.null_count:
+        find_valid = _kept_index(pc.drop_null(column) if column.null_count else column)
+        find = _with_nulls(column, find_valid) if find_valid else find
+    return lambda values: find(values.dictionary).take(as_numpy(values.indices)) if is_dictionary(values) else find(values)
+
+
+def _find_by_arrow(column: Array, values: Array) -> NumpyArray:
+    return as_numpy(pc.coalesce(pc.index_in(values, column), _ABSENT)) if len(column) else np.full(len(values), -1)
+
+
+def _with_nulls(column: Array, find_valid: Find) -> Find:
+    """Extend an index of the column's other values to None."""
+    is_valid = as_numpy(pc.is_valid(column))
+    null_row = int(is_valid.argmin()) if column.null_count else -1
+    valid_rows = np.append(np.flatnonzero(is_valid), -1) if column.null_count else None
+
+    def find(values: Array) -> NumpyArray:
+        if not values.null_count:
+            return find_valid(values) if valid_rows is None else valid_rows[find_valid(values)]
+        rows = np.full(len(values), null_row)
+        rows[as_numpy(pc.is_valid(values)).view(bool)] = find(pc.drop_null(values))
+        return rows
+
+    return find
+
+
+def _kept_index(column: Array) -> Find | None:
+    """Index a column without nulls. Return None if pyarrow should search it."""
+    if column.type == pa.string():
+        return _text_index(column) if len(column) > SHORT_ROWS else None
+    numbers = _integers(column)
+    below = int(numbers.min()) - 1
+    if abs(below) < 2**62 and (span := int(numbers.max()) - below) <= MAX_SPAN:
+        # The first and the last slot stay empty, and take all values outside the span. A difference that overflows is outside, too.
+        slots = np.full(span + 2, -1, np.int32)
+        slots[numbers - below] = np.arange(len(numbers))
+        return lambda values: slots.take(_integers(values) - below, mode="clip")
+    if len(column) <= SHORT_ROWS:
+        return None
+    table = _HashTable(numbers)
+    return lambda values: table.find(_integers(values))
+
+
+def _integers(values: Array) -> NumpyArray:
+    return as_numpy(values).astype(np.int64, copy=False)
+
+
+def _text_index(column: Array) -> Find | None:
+    """Index texts by their hashes. Return None if two of them have the same hash."""
+    hashes = wide_hashes_of([column])
+    table = _HashTable(hashes)
+
+    def verified(values: Array, rows: NumpyArray) -> NumpyArray:
+        return np.where(as_numpy(pc.equal(values, pc.take(column, from_numpy(np.maximum(rows, 0))))), rows, -1)
+
+    if (verified(column, table.find(hashes)) < 0).any():
+        return None
+    return lambda values: verified(values, table.find(wide_hashes_of([values])))
+
+
+class _HashTable:
+    """Maps numbers of 64 bits to their positions, with linear probing. Each round moves all unfinished numbers to their next slot."""
+
+    def __init__(self, numbers: NumpyArray) -> None:
+        self._numbers = numbers
+        self._bits = (3 * len(numbers)).bit_length()
+        self._slots = np.full(1 << self._bits, -1, np.int32)
+        waiting = np.arange(len(numbers))
+        places = self._first_places(numbers)
+        while len(waiting):
+            is_free = self._slots[places] < 0
+            self._slots[places[is_free]] = waiting[is_free]  # If several want one slot, one of them gets it.
+            has_lost = numbers[self._slots[places]] != numbers[waiting]
+            waiting = waiting[has_lost]
+            places = (places[has_lost] + 1) % len(self._slots)
+
+    def _first_places(self, numbers: NumpyArray) -> NumpyArray:
+        products = numbers.view(np.uint64) * MULTIPLIER
+        return ((products ^ products >> np.uint64(32)) * MULTIPLIER >> np.uint64(64 - self._bits)).view(np.int64)
+
+    def find(self, numbers: NumpyArray) -> NumpyArray:
+        """Return a position for each number, or -1."""
+        places = self._first_places(numbers)
+        rows: NumpyArray = self._slots.take(places)
+        waiting = np.flatnonzero(rows >= 0)
+        while len(waiting := waiting[self._numbers.take(rows[waiting]) != numbers[waiting]]):
+            places[waiting] += 1
+            rows[waiting] = self._slots.take(places[waiting], mode="wrap")
+            waiting = waiting[rows[waiting] >= 0]
+        return rows

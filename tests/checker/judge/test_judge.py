@@ -1,0 +1,97 @@
+"""The simulator judges the search. `soundness.py` explains the main comparison, and `test_planted_mistakes.py` shows what it finds.
+
+With `-s`, each campaign prints how much it has compared.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from collections import Counter
+from pathlib import Path
+
+import pytest
+
+from tests.checker.judge.counterexamples import judge_counterexample
+from tests.checker.judge.fair_cycles import judge_liveness
+from tests.checker.judge.soundness import judge_seed, judge_soundness
+from tests.checker.judge.variants import judge_variants, summaries_of
+
+ROOT = Path(__file__).parents[3]
+
+
+def judged(judge, seeds) -> Counter[str]:
+    """Let a judge compare the scenario of each seed, and return its counts."""
+    counts = Counter()
+    for seed in seeds:
+        judge_seed(judge, seed, counts)
+    print(*(f"\n{count:9,} {name}" for name, count in sorted(counts.items())))
+    return counts
+
+
+def test_a_few_scenarios():
+    for judge in (judge_soundness, judge_counterexample, judge_variants, judge_liveness):
+        assert judged(judge, range(2, 5)).total()
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=100, regressions=[2018, 100740, 100777])
+def test_the_search_has_all_that_simulations_reach(seeds):
+    counts = judged(judge_soundness, seeds)
+    if seeds.are_fixed:
+        models = counts["models"]
+        assert counts["models that are refused"] < models / 50
+        assert counts["models that pass"] > models / 2
+        assert counts["models that fail"] > models / 10
+        assert counts["models that are too large"] < models / 4
+        assert counts["steered runs that leave an assumption"] < counts["steered runs"] / 4
+        assert counts["ordinary runs that leave an assumption"] > counts["ordinary runs"] / 3
+        assert counts["steered runs that are cut"] + counts["ordinary runs that are cut"] < (counts["steered runs"] + counts["ordinary runs"]) / 15
+        assert counts["states looked up in a complete search"] > 20 * models
+        assert min(counts["final states"], counts["runs that fail"], counts["runs with a crash"]) > models / 2
+        assert counts["hidden failures that a thorough search reports"] > 2
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=55, regressions=[195])
+def test_each_counterexample_replays(seeds):
+    counts = judged(judge_counterexample, seeds)
+    if seeds.are_fixed:
+        assert counts["simulations that end with the same error"] > 3
+        assert counts["simulations that end with the same broken property"] > 3
+        assert counts["counterexamples of walks and second searches"] > 0
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=40)
+def test_faster_searches_have_the_verdict_of_the_plain_search(seeds):
+    counts = judged(judge_variants, seeds)
+    if seeds.are_fixed:
+        assert counts["models that are too large"] < seeds.size / 3
+        assert counts["models that reduce=True makes smaller"] > 0
+        assert counts["models that interchangeable makes smaller"] > 3
+        assert counts["refusals of interchangeable"] > 3
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=40)
+def test_goals_have_the_verdict_of_a_fixpoint(seeds):
+    counts = judged(judge_liveness, seeds)
+    if seeds.are_fixed:
+        for method in ("eventually", "leads_to", "eventually_always"):
+            assert min(counts[f"{method} holds"], counts[f"{method} fails"]) > 1, method
+        assert counts["counterexamples with a cycle"] > 0
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=16)
+def test_processes_with_other_hash_seeds_have_the_same_results(seeds):
+    """The counts and the replay tokens must not depend on the order of sets."""
+    chosen = list(seeds)
+    script = f"from tests.checker.judge.variants import summaries_of; print(summaries_of({chosen}))"
+    expected = str(summaries_of(chosen))
+    for hash_seed in (2 * seeds.first + 1, 2 * seeds.first + 2):
+        environment = os.environ | {"PYTHONHASHSEED": str(hash_seed % 2**32)}
+        child = subprocess.run([sys.executable, "-c", script], cwd=ROOT, env=environment, capture_output=True, text=True, check=True)
+        assert child.stdout.strip() == expected

@@ -1,0 +1,37 @@
+"""The judge must find each mistake that is planted in the model checker."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+import pytest
+
+from tests.checker.judge.planted_mistakes import FORMER_MISTAKES, FURTHER_MISTAKES, Mistake
+from tests.checker.judge.soundness import Disagreement, judge_seed
+
+MISTAKES = FORMER_MISTAKES | FURTHER_MISTAKES
+
+MAX_SEEDS = 2_000
+"""A change of the random scenarios makes the known seeds useless. The test then tries this many further ones, and prints the new seed."""
+
+
+def finding_seed(mistake: Mistake) -> int | None:
+    """Return the first seed for which the judge finds a planted mistake."""
+    with mistake.plant:
+        for seed in range(mistake.seed, mistake.seed + MAX_SEEDS):
+            try:
+                judge_seed(mistake.judge, seed, Counter())
+            except Disagreement:
+                return seed
+    return None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", MISTAKES)
+def test_a_planted_mistake_is_found(name):
+    mistake = MISTAKES[name]
+    seed = finding_seed(mistake)
+    assert seed is not None
+    print(f"{name}: seed {seed}")
+    # Without the mistake, the judge must have no complaint about this scenario.
+    judge_seed(mistake.judge, seed, Counter())

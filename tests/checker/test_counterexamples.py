@@ -1,0 +1,91 @@
+# ruff: noqa: B015
+# fmt: off
+"""Counterexamples: the same in every process, and runs that can be run again and drawn."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from bloompy.checker.semantics import program_states
+from bloompy.pictures.spacetime import SpaceTime
+from bloompy.sim.exploring import Model
+from tests.checker.models.paxos import paxos
+from tests.checker.models.two_phase import Hasty, two_phase
+from tests.checker.test_models import Durable, Failing, Heard, alone, crashing, pair, switch
+
+
+def told(model: Model) -> tuple[list[str], list[str]]:
+    """The steps of a counterexample in words, and the lines of its trace without the times."""
+    found = model.explore().counterexample
+    assert found is not None
+    return [step.text for step in found.steps], [" ".join(str(event).split()[2:]) for event in found.trace()]
+
+
+def test_a_counterexample_is_a_run_that_can_be_drawn() -> None:
+    model = pair("bag", "x")
+    model.always("nothing comes", lambda view: view["b"].last[()].value == "")
+    words, events = told(model)
+    assert words == ["a gets go ('x',); sends told ('b', 'x')", "b gets told ('b', 'x'); last -('', '') +('x', '')"]
+    assert events == [
+        "start a#1", "tick a#1 1",
+        "start b#1", "tick b#1 1 +last [('', '')]",
+        "tick a#1 2 at 0 s of its clock go: (('x',),) +go [('x',)]", "send a#1 -> b frame 1 (no. 1) told: [('b', 'x')]",
+        "deliver b#1 <- a frame 1 (no. 1) told: [('b', 'x')]",
+        "tick b#1 2 at 0 s of its clock told: (('b', 'x'),) +told [('b', 'x')]",
+        "tick b#1 3 at 0 s of its clock +last [('x', '')] -told [('b', 'x')] -last [('', '')]",
+        "fault failure: [('nothing comes',)] nothing comes: it does not hold",
+    ]
+    found = model.explore().counterexample
+    assert found is not None
+    assert "nothing comes: it does not hold" in str(SpaceTime(found.trace()))
+    assert "<svg" in found._repr_html_()
+
+
+def to_one_that_is_down() -> Model:
+    model = alone(Durable, 1, network="bag")
+    model.add(Heard, "b")
+    model.crash("b", restart=False)
+    return model
+
+
+def came(view: Any) -> bool:
+    return view["b"].last[()].value == "x"
+
+
+@pytest.mark.parametrize(("make", "kind", "wanted", "last", "event"), [
+    (crashing, "at_end", lambda view: len(view["b"].heard) == 1, "a starts", "restart a#2"),
+    (lambda: pair("bag", "x", loss=1), "at_end", came, "told ('b', 'x') to b is lost", "drop a#1 -> b frame 1 (no. 1) told: [('b', 'x')]"),
+    (lambda: pair("bag", "x", duplication=1), "always", lambda view: view["b"].last[()].before != "x",
+     "b gets told ('b', 'x'); last", "duplicate a#1 -> b"),
+    (to_one_that_is_down, "at_end", lambda view: len(view["b"].heard), "said ('b', 1) is lost: b is down",
+     "drop a#1 -> b frame 1 (no. 1) said: [('b', 1)] b is down"),
+    (lambda: alone(Failing, 0), "always", lambda view: True, "a gets put (0,)", "fault a#1 ZeroDivisionError: division by zero"),
+    (lambda: switch(True), "eventually", lambda view: len(view["a"].ready), "a gets timer beat; lit", "fault"),
+], ids=["crash", "loss", "copy", "down", "error", "for ever"])
+def test_what_went_wrong_is_told(make: Callable[[], Model], kind: str, wanted: Any, last: str, event: str) -> None:
+    model = make()
+    getattr(model, kind)("wanted", wanted)
+    words, events = told(model)
+    assert words[-1].startswith(last)
+    assert any(one.startswith(event) for one in events), events
+
+
+def test_a_counterexample_is_the_same_whatever_the_hash_seed() -> None:
+    """Each run of the tests has another one."""
+    assert told(two_phase(3, Hasty))[0] == [
+        "rm1 gets prepare (True,); state -('working',) +('prepared',); sends prepared ('tm', 'rm1')",
+        "tm gets prepared ('tm', 'rm1'); ready +('rm1',)",
+        "tm gets commit (True,); state -('undecided',) +('committed',); "
+        "sends decision ('rm1', 'committed'), decision ('rm2', 'committed'), decision ('rm3', 'committed')",
+        "rm1 gets decision ('rm1', 'committed'); state -('prepared',) +('committed',)",
+        "rm2 gets abort (True,); state -('working',) +('aborted',)",
+    ]
+
+
+@pytest.mark.slow
+def test_a_state_whose_machine_is_gone_is_reached_again_by_the_inputs_that_led_there(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(program_states, "MAX_SPARE_MACHINES", 0)
+    assert paxos(1).explore().states == 140

@@ -1,0 +1,212 @@
+# ruff: noqa: B015
+# fmt: off
+"""A pass names its assumptions, and second searches try the runs that these leave out."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from bloompy import Bloom, agg, bootstrap, channel, interface, invariant, periodic, rule, scratch, table
+from bloompy.checker.assumptions import relaxed
+from bloompy.checker.search import second_search
+from bloompy.errors import DoubtfulTest, UsageError
+from bloompy.sim.exploring import Model
+from bloompy.testing import exhaustive
+from tests.checker.models import small_races as races
+from tests.checker.test_reports import assert_replays
+
+
+def test_a_pass_names_its_assumptions_in_one_sentence():
+    model = races.broadcast(network="fifo", loss=2, duplication=1, batch=2, atomic=True)
+    model.always("few", lambda view: len(view.all("got")) < 3)
+    result = model.explore()
+    assert str(result).splitlines()[1] == result.assumptions == (
+        'The search assumed a "fifo" network, at most 2 lost messages and 1 duplicate and 1 crash of a, pending work that is done at once '
+        "(atomic=True), at most 2 messages or inputs a tick (batch=2), and no passing of time."
+    )
+    assert "; also searched with larger batches" in str(result)
+
+
+@pytest.mark.parametrize("network", ["bag", "set", "fifo"])
+@pytest.mark.parametrize("senders", ["ab", "aa", "dd"])
+def test_an_invariant_that_breaks_only_in_a_batch_fails_a_default_model(network, senders):
+    result = races.desk(races.CheckedDesk, senders, network=network, atomic=True).explore()
+    assert "one_seat" in result.counterexample.what
+    assert "A second search tried larger batches" in str(result.counterexample)
+    assert_replays(result.counterexample, races.desk(races.CheckedDesk, senders, network=network, atomic=True))
+    allowed = races.desk(races.CheckedDesk, senders, network=network, atomic=True, allow="batch").explore()
+    assert (allowed.ok, allowed.states) == (True, result.states)
+
+
+@pytest.mark.parametrize("make", [races.offers, races.journal, races.flusher])
+def test_a_warning_without_an_option_has_a_token_that_shows_the_run(make):
+    with pytest.warns(DoubtfulTest) as warned:
+        assert make(allow="batch").explore().ok
+    [token] = re.findall(r'model\.replay\("(.*?)"\)', str(warned[0].message))
+    counterexample = make().replay(token).counterexample
+    assert counterexample.what.partition(":")[0] == make().properties[0].name
+    assert str(counterexample.report())
+    assert_replays(counterexample, make())
+
+
+def test_a_counterexample_never_has_the_row_order_of_another_run():
+    counterexample = races.flusher(first=1).explore().counterexample
+    assert [step.text.partition(";")[0] for step in counterexample.steps[:2]] == ["a gets put (2,)", "a gets put (1,)"]
+    assert_replays(counterexample, races.flusher(first=1))
+
+
+def test_a_property_that_fails_only_within_an_atomic_step_gives_no_warning():
+    model = races.cluster(races.Relayed, "a", ("a", "ask", (1,)), atomic=True)
+    model.always("no half steps", lambda view: view["a"].asked.rows() == view["a"].holder.rows())
+    assert "also searched with larger batches and atomic=False" in str(model.explore())
+
+
+def test_a_condition_is_not_asked_within_an_atomic_step():
+    model = races.cluster(races.Relayed, "a", atomic=True)
+    for who in (1, 2):
+        model.input("a", "ask", (who,), when=lambda node: not len(node.holder))
+    model.always("one holder", lambda view: len(view["a"].holder) < 2)
+    assert "also searched with larger batches and atomic=False" in str(model.explore())
+
+
+class Voter(Bloom):
+    vote = interface.input("choice")
+    voted = table("choice")
+
+    @rule
+    def keep(self):
+        self.voted <= self.vote
+
+    @invariant
+    def one_vote(self):
+        (a for a in self.voted for b in self.voted if a.choice != b.choice)
+
+
+def test_inputs_that_rule_each_other_out_do_not_share_a_tick_of_a_second_search():
+    model = races.cluster(Voter, "a")
+    for choice in ("yes", "no"):
+        model.input("a", "vote", (choice,), when=lambda node: not len(node.voted))
+    model.explore().raise_if_failed()
+
+
+class Newborn(Bloom):
+    """Is ready from its second tick on."""
+
+    put = interface.input("n")
+    ready = table("yes")
+
+    @bootstrap
+    def begin(self):
+        self.ready <+ (True,)
+
+    @invariant
+    def never_too_early(self):
+        (p for p in self.put if not self.ready)
+
+
+@pytest.mark.parametrize("is_late", [False, True])
+def test_an_input_may_come_with_the_first_tick(is_late):
+    def make():
+        model = races.cluster(Newborn, "a", ("a", "put", (1,)))
+        model.starts_late(*["a"] * is_late)
+        return model
+
+    counterexample = make().explore().counterexample
+    assert "a starts with put (1,)" in str(counterexample)
+    assert "never_too_early" in str(counterexample.report())
+    assert make().replay(counterexample.token).failed
+
+
+def test_a_thorough_search_finds_what_a_short_one_misses(monkeypatch):
+    monkeypatch.setattr(second_search, "SHORT_SEARCH_WORK", 1)
+    assert "with larger batches and atomic=False, only " in str(races.desk(races.CheckedDesk, atomic=True).explore(walks=0))
+    assert races.desk(races.CheckedDesk).explore(walks=0, thorough=True).counterexample is not None
+    with pytest.raises(UsageError, match="thorough='yes' must be True or False"):
+        races.desk().explore(thorough="yes")
+
+    @exhaustive(thorough=True, walks=0)
+    def check(model):
+        model.add(races.CheckedDesk, "d")
+        model.input("d", "go", (1,))
+        model.input("d", "go", (2,))
+
+    with pytest.raises(Exception, match="one_seat"):
+        check()
+
+
+def outlived_in_dense_time(*inputs):
+    """Return the pairs of a row that has expired, and a row that was still there. Each item of `inputs` has the rows of one tick."""
+    model = Model(until_s=2, allow=["no properties", "short horizon"])
+    model.add(races.Expiring, "a")
+    for count, rows in enumerate(inputs):
+        model.input("a", "put", *((n,) for n in rows), when=lambda node, count=count: len(node.soft) == count)
+    return {tuple(row) for view in relaxed(model, ["whole steps"]).explore().views() for row in view["a"].outlived}
+
+
+def test_rows_expire_in_the_order_of_their_ticks_also_between_two_steps():
+    assert outlived_in_dense_time([1], [2]) == {(1, 2)}
+    assert outlived_in_dense_time([1, 2]) == set()
+
+
+class Phases(Bloom):
+    """Notes the numbers of its timer."""
+
+    beat = periodic(1.0)
+    beats = table("no")
+
+    @rule
+    def keep(self):
+        self.beats <= (b.no for b in self.beat)
+
+
+@pytest.mark.parametrize("is_late", [False, True])
+def test_only_the_timers_of_a_node_that_starts_later_fire_between_two_steps(is_late):
+    model = races.cluster(Phases, "a", until_s=3, allow=["no properties", "short horizon"])
+    model.starts_late(*["a"] * is_late)
+    model.sometimes("twice", lambda view: len(view["a"].beats) == 2)
+    example = relaxed(model, ["whole steps"]).explore().example("twice")
+    assert ("timer beat is due at a" in str(example)) == is_late
+    assert [event.batch.events["beat"] for event in example.trace().events if event.tick and event.batch.events] == [((1, 1.0),), ((2, 2.0),)]
+
+
+class TwoBeats(Phases):
+    @invariant
+    def few(self):
+        (b for b in self.beats if b.no > 2)
+
+
+def test_a_pass_names_the_limit_of_a_timer_and_a_thorough_search_goes_beyond_it():
+    model = races.cluster(TwoBeats, "a")
+    model.timer("a", "beat", times=2)
+    result = model.explore()
+    assert result.ok
+    assert result.assumptions.endswith("no passing of time, with at most 2 firings of beat at a node.")
+    assert "few" in model.explore(thorough=True).counterexample.what
+
+
+class Greeter(Bloom):
+    """In one tick, it sends the row of an input before that of its start."""
+
+    put = interface.input("word")
+    started = scratch("word")
+    tell = channel("@to, word")
+    first = table("-> word")
+
+    @bootstrap
+    def start(self):
+        self.started <= [("start",)]
+
+    @rule
+    def greet(self):
+        self.tell <~ (("b", p.word) for p in self.put)
+        self.tell <~ (("b", s.word) for s in self.started if self.me == "a")
+        self.first <+ (agg.min(t.word) for t in self.tell if not self.first)
+
+
+def test_a_first_tick_with_an_input_may_differ_only_in_the_order_of_its_messages():
+    model = races.cluster(Greeter, "ab", ("a", "put", ("word",)), network="fifo", atomic=True, allow="no properties")
+    for searched, first_words in ((model, {"start"}), (relaxed(model, ["batch"]), {"start", "word"})):
+        views = searched.explore().views()
+        assert {row.word for view in views for row in view["b"].first} == first_words

@@ -1,0 +1,92 @@
+"""Disks that fill up: a NameNode stops in time and goes on by itself, and writers are told what is the matter."""
+
+from __future__ import annotations
+
+import errno
+import json
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from bloompy_fs.blocking import Client
+from bloompy_fs.cluster import LocalCluster
+from bloompy_fs.commands import fs
+from bloompy_fs.common.java_exceptions import error_response
+from bloompy_fs.errors import error_of
+from bloompy_fs.filesystem import BloompyFileSystem
+from bloompy_fs.servers import datanode
+
+MIB = 2**20
+RESERVE_BYTES = 4 * MIB
+
+
+@pytest.mark.slow
+def test_on_a_disk_that_really_fills_up(tmp_path: Path) -> None:
+    """In a process that sees a small one at a directory."""
+    mounted = ["sh", "-c", 'mount -t tmpfs -o size=24m none "$0" && exec "$@"', str(tmp_path)]
+    command = ["unshare", "--user", "--map-root-user", "--mount", *mounted]
+    if shutil.which("unshare") is None or subprocess.run([*command, "true"], capture_output=True, check=False).returncode:
+        pytest.skip("only some Linux machines let everybody have a small disk in memory")
+    command += [sys.executable, "-m", "tests.fs.servers.test_full_disk", str(tmp_path)]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+
+
+def refused(client: Client, cluster: LocalCluster) -> None:
+    """Whoever puts a file is told why it cannot be taken, and nothing is left of it."""
+    before = [one.path for one in client.ls("/")]
+    other = BloompyFileSystem(cluster.namenode, secret=cluster.secret, skip_instance_cache=True)
+    for put in (lambda: client.put(b"more", "/more"), lambda: other.pipe("/more", b"more")):
+        with pytest.raises(OSError, match="nearly full") as told:
+            put()
+        assert told.value.errno == errno.ENOSPC
+    said = CliRunner().invoke(fs, ["--namenode", cluster.namenode, "--secret", cluster.secret, "put", "-", "/more"], input="more")
+    assert (said.exit_code, "nearly full" in said.stderr) == (1, True)
+    assert [one.path for one in client.ls("/")] == before
+
+
+def main(directory: Path) -> None:
+    """Fill the disk, remove files, start again, make room."""
+    ballast = directory / "ballast"
+    datanode._USAGE_S = 0.2
+    with LocalCluster(1, directory / "fs", reserve_bytes=RESERVE_BYTES) as cluster, cluster.client(replication=1) as client:
+
+        def goes_on() -> bool:
+            return not client.health().full and client.capacity().free > RESERVE_BYTES
+
+        for i in range(4):
+            client.put(b"some data", f"/f{i}")
+        with ballast.open("wb") as file:
+            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(directory).free - RESERVE_BYTES + MIB)
+        cluster.wait_for(lambda: client.health().full, "the NameNode to stop")
+        refused(client, cluster)
+        for i in range(2):
+            client.rm(f"/f{i}")
+        cluster.stop_namenode()
+        cluster.start_namenode(cluster.namenode)
+        assert client.health().full
+        refused(client, cluster)
+        assert len(client.ls("/")) == 2
+        ballast.unlink()
+        cluster.wait_for(goes_on, "the NameNode to go on")
+        with pytest.raises(OSError, match="No space left|full") as told:  # its chunk was given out while there was room
+            client.put(bytes(40 * MIB), "/large")
+        assert told.value.errno == errno.ENOSPC
+        cluster.wait_for(goes_on, "the part that was written to go")
+        client.put(b"again", "/again")
+        assert (client.read("/again"), client.exists("/large")) == (b"again", False)
+
+
+def test_hdfs_clients_are_told_as_hdfs_tells_them() -> None:
+    for words, exception in (((), "SafeModeException"), (("the disks of all live DataNodes are full",), "IOException")):
+        told = json.loads(error_response(error_of("ENOSPC", "/f", result=words)).body)["RemoteException"]
+        assert told["exception"] == exception
+
+
+if __name__ == "__main__":
+    main(Path(sys.argv[1]))

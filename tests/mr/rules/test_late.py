@@ -1,0 +1,149 @@
+"""LATE: its rules choose, tick by tick, what its statement in plain Python chooses; and whole jobs gain by it. `stories/late.txt` has its clauses."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Any
+
+import pytest
+from hypothesis import example, given, settings
+from hypothesis import strategies as st
+
+from bloompy.search.campaign import campaign
+from bloompy.sim import Faults, Simulation
+from bloompy_mr.rules.matching import SPECULATIVE
+from tests.campaigns.seeds import Seeds
+from tests.mr.rules.late_statement import Choice, late_choices
+from tests.mr.rules.simulated import run_job, search_with_faults
+from tests.mr.rules.story_runner import Stage, called
+
+
+def proposed(stage: Stage) -> Choice:
+    """What the rules proposed in the last tick."""
+    found: Choice = {}
+    for c in sorted(stage.jt.candidate):
+        if c.rank[3] == SPECULATIVE:
+            found.setdefault(c.kind, []).extend((c.tracker, c.jobid, taskid) for taskid in c.tasks)
+    return {kind: sorted(rows) for kind, rows in found.items()}
+
+
+@st.composite
+def streams(draw: st.DrawFn) -> Any:
+    """Trackers, jobs, speeds of attempts, and for each tick: seconds, who sends heartbeats, who is silent, failures, restarts."""
+    trackers = draw(st.integers(2, 7))
+    jobs = draw(st.lists(st.tuples(st.integers(1, 12), st.integers(0, 4), st.integers(0, 1)), min_size=1, max_size=2))
+    speeds = draw(st.lists(st.sampled_from([0.0, 0.0005, 0.001, 0.003, 0.004, 0.005, 0.006, 0.01, 0.03]), min_size=4, max_size=12))
+    seconds, asking = st.sampled_from([0.0, 1.0, 7.0, 25.0, 61.0]), st.sets(st.integers(1, trackers))
+    tick = st.tuples(seconds, asking, st.sets(st.integers(0, 30), max_size=3), st.integers(0, 300), st.sampled_from([False] * 19 + [True]))
+    return trackers, jobs, speeds, draw(st.lists(tick, min_size=8, max_size=25))
+
+
+def play(kind: str, stream: Any, **options: Any) -> int:
+    """Run a stream, comparing in every tick; returns in how many LATE chose something."""
+    trackers, jobs, speeds, ticks = stream
+    stage, chosen = Stage(kind, expiry_s=1e9, max_attempts=6, **options), 0
+    stage.beat(*(f"t{i + 1}" for i in range(trackers)))
+    for maps, reduces, priority in jobs:
+        stage.job(str(maps), str(reduces), f"priority={priority}")
+    for seconds, asking, silent, failing, restarted in ticks:
+        for i, a in enumerate(sorted(stage.jt.live)):
+            if i not in silent:
+                progress = round(min(1.0, speeds[(a.jobid * 5 + a.taskid + 3 * a.n) % len(speeds)] * (stage.now - a.start)), 3)
+                granted = stage.jt.grant.get((a.jobid, a.taskid))
+                state = "RUNNING" if progress < 1 else "DONE" if granted is None or granted.n != a.n else "COMMITTED"
+                stage.report(a.tracker, called(*a[:3]), "FAILED" if i == failing else state, progress)
+        first, *others = sorted(f"t{i}" for i in asking) or [""]
+        if first:
+            stage.beat(first, incarnation=f"again at {stage.seq}" if restarted else "i")
+            stage.beat(*others)
+        stage.tick(seconds)
+        expected = late_choices(stage.jt, {first, *others}, stage.now, **({"count_finished": False, "lag_s": 60.0} if kind == "late" else {}))
+        found = proposed(stage)
+        assert found == {kind: sorted(rows) for kind, rows in expected.items()}
+        chosen += bool(found)
+    return chosen
+
+
+LOST_BEFORE_IT_BEGAN = (
+    3, [(4, 1, 0)], [0.0, 0.0, 0.0, 0.006],
+    [(0.0, set(), set(), 0, False), (0.0, {1}, set(), 0, True), (0.0, set(), set(), 0, False), *[(61.0, set(), set(), 0, False)] * 4,
+     (0.0, set(), set(), 0, False), (1.0, {1, 2}, set(), 0, False)],
+)  # fmt: skip
+"""A tracker restarts before its attempt has begun, and another attempt succeeds. That does not show that the tracker is slow."""
+
+_QUIET_TICK = (0.0, set(), set(), 0, False)
+OUT_OF_ATTEMPTS = (
+    3, [(5, 0, 0)], [0.0] * 7 + [0.03],
+    [*[_QUIET_TICK] * 15, (61.0, set(), set(), 0, False), *[_QUIET_TICK] * 3, (0.0, {1}, set(), 0, False)],
+)  # fmt: skip
+"""A task fails for the last time in the tick in which a tracker asks. That task does not wait for a slot."""
+
+ROUNDED_DURATION = (
+    2, [(6, 2, 0)], [0.0, 0.03, 0.0, 0.01],
+    [*[(seconds, set(), set(), 0, False) for seconds in (0, 0, 0, 0, 0, 61, 0, 0, 25, 25, 61, 7, 25, 25)], (0.0, {1}, set(), 0, False)],
+)  # fmt: skip
+"""A task takes 168 s, which counts as 170 s. So another task that has run for 168 s is not late yet."""
+
+
+@pytest.mark.parametrize("kind", [pytest.param("late", marks=pytest.mark.slow), "default"])
+@settings(max_examples=6)
+@example(stream=LOST_BEFORE_IT_BEGAN)
+@example(stream=OUT_OF_ATTEMPTS)
+@example(stream=ROUNDED_DURATION)
+@given(stream=streams())
+def test_rules_and_statement_choose_the_same_in_every_tick(kind: str, stream: Any) -> None:
+    play(kind, stream)
+
+
+@pytest.mark.parametrize("kind", ["late", "default"])
+def test_the_streams_do_make_late_choose(kind: str) -> None:
+    """A stream in which it does, so that the comparison above is not about nothing."""
+    ticks = [(10.0, {1, 2, 3, 4}, set[int](), 300, False)] * 12
+    assert play(kind, (4, [(6, 2, 0)], [0.005, 0.006, 0.001, 0.005, 0.006, 0.005, 0.006], ticks)) >= 1
+
+
+# -- whole jobs, in virtual time
+
+JOBS = [{"maps": 12, "reduces": 1}, {"maps": 12, "reduces": 4}, {"maps": 30, "reduces": 3}, {"maps": 6, "reduces": 2}]
+
+
+@pytest.mark.parametrize(("slow", "job"), [
+    pytest.param(slow, job, marks=() if (slow, job) == ("t1", JOBS[0]) else pytest.mark.slow) for slow in ("t1", "t3") for job in JOBS
+])  # fmt: skip
+def test_a_slow_tracker_costs_a_job_at_most_half_of_its_time(job: dict[str, int], slow: str) -> None:
+    """Of three trackers one is fifty times slower; compared with the job on the other two."""
+    speeds = dict.fromkeys(("t1", "t2", "t3"), 1.0)
+    without, _ = run_job({name: speed for name, speed in speeds.items() if name != slow}, **job, map_s=2.0, reduce_s=2.0)
+    assert run_job({**speeds, slow: 50.0}, **job, map_s=2.0, reduce_s=2.0)[0] <= 1.5 * without
+
+
+LOSSES = Faults(drop=0.1, duplicate=0.1, delay=0.2, partitions=1, partition_s=(1.0, 5.0))
+
+
+@pytest.mark.slow
+def test_whatever_is_lost_there_are_early_answers_and_the_job_succeeds() -> None:
+    answers_early(Simulation(faults=LOSSES, trace=False))
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=1)
+def test_there_are_early_answers_wherever_the_search_puts_faults(seeds: Seeds) -> None:
+    for _ in seeds:
+        search_with_faults(partial(answers_early, reduces=2 if seeds.are_fixed else 1), LOSSES, seeds, runs=8, every_kind=True)
+
+
+@pytest.mark.slow
+def test_one_reduce_answers_early_although_the_other_misses_where_the_outputs_are() -> None:
+    campaign(partial(answers_early, reduces=1), first_seed=481263361 * 8, runs=8, faults=LOSSES).check(every_kind=False)
+
+
+def answers_early(sim: Simulation, reduces: int = 2) -> None:
+    """Assert that so many of two reduces answer before the last map ends.
+
+    Only one is sure to. The other may be lost with its tracker, and its next attempt may miss the message that says where the maps'
+    outputs are. That attempt asks again, but perhaps only after the last map has ended.
+    """
+    speeds, job = {"t1": 1.0, "t2": 1.0, "t3": 1.0}, {"maps": 12, "reduces": 2, "map_s": 10, "reduce_s": 5}
+    _, tracker = run_job(speeds, **job, early=(3, 6, 9), sim=sim, lost="t2", slow_start=1.0)
+    last_map = max(tracker.ended[one.jobid, one.taskid, one.n].finish for one in tracker.done if one.kind == "map")
+    assert len({one.taskid for one in tracker.answered if one.time < last_map}) >= reduces

@@ -1,0 +1,145 @@
+"""A simulated run sees no time, chance, network, disk or thread but those of the simulation."""
+
+from __future__ import annotations
+
+import builtins
+import os
+import random
+import re
+import secrets
+import socket
+import sys
+import threading
+import time
+import uuid
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from bloompy import Bloom, rule, table
+from bloompy.sim import Simulation
+from tests.campaigns.seeds import Seeds
+from tests.sim.coroutines.test_asyncio import EVERYTHING, simulate_everything
+from tests.sim.test_simulation import campaign
+
+ROOT = Path(__file__).parents[2]
+
+DOORS = [
+    *((time, name) for name in ("time", "time_ns", "monotonic", "monotonic_ns")),
+    *((time, name) for name in ("perf_counter", "perf_counter_ns", "process_time", "sleep")),
+    *((random, name) for name in ("random", "randint", "randrange", "choice", "shuffle", "uniform", "getrandbits", "seed")),
+    *((os, name) for name in ("urandom", "open", "write", "fsync", "stat", "getpid", "fork", "system")),
+    *((secrets, name) for name in ("token_bytes", "randbits")),
+    (socket, "socket"),
+    (socket, "create_connection"),
+    (threading.Thread, "start"),
+    (uuid, "uuid1"),
+    (uuid, "uuid4"),
+    (builtins, "open"),
+    (builtins, "print"),
+    (builtins, "input"),
+]
+
+
+def close_all(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Have whatever goes through another door raise. What is logged may have a time; servers of other tests have threads of their own."""
+    thread = threading.get_ident()
+    for owner, name in DOORS:
+        real = getattr(owner, name)
+
+        def closed(*arguments: Any, _real: Callable[..., Any] = real, _name: str = name, **options: Any) -> Any:
+            caller = sys._getframe(1).f_globals.get("__name__", "")
+            if threading.get_ident() != thread or caller.partition(".")[0] in ("logging", "_pytest", "linecache", "tokenize", "warnings"):
+                return _real(*arguments, **options)
+            raise AssertionError(f"{caller} went through {_name}")
+
+        monkeypatch.setattr(owner, name, closed)
+
+
+@pytest.mark.campaign(size=6)
+def test_nothing_of_a_run_goes_through_another_door(seeds: Seeds) -> None:
+    campaign(0)  # what is compiled and loaded once is there
+    for seed in seeds:
+        with pytest.MonkeyPatch.context() as doors:
+            close_all(doors)
+            campaign(seed)
+
+
+def test_asyncio_in_a_run_goes_through_no_other_door() -> None:
+    simulate_everything()
+    with pytest.MonkeyPatch.context() as doors:
+        close_all(doors)
+        assert simulate_everything() == EVERYTHING
+
+
+class Cheat(Bloom):
+    """Asks the machine for the time, which the lint of a rule file would tell; here it is caught."""
+
+    times = table("time: float")
+
+    @rule
+    def rules(self):
+        self.times <= [(clock(),)]
+
+
+def clock() -> float:
+    return time.time()
+
+
+def test_a_door_that_is_used_would_be_found() -> None:
+    with pytest.MonkeyPatch.context() as doors:
+        close_all(doors)
+        sim = Simulation()
+        sim.add(Cheat, "a")
+        with pytest.raises(AssertionError, match="went through time"):
+            sim.settle()
+
+
+RUN_IN_SIMULATIONS = ["engine", "analysis", "ir", "sim", "runtime", "stores", "transports", "std", "lattices", "program", "schema"]
+RUN_IN_SIMULATIONS += ["values", "search/nemesis", "search/lineage", "search/time_travel.py", "recording/trace_events.py"]
+REAL_WORLD = {"time", "random", "os", "socket", "threading", "asyncio", "secrets", "uuid", "subprocess", "ssl", "anyio", "sqlite3"}
+REAL_WORLD |= {"signal", "selectors"}
+ALLOWED = {
+    "runtime/node.py", "runtime/node_lifecycle.py", "runtime/asyncio_clock.py", "runtime/stdin_reader.py", "runtime/clients/blocking_client.py", "runtime/clients/peer.py",  # production's side
+    "runtime/reply_matching.py", "runtime/clients/session.py", "runtime/clients/route_query.py", "runtime/clients/blocking_wrappers.py",  # clients
+    "runtime/observing/introspection.py", "runtime/observing/replay_provenance.py",  # and whoever watches that
+    "runtime/observing/server_info.py", "runtime/observing/usage_history.py", "runtime/observing/self_monitor.py", "runtime/observing/incident_triggers.py",  # what only a live node measures of itself
+    "transports/tcp.py", "transports/udp.py", "transports/tls.py", "transports/memory.py", "transports/authentication_handshake.py",
+    "transports/inbound_connection.py", "transports/outbound_connection.py", "transports/stream_framing.py", "transports/addresses.py",
+    "stores/embedded.py", "stores/replaced_file_detection.py", "stores/write_ahead_log.py", "stores/main_file.py", "stores/main_file_creation.py", "stores/path_checks.py",
+    "stores/backup.py", "stores/error_translation.py", "stores/recovery.py", "stores/members/owner_file.py", "stores/members/address_change.py", "stores/members/member_store.py",
+    "runtime/deferred_signals.py", "runtime/event_loop_factory.py", "runtime/foreground_server.py", "transports/connection_admission.py", "transports/tcp_shared_state.py",
+    "stores/page_gap_erasure.py", "stores/atomic_files.py", "stores/disk_space.py",
+    "transports/credentials.py", "transports/descriptor_budget.py", "transports/tls_session.py", "transports/greeting_probe.py",
+    "transports/client_transport.py", "transports/return_paths.py", "transports/tls_files.py", "transports/tls_renewal.py",  # real sockets and certificates
+    "runtime/observing/disk_watch.py", "stores/ownership.py",  # real disks
+    "runtime/callback_runner.py", "engine/coroutine_callbacks.py",  # start callbacks in a real loop; a simulation has its own
+    "runtime/node_requests.py", "sim/coroutines/asyncio_loop.py", "sim/coroutines/unsimulated_io.py", "sim/tasks.py", "sim/coroutines/running_node.py", "sim/coroutines/insert_sites.py",  # asyncio in virtual time
+    "sim/coroutines/as_completed_order.py", "sim/vacuity/audit.py", "sim/coroutines/nested_loops.py", "sim/coroutines/anyio_order.py",  # the same
+    "sim/coroutines/stdlib/datetime_and_uuid.py", "sim/coroutines/stdlib/escapes.py", "sim/coroutines/stdlib/replacements.py", "sim/coroutines/stdlib/sources.py",  # stand in for the real world
+    "std/meter.py",  # measures a real process for `Gather`, whose rules do not import it
+    "engine/machine.py",  # a lock for readers of other threads; draws from a seed
+    "program/bloom.py", "runtime/counters.py", "runtime/observing/tick_rates.py",  # the default of a clock that a simulation replaces
+    "engine/names/change_detection.py", "stores/migration/type_parser.py",  # what a path is made of, and the type UUID
+    "engine/rule_codegen/disk_cache.py",  # a file beside the source, as Python has one
+    "engine/explain/profile.py", "engine/views/numpy_threshold.py", "engine/explain/plan_description.py", "analysis/report_format.py",  # only tell
+}  # fmt: skip
+
+
+def test_only_the_production_side_imports_the_real_world() -> None:
+    """Imports at the top of each module; those of `Random` with a seed are no door."""
+    found = {}
+    for part in RUN_IN_SIMULATIONS:
+        base = ROOT / "bloompy" / part
+        for path in [base] if base.is_file() else sorted(base.rglob("*.py")):
+            if names := real_world(path.read_text()):
+                found[str(path.relative_to(ROOT / "bloompy"))] = sorted(names)
+    assert {path: names for path, names in found.items() if path not in ALLOWED} == {}
+    assert ALLOWED - set(found) == set(), "these need no exception any more"
+
+
+def real_world(text: str) -> set[str]:
+    found = re.findall(r"^ *(?:import|from) (\w+)(?!.* import Random$)", text, re.MULTILINE)
+    return REAL_WORLD.intersection(found)
