@@ -1,6 +1,6 @@
 """The standard library: distributed protocols to build on, each written in a few rules.
 
-Subclass a protocol, or put it into your program as a `module(…)`. Each protocol has a page in `docs/std/`.
+Subclass a protocol, or put it into your program as a `module(…)`. docs/library.md helps you to choose one.
 The protocols do not import bloompy's larger systems, such as the file system.
 
 Begin with `delivery.py`, the interface through which other protocols send messages. The modules, by topic:

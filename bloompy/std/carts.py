@@ -30,6 +30,37 @@ class Cart(Bloom):
     Outputs:
         receipt: the items that were bought, as a sorted tuple of (item, count). A replica outputs the receipt in every tick once it has
             completed the checkout.
+
+    No action is lost or counted twice, but one may overtake another. Replicas of a `DisorderlyCart` agree all the same, while those of a
+    `DestructiveCart` may differ. `bloompy check bloompy.std:DestructiveCart` lists the rules at which the order matters.
+
+    Limits:
+
+    - One node must number all actions of a shopper.
+    - Carts are kept forever, and their replicas do not talk to each other.
+
+    Here the shopper puts a book into the cart, and takes it out again. At `r2` the two messages arrive in the wrong order:
+
+        from bloompy.sim import Simulation
+        from bloompy.std import DestructiveCart, DisorderlyCart
+
+        for cart, sold_at_r2 in ((DestructiveCart, (("book", 1),)), (DisorderlyCart, ())):
+            sim = Simulation()
+            shopper, *replicas = (sim.add(cart, name) for name in ("shopper", "r1", "r2"))
+            shopper.join.insert("r1", "r2")
+            sim.run(for_s=0.01)
+            sim.link("shopper", "r2").latency_s = 0.1
+            shopper.act.insert(("s", 1, "book", 1))
+            sim.run(for_s=0.01)
+            sim.link("shopper", "r2").latency_s = 0.001
+            shopper.act.insert(("s", 2, "book", -1))
+            sim.run(for_s=0.2)
+            receipts = {}
+            for node in replicas:
+                node.receipt.on_insert(lambda row, at=node.address: receipts.update({at: row.items}))
+            shopper.checkout.insert(("s", 2))
+            sim.run(for_s=1)
+            assert receipts == {"r1": (), "r2": sold_at_r2}
     """
 
     retry_s = param(0.5)

@@ -30,6 +30,29 @@ class CausalDelivery(Delivery):
 
     Params:
         retry_s: seconds before an unacknowledged message is resent.
+
+    Two messages that one tick sends to different nodes do not depend on each other. A message waits forever if one of its causes was lost
+    with its sender. The limits of `ReliableDelivery` apply, too.
+
+    Here Ann's question to Cy is slow. Without causal order, Cy gets Bob's answer first:
+
+        from bloompy.sim import Simulation
+        from bloompy.std import CausalDelivery, FifoDelivery
+
+        for protocol, expected in ((FifoDelivery, ["bob", "ann"]), (CausalDelivery, ["ann", "bob"])):
+            sim = Simulation()
+            ann, bob, cy = (sim.add(protocol, name) for name in ("ann", "bob", "cy"))
+            heard = []
+            cy.received.on_insert(lambda row: heard.append(row.src))
+            late = sim.hold("ann", "cy")
+            ann.send.insert(("cy", 1, "who has the key?"))
+            sim.run(for_s=0.01)
+            ann.send.insert(("bob", 2, "who has the key?"))
+            bob.received.on_insert(lambda row: bob.send.insert(("cy", 1, "I have it")))
+            sim.run(for_s=0.1)
+            late.release()
+            sim.run(for_s=0.1)
+            assert heard == expected
     """
 
     retry_s = param(0.5)

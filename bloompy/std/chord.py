@@ -45,6 +45,50 @@ class Chord(Bloom):
         pred: this node's predecessor, in every tick.
 
     Nothing is durable. A node that restarts joins again.
+
+    Guarantees:
+
+    - A lookup that gets lost starts again, and avoids the nodes that did not respond. So you need no timeout of your own.
+    - If an owner crashes, the next node gets its keys after `ttl_s`. Lookups of these keys wait until then.
+    - When the faults end, all nodes that reach a common landmark form one sorted ring, even if a partition had split it.
+
+    Limits:
+
+    - While nodes come and go, two nodes that ask at the same time may get different owners. If something must not happen twice, use a lease
+      or a replicated log.
+    - The address of a node decides its place, so nodes own shares of different sizes. `HashRing` evens them out.
+    - A node that lies about its neighbours can mislead lookups.
+
+    Chord only says where a key belongs. This phone book uses it to send each entry to the owner of the name:
+
+        from bloompy import Bloom, channel, interface, module, param, row, rule, table
+        from bloompy.sim import Simulation
+        from bloompy.std import Chord
+
+        class Phonebook(Bloom):
+            landmark = param(())
+            ring = module(Chord, landmark=landmark)
+            enter = interface.input("name -> number")
+            waiting = table("name -> number")
+            keep = channel("@to, name -> number")
+            kept = table("name -> number")
+
+            @rule
+            def store(self):
+                self.waiting <+- self.enter
+                self.ring.ask <= ((e.name, e.name) for e in self.enter)
+                self.keep <~ (row(w, to=a.node) for a in self.ring.answer for w in self.waiting(a.request) if a.node is not None)
+                self.waiting <- ((a.request,) for a in self.ring.answer)
+                self.kept <+- (row(k) for k in self.keep)
+
+        sim = Simulation()
+        for name in ("ann", "ben", "cleo", "dan"):
+            sim.add(Phonebook, name, landmark=("ann", "ben"))
+        sim.run(for_s=10)
+        sim["dan"].enter.insert(*((f"friend {i}", 100 + i) for i in range(5)))
+        sim.run(for_s=1)
+        kept = {node.address: sorted(row.number for row in node.kept) for node in sim}
+        assert kept == {"ann": [104], "ben": [102], "cleo": [100, 101, 103], "dan": []}
     """
 
     landmark: tuple[str, ...] = param(())

@@ -23,6 +23,11 @@ class LamportClock(Bloom):
 
     Outputs:
         stamped: the time of each event. Sorting by (time, address) puts the events of all nodes into one order.
+
+    An event happened before another if it came earlier on the same node, or if a chain of messages led from the first to the second. The
+    clock is durable, so its guarantee survives crashes, and lost, repeated or reordered messages.
+
+    A Lamport time cannot show that two events are concurrent. `VectorClock` can, and has an example.
     """
 
     event = interface.input("event")             # an event to stamp
@@ -55,6 +60,47 @@ class VectorClock(Bloom):
 
     Outputs:
         stamped: the clock of each event. Compare two clocks with `happened_before` and `concurrent`.
+
+    A stamp is a `lattice.Map` from nodes to numbers. The clock is durable, so it stays right after a crash. The module `bloompy.std.clocks`
+    also has the functions `covers` and `merged`.
+
+    Limits:
+
+    - A clock has an entry for every node that ever had an event. If a node loses its disk, start it under a new address.
+    - Clocks only stamp events. To receive messages in this order, use `CausalDelivery`.
+
+    Here `a` and `c` write to `b` independently, and then `b` answers:
+
+        from bloompy import Bloom, interface, module, rule, scratch
+        from bloompy.sim import Simulation
+        from bloompy.std import BestEffortDelivery, VectorClock, concurrent, happened_before
+
+        class Chat(Bloom):
+            say = interface.input("to: str, no: int")
+            stamp = scratch("no -> clock")
+            clock = module(VectorClock)
+            net = module(BestEffortDelivery)
+
+            @rule
+            def talk(self):
+                self.clock.event <= (s.no for s in self.say)
+                self.clock.witnessed <= (r.payload for r in self.net.received)
+                self.stamp <= self.clock.stamped
+                self.net.send <= ((s.to, s.no, self.stamp[s.no].clock) for s in self.say)
+
+        sim = Simulation()
+        a, b, c = (sim.add(Chat, name) for name in "abc")
+        clocks = {}
+        for node in (a, b, c):
+            node.stamp.on_insert(lambda row: clocks.update({row.no: row.clock}))
+        a.say.insert(("b", 1))
+        c.say.insert(("b", 2))
+        sim.run(for_s=0.1)
+        b.say.insert(("c", 3))
+        sim.run(for_s=0.1)
+        assert dict(clocks[3]) == {"a": 1, "b": 1, "c": 1}
+        assert happened_before(clocks[1], clocks[3])
+        assert concurrent(clocks[1], clocks[2])
     """
 
     event = interface.input("event")              # an event to stamp

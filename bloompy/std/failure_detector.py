@@ -92,6 +92,36 @@ class FailureDetector(Heartbeats):
 
     Completeness always holds. Accuracy holds once the network loses no more messages and delays have a bound. Timeouts then grow beyond
     that bound, so each peer is wrongly suspected only a finite number of times.
+
+    Completeness means that every watcher eventually suspects a crashed peer for good. `Heartbeats` describes the inputs and outputs.
+
+    To choose `timeout_s`, suppose that a message takes at most `delay_s`, at most `loss` heartbeats are lost, and clocks differ by at most
+    `skew_s`. With a timeout of `(1 + loss) * interval_s + delay_s + 2 * skew_s`, no live node is suspected. A crashed node is then
+    suspected within `delay_s + timeout_s + interval_s + skew_s`.
+
+    Limits:
+
+    - A suspicion is never certain, because a slow node looks like a crashed one. Do not let safety depend on it.
+    - Each node sends heartbeats to all others. That is fine for tens of nodes; thousands need a protocol such as SWIM.
+    - After a restart, a node begins with the initial timeout again.
+
+    Here `b` pauses twelve times. `a` suspects it wrongly three times, and then has learned to wait longer. Finally `c` really crashes:
+
+        from bloompy.sim import Simulation
+        from bloompy.std import FailureDetector
+
+        sim = Simulation()
+        params = dict(peers=("a", "b", "c"), interval_s=0.5, timeout_s=1.0, increment_s=0.5)
+        a, b, c = (sim.add(FailureDetector, name, **params) for name in "abc")
+        suspected = []
+        a.suspect.on_insert(lambda row: suspected.append(row.peer))
+        for number in range(12):
+            sim.at(1.0 + 5 * number, lambda: b.pause(2.0))
+        sim.run(until=60)
+        c.crash()
+        sim.run(for_s=2)
+        assert suspected == ["b", "b", "b", "c"]
+        assert [row.peer for row in a.suspects] == ["c"]
     """
 
     timeout_s = param(3.0)
@@ -139,6 +169,9 @@ class AccrualFailureDetector(Heartbeats):
 
     Interface:
         level: the phi of every watched peer, at every check.
+
+    Phi is -log10 of the probability that a heartbeat is still to come. Use this class like a `FailureDetector`. It also suspects every
+    crashed peer in the end, but does not promise that false suspicions end.
     """
 
     threshold = param(8.0)

@@ -13,6 +13,17 @@ class Fence(Bloom):
 
     The highest token is on disk before the admitted work has any effect outside the tick. So the fence still rejects a former holder after
     a restart. If a tick has several attempts, only those with the highest token are admitted.
+
+    A fence needs no clock. So it also stops holders whose clocks are wrong, and messages that were in flight when their lease ended:
+
+        from bloompy.std import Fence
+
+        fence = Fence()
+        fence.attempt.insert(("disk", 2, "write"))
+        fence.tick()
+        fence.attempt.insert(("disk", 1, "late write"))
+        fence.tick()
+        assert list(fence.refused) == [("disk", 1, "late write", 2)]
     """
 
     attempt = interface.input("resource, token: int, work")                  # work that a lease holder wants to do

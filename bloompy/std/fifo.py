@@ -18,6 +18,9 @@ class FifoDelivery(Delivery):
 
     Params:
         retry_s: seconds before an unacknowledged message is resent.
+
+    The protocol numbers the messages itself, so `no` need not grow from tick to tick. The limits of `ReliableDelivery` apply.
+    `CausalDelivery` has an example of both orders.
     """
 
     retry_s = param(0.5)

@@ -59,6 +59,33 @@ class Gather(Trees):
 
     Raises:
         ParameterError: `ranked` is not a whole number of 0 or more.
+
+    Once links and loads stay as they are and messages arrive, the root of each connected part has the exact figures of that part.
+
+    Limits:
+
+    - A crashed node counts until its neighbours notice, after `ttl_s`, and their reports reach the root. So use the figures to watch and to
+      place work, not to bill.
+    - With `measure_load`, nodes that share a process or a disk count it several times.
+    - Wires and loads are not durable: insert them at each start.
+
+    Here seven nodes form a ring. Then the root crashes, and `b` takes over:
+
+        from bloompy.sim import Simulation
+        from bloompy.std import Gather
+
+        sim = Simulation()
+        for name, cores in zip("abcdefg", (0.5, 3.0, 0.25, 2.0, 1.0, 4.0, 1.5)):
+            sim.add(Gather, name).load.upsert((cores, 1_000, 20_000))
+        for one, other in zip("abcdefg", "bcdefga"):
+            sim[one].wire.insert((other, 1))
+            sim[other].wire.insert((one, 1))
+        sim.run(for_s=5)
+        assert list(sim["a"].total) == [(7, 12.25, 7_000, 140_000)]
+        sim["a"].crash()
+        sim.run(for_s=10)
+        assert list(sim["b"].total) == [(6, 11.75, 6_000, 120_000)]
+        assert [row.node for row in sorted(sim["b"].least_loaded)] == ["c", "e", "g", "d", "b"]
     """
 
     ranked = param(5)

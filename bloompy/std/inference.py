@@ -7,6 +7,9 @@ probabilities of its own variables.
 
 From "A Robust Architecture for Distributed Inference in Sensor Networks" (Paskin, Guestrin, McFadden; IPSN 2005). In the paper, a message
 is one table over all variables that two neighbours share. Here it is a few small factors, whose product is that table.
+
+The messages travel through an explicit `Mirror`. As rules over all nodes, they would aggregate a view that depends on itself, which bloompy
+rejects.
 """
 
 from bloompy import agg, aggregate, param, rule, scratch, table
@@ -56,6 +59,47 @@ class Inference(Trees):
     Views:
         belief: the probability of each value, for each variable in the node's factors. A variable with a doubt has no belief.
         doubt: why a variable has no belief. Usually, factors contradict each other.
+
+    You can write any Markov random field as factors, and any Bayesian network. The factor `("a", "meter", ("rain",), (1, 4))` makes value 1
+    of "rain" four times as likely as value 0. To replace a reading, `upsert` its factor.
+
+    Beliefs do not depend on the order of messages, down to the last bit. Weights are kept as logarithms, so thousands of factors neither
+    overflow nor underflow.
+
+    Limits:
+
+    - Variables have a few values each. They cannot be continuous.
+    - While links or factors change, beliefs lag behind. A node has none while it waits for a neighbour in the tree. After a crash, most of
+      the delay is `ttl_s`; `python -m benchmarks.inference` measures it.
+    - Factors are not durable: insert them at each start.
+
+    Here four stations form a ring, and neighbours usually have the same weather. `a` sees rain, `c` sees none, and then `a` crashes:
+
+        from bloompy.sim import Simulation
+        from bloompy.std import Inference
+
+        alike = ((3, 1), (1, 3))  # the same weather here and there is three times as likely
+        sim = Simulation()
+        for name in "abcd":
+            sim.add(Inference, name)
+        for one, other in ("ab", "bc", "cd", "da"):
+            sim[one].wire.insert((other, 1))
+            sim[other].wire.insert((one, 1))
+            sim[one].factor.insert((one, other, (f"rain {one}", f"rain {other}"), alike))
+
+        def rain_percent():
+            shares = {row.var: row.shares for node in sim.up for row in node.belief}
+            return [round(100 * shares[var][1]) for var in sorted(shares)]
+
+        sim["a"].factor.insert(("a", "window", ("rain a",), (1, 9)))
+        sim.run(for_s=1)
+        assert rain_percent() == [90, 74, 69, 74]
+        sim["c"].factor.insert(("c", "window", ("rain c",), (4, 1)))
+        sim.run(for_s=1)
+        assert rain_percent() == [83, 58, 36, 58]
+        sim["a"].crash()
+        sim.run(for_s=5)
+        assert rain_percent() == [42, 35, 20, 35]
     """
 
     most_weights = param(2**16)

@@ -31,6 +31,8 @@ class KeyValueStore(KeyValueProtocol):
 
     Inputs:
         delete: remove the value of a key. The response has the value None.
+
+    There is only one copy, so the store is unavailable while its node is down. `KeyValueClient` has an example.
     """
 
     delete = interface.input("request -> key")  # a request to remove a key
@@ -97,6 +99,26 @@ class KeyValueClient(Bloom):
 
     Params:
         retry_s: seconds before an unacknowledged request is resent.
+
+    Here the server is down for three seconds. It still applies each request once, and in order:
+
+        from bloompy.sim import Simulation
+        from bloompy.std import KeyValueClient, KeyValueServer
+
+        sim = Simulation()
+        server, client = sim.add(KeyValueServer, "server"), sim.add(KeyValueClient, "client")
+        values = []
+
+        async def work():
+            for no, (op, value) in enumerate([("put", "v1"), ("get", None), ("delete", None), ("get", None)]):
+                if no == 1:
+                    server.crash(down_s=3)
+                reply = await client.call("request", (no, "server", op, "k", value), reply="response", timeout_s=60)
+                values.append(reply.value)
+
+        sim.spawn(work)
+        sim.settle()
+        assert values == ["v1", "v1", None, None]
     """
 
     # A request to send to a server.

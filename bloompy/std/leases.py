@@ -90,6 +90,47 @@ class LeaseHolder(LeaseProtocol):
         release: give a resource back. If `want` and `release` come in one tick, the release wins.
         holding: the resources held in this tick, with their tokens. A message that you send in this tick may arrive after the lease has
             ended; a `Fence` at the resource rejects such a message.
+
+    Guarantees:
+
+    - No two nodes hold a resource at the same time. Messages may be lost, late or repeated, and nodes may crash or be cut off.
+    - Each new holder gets a higher token, even after the server has crashed.
+    - If a holder stops responding, its lease ends after at most `term_s`. A waiting node gets the resource up to `renew_s` later.
+
+    Limits:
+
+    - In one real second, every clock must advance by `1 - drift` to `1 + drift` seconds, and nobody may set a clock. Otherwise two nodes
+      can hold a resource. The clocks may show different times.
+    - There is no queue: a free resource goes to the node that asks first.
+    - A single server grants nothing while it is down. docs/library.md shows how to replicate it.
+
+    Here `a` holds a lease and is cut off, while `b` wants it. If the clock of `a` runs at half speed, both nodes hold the disk:
+
+        from bloompy.sim import Simulation
+        from bloompy.std import LeaseHolder, LeaseServer
+
+        def holders(sim):
+            # Each node judges by its own clock.
+            rows = [(node, node.held.get("disk")) for node in (sim["a"], sim["b"])]
+            return [(node.address, row.token) for node, row in rows if row and node.own_clock.now() < row.until]
+
+        def story(rate):
+            sim = Simulation()
+            sim.add(LeaseServer, "server", term_s=10.0)
+            for name in "ab":
+                sim.add(LeaseHolder, name, drift=0.01)
+            sim["a"].drift(rate)
+            sim["a"].want.insert("disk")
+            sim.run(for_s=1)
+            sim["b"].want.insert("disk")
+            sim.run(for_s=1)
+            yield holders(sim)
+            sim.partition("a")
+            sim.run(for_s=11)
+            yield holders(sim)
+
+        assert list(story(rate=1.005)) == [[("a", 1)], [("b", 2)]]
+        assert list(story(rate=0.5)) == [[("a", 1)], [("a", 1), ("b", 2)]]
     """
 
     server = param("server")

@@ -24,6 +24,22 @@ class Membership(Bloom):
     Each node has its own list of members. With every heartbeat, it sends the members that it does not suspect to one random member.
     Eventually, all connected live nodes have the same list. During a network partition, each side has its own list.
     Nothing is durable: a node that restarts joins again.
+
+    A late heartbeat can bring back a member that has left, for a while. The limits of `FailureDetector` apply, too.
+
+    Here five nodes join through `a`. Then one leaves, and one crashes:
+
+        from bloompy.sim import Simulation
+        from bloompy.std import Membership
+
+        sim = Simulation()
+        for name in "abcde":
+            sim.add(Membership, name, seeds=("a",))
+        sim.run(until=10)
+        sim["e"].leave.insert("upgrade")
+        sim["d"].crash()
+        sim.run(until=20)
+        assert sorted(row.member for row in sim["b"].live) == ["a", "b", "c"]
     """
 
     seeds: tuple[str, ...] = param(())

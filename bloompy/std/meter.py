@@ -15,10 +15,18 @@ from bloompy.std.gather import Gather
 def measure_load(program: Gather, directory: str | os.PathLike[str] = ".") -> None:
     """Keep a program's `load` table up to date with the usage of this process. A sample is taken every `beat_s` while the node runs.
 
+        import time
+
+        from bloompy import Node
         from bloompy.std import Gather, measure_load
 
-        program = Gather()
-        measure_load(program)
+        program = Gather(beat_s=0.1)
+        measure_load(program, directory=".")
+        with Node(program, listen="127.0.0.1:0"):
+            while not program.total:
+                time.sleep(0.01)
+            (total,) = program.total
+        assert total.nodes == 1 and total.memory_bytes > 1_000_000
 
     A sample has the CPU time per second since the previous sample, the resident memory, and the used bytes of a file system. If a sample
     fails, the node logs the error, and has no load until a sample succeeds. Do not use this function in simulations, because real

@@ -72,6 +72,52 @@ class Mirror(Bloom):
         seen: the rows that other nodes show to this node.
         came: new rows, in the tick in which their message arrives, before they are in `seen`. If a rule or an invariant raises an error for
             such a row, the whole message is rejected.
+
+    Guarantees:
+
+    - The mirror recovers from lost, repeated and late messages, crashes, partitions, and clocks that are set.
+    - A node sees what the sender showed in one of its ticks, or nothing. The newest rows can still be missing, unless `pace_s` is 0. While
+      deletions go on, new rows wait for up to ten times `pace_s`.
+    - The receiver notices a lost message when the next one arrives, at the latest with the next heartbeat.
+    - A change costs only its own rows, however large the view is.
+
+    Limits:
+
+    - If a first view has more than 16 MB, raise `Limits.frame_bytes` on both sides. Otherwise its message moves to the sender's dead
+      letters.
+    - Rows can hold None, numbers, strings, bytes, and tuples and frozensets of these.
+    - A message that was rejected through `came` is resent with each heartbeat, and rejected again. Until the sender stops showing that row,
+      the receiver sees nothing new from it.
+    - If a node restarts with its clock set back, others see its old rows until `ttl_s` has passed.
+    - A sender keeps each message for `ttl_s`, and one row for every node to which it has ever shown something.
+
+    For an exploration, use `Mirror(beat_s=0, pace_s=0, ttl_s=math.inf)`. It has no timers, and notices a loss only with the next message.
+
+    Here a shop shows its stock to the depot, and is cut off for a while:
+
+        from bloompy import Bloom, module, rule, table
+        from bloompy.sim import Simulation
+        from bloompy.std import Mirror
+
+        class Site(Bloom):
+            stock = table("item -> pieces: int")
+            mirror = module(Mirror, ttl_s=5)
+
+            @rule
+            def report(self):
+                self.mirror.show <= (("depot", "stock", (s.item, s.pieces)) for s in self.stock)
+
+        sim = Simulation()
+        depot, shop = sim.add(Site, "depot"), sim.add(Site, "shop")
+        shop.stock.insert(("tea", 5))
+        sim.run(for_s=0.1)
+        assert list(depot.mirror.seen) == [("shop", "stock", ("tea", 5))]
+        sim.partition("shop", for_s=10)
+        shop.stock.upsert(("tea", 1))
+        sim.run(for_s=6)
+        assert list(depot.mirror.seen) == []
+        sim.run(for_s=6)
+        assert list(depot.mirror.seen) == [("shop", "stock", ("tea", 1))]
     """
 
     ttl_s = param(10.0)

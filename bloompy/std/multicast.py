@@ -14,6 +14,10 @@ class Multicast(Bloom):
 
     Outputs:
         received: a message that was cast. It appears at each member, and also at the sender.
+
+    The list of members is durable, and only `join` and `leave` change it. To remove crashed nodes automatically, add a `FailureDetector`,
+    and let the nodes agree on its findings. A new member misses the messages that were sent before their sender knew of it, except with
+    `TotalOrderMulticast`.
     """
 
     join = interface.input("address: str")                  # a member to add
@@ -60,6 +64,34 @@ class ReliableMulticast(Multicast):
 
     Params:
         retry_s: seconds before an unacknowledged message is resent.
+
+    Limits:
+
+    - Messages arrive in any order.
+    - The guarantee holds for nodes that come back with their disks, or not at all.
+    - The table `seen`, which lists the received messages, grows forever.
+
+    Here `a` crashes after its message has reached only `b`. With reliable multicast, `b` passes it on to `c`:
+
+        from bloompy.sim import Simulation
+        from bloompy.std import BestEffortMulticast, ReliableMulticast
+
+        for protocol, expected in ((BestEffortMulticast, ["b"]), (ReliableMulticast, ["b", "c"])):
+            sim = Simulation()
+            a, b, c = (sim.add(protocol, name) for name in "abc")
+            heard = []
+            for node in (b, c):
+                node.join.insert("a", "b", "c")
+                node.received.on_insert(lambda row, who=node.address: heard.append(who))
+            a.join.insert("a", "b", "c")
+            sim.run(for_s=0.1)
+            sim.partition({"a"}, {"c"})
+            a.cast.insert((1, "hello"))
+            sim.run(for_s=0.01)
+            a.crash()
+            sim.heal()
+            sim.run(for_s=2)
+            assert heard == expected
     """
 
     retry_s = param(0.5)

@@ -29,6 +29,28 @@ class ReliableDelivery(Delivery):
 
     Outputs:
         sent: a message has been acknowledged. This appears once for each message.
+
+    Limits:
+
+    - If a node loses its disk, or restarts without a store, start it under a new address. Otherwise it reuses old message numbers, and may
+      receive old messages again.
+    - A message to a node that never returns is resent every `retry_s`, forever. The interval does not grow.
+
+    Here the network is cut while `a` sends a message, and `b` restarts:
+
+        from bloompy.sim import Simulation
+        from bloompy.std import ReliableDelivery
+
+        sim = Simulation()
+        heard = []
+        a = sim.add(ReliableDelivery, "a")
+        b = sim.add(ReliableDelivery, "b", setup=lambda node: node.received.on_insert(heard.append))
+        sim.partition("a", for_s=2)
+        a.send.insert(("b", 1, "hello"))
+        sim.run(for_s=1)
+        b.restart()
+        sim.run(for_s=3)
+        assert heard == [("a", 1, "hello")]
     """
 
     retry_s = param(0.5)

@@ -22,6 +22,33 @@ class ReplicatedStore(KeyValueProtocol):
     Inputs:
         join, leave: add or remove another replica, from the next tick on. Give all replicas the same list of peers, or at least lists that
             connect all replicas.
+
+    The value that a replica shows for a key never shrinks, not even after a crash.
+
+    Limits:
+
+    - You cannot delete or replace a value.
+    - A replica sends the whole value of a key, even if only a part is new.
+    - If a replica loses its disk, start it under a new address. The others believe that the old one still has all that it acknowledged.
+
+    Here both sides of a partition write to one key:
+
+        from bloompy.sim import Simulation
+        from bloompy.std import ReplicatedStore
+
+        sim = Simulation()
+        replicas = [sim.add(ReplicatedStore, name) for name in "abc"]
+        for node in replicas:
+            node.join.insert("a", "b", "c")
+        sim.run(for_s=1)
+        sim.partition({"a"}, {"b", "c"})
+        replicas[0].put.insert((1, "tags", frozenset({"red"})))
+        replicas[1].put.insert((2, "tags", frozenset({"blue"})))
+        sim.run(for_s=2)
+        assert [node.store["tags"].value for node in replicas] == [{"red"}, {"blue"}, {"blue"}]
+        sim.heal()
+        sim.run(for_s=2)
+        assert all(node.store["tags"].value == {"red", "blue"} for node in replicas)
     """
 
     gossip_s = param(1.0)

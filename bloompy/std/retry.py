@@ -45,6 +45,50 @@ class Retry(Bloom):
         done: stop trying, because the work has succeeded or you no longer want it.
         attempt: the keys to try in this tick, each with the number of the attempt, from 1.
         gave_up: the keys that are still not done one gap after their last attempt.
+
+    Nothing is durable. If somebody sets the node's clock back, attempts are late. Each check costs a tick.
+
+    This client retries a request, and uses `Timers` to notice that the answer is late. The network is cut for the first second:
+
+        from bloompy import Bloom, channel, interface, module, rule, table
+        from bloompy.sim import Simulation
+        from bloompy.std import Retry, Timers
+
+        class Client(Bloom):
+            request = channel("@server: str, client: str, id")
+            response = channel("@client: str, id")
+            ask = interface.input("id")
+            log = table("time, what")
+            tries = module(Retry, first_s=0.2, factor=2.0, jitter=0.0)
+            patience = module(Timers, resolution_s=0.1)
+
+            @rule
+            def asking(self):
+                self.tries.start <= self.ask
+                self.patience.start <= ((a.id, 0.5) for a in self.ask)
+                self.request <~ (("server", self.me, a.key) for a in self.tries.attempt)
+                self.tries.done <= (r.id for r in self.response)
+                self.patience.cancel <= (r.id for r in self.response)
+                self.log <= ((round(self.now, 2), f"attempt {a.number}") for a in self.tries.attempt)
+                self.log <= ((round(self.now, 2), "late") for e in self.patience.expired)
+                self.log <= ((round(self.now, 2), "answered") for r in self.response)
+
+        class Server(Bloom):
+            request = channel("@server: str, client: str, id")
+            response = channel("@client: str, id")
+
+            @rule
+            def answer(self):
+                self.response <~ ((r.client, r.id) for r in self.request)
+
+        sim = Simulation()
+        client, server = sim.add(Client, "client"), sim.add(Server, "server")
+        sim.partition("client", for_s=1.0)
+        client.ask.insert("x")
+        sim.run(until=5)
+        assert {row.what: row.time for row in client.log} == {
+            "attempt 1": 0.0, "attempt 2": 0.2, "late": 0.5, "attempt 3": 0.65, "attempt 4": 1.45, "answered": 1.45,
+        }
     """
 
     first_s = param(0.1)

@@ -33,6 +33,34 @@ class HashRing(Bloom):
     Outputs:
         located: at most `copies` owners of the key, in their order on the ring. The tuple is empty while the ring has no nodes.
         moved: the tracked keys whose owners have changed since the last tick, with the nodes that gained and lost each key.
+
+    The members and the tracked keys are durable. The owners depend only on the members and their weights, not on the order of joining. A
+    lookup takes one binary search. When the members change, the owners of all tracked keys are recomputed.
+
+    Limits:
+
+    - The ring only says where a key belongs. Your program must store the values there.
+    - Two nodes that know different members give different answers.
+    - The ring does not spread out keys that are used more than others.
+
+    Here a fourth node joins three. A fifth of the keys move, all of them to the new node:
+
+        from bloompy.std import HashRing
+
+        ring = HashRing(points=100)
+        ring.join.insert(("a", 1), ("b", 1), ("c", 1))
+        ring.hold.insert(*(f"key{i}" for i in range(1_000)))
+        ring.tick()  # `join` and `hold` count from the next tick on
+        ring.tick()
+        ring.tick()
+        ring.join.insert(("d", 1))
+        ring.tick()
+        ring.tick()
+        assert len(ring.moved) == 202
+        assert {row.gained for row in ring.moved} == {("d",)}
+        ring.locate.insert((1, "key7"))
+        ring.tick()
+        assert ring.located[1].owners == ("a",)
     """
 
     points = param(64)

@@ -19,6 +19,9 @@ class Timers(Bloom):
         expired: the keys whose time is up. Each key appears for one tick only.
 
     Timers are not durable. After a restart, start the timers that you need again.
+
+    If somebody sets the node's clock back, timers are late. Each check costs a tick, even if no timer runs, so use one `Timers` for the
+    whole program. `Retry` has an example.
     """
 
     resolution_s = param(0.1)

@@ -20,6 +20,32 @@ class TotalOrderMulticast(Multicast):
     Params:
         sequencer: the address of the node that orders the messages.
         retry_s: seconds before an unacknowledged message is resent.
+
+    Each member receives each message exactly once. A sender receives its own messages only if it is a member.
+
+    Limits:
+
+    - If the sequencer loses its disk, the order is lost. The replicated log of `bloompy_paxos` does not depend on a single node.
+    - The log grows forever.
+
+    Here three nodes send at once, over links with different delays:
+
+        from bloompy.sim import Simulation
+        from bloompy.std import TotalOrderMulticast
+
+        sim = Simulation(seed=3)
+        nodes = [sim.add(TotalOrderMulticast, name, sequencer="a") for name in "abc"]
+        heard = {node.address: [] for node in nodes}
+        for node in nodes:
+            node.join.insert("a", "b", "c")
+            node.received.on_insert(lambda row, order=heard[node.address]: order.append(row.payload))
+        sim.run(for_s=0.1)
+        for link, latency_s in (("ab", 0.03), ("bc", 0.05), ("ca", 0.02)):
+            sim.link(*link).latency_s = latency_s
+        for node in nodes:
+            node.cast.insert((1, f"of {node.address}"))
+        sim.run(for_s=2)
+        assert heard["a"] == heard["b"] == heard["c"] == ["of a", "of b", "of c"]
     """
 
     sequencer = param("")

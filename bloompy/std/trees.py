@@ -39,6 +39,34 @@ class Trees(Links):
         clique: the variables that a node must know: its own, and those that occur behind several of its edges. So the nodes that know a
             variable are connected in the tree (the running intersection property).
         separator: the variables that both ends of an edge know.
+
+    Once links stay as they are and messages arrive, each connected part of the network has such a tree. No trace is left of a crashed root,
+    nor of the variables behind a lost edge. Until then the views lag behind, and there can be several roots.
+
+    Limits:
+
+    - The tree has the cheapest paths to the root, not the smallest cliques.
+    - Wires and variables are not durable: insert them at each start. `Routing` says how to change wires.
+
+    Here four sensors form a ring. When the root crashes, `c` must carry "rain" between `b` and `d`:
+
+        from bloompy.sim import Simulation
+        from bloompy.std import Trees
+
+        sim = Simulation()
+        known = {"a": ("light",), "b": ("heat", "rain"), "c": ("light",), "d": ("rain",)}
+        for name, variables in known.items():
+            sim.add(Trees, name).var.insert(*((name, variable) for variable in variables))
+        for one, other in ("ab", "bc", "cd", "da"):
+            sim[one].wire.insert((other, 1))
+            sim[other].wire.insert((one, 1))
+        sim.run(for_s=1)
+        assert {row.node: row.to for node in sim.up for row in node.parent} == {"b": "a", "c": "b", "d": "a"}
+        assert {row.var for row in sim["c"].clique} == {"light"}
+        sim["a"].crash()
+        sim.run(for_s=5)
+        assert {row.node: row.to for node in sim.up for row in node.parent} == {"c": "b", "d": "c"}
+        assert {row.var for row in sim["c"].clique} == {"light", "rain"}
     """
 
     var = table("@node: str, var")  # one of a node's own variables

@@ -31,6 +31,41 @@ class Trickle(Bloom):
     Items are durable. Versions start at 1, and a put adds 1 to the version that the local node knows. If two nodes set a name
     concurrently, the higher version wins. If the versions are equal, the value with the greater `stable_hash` wins, so `stable_hash` must
     accept every value.
+
+    Guarantees:
+
+    - All connected nodes end up with the same newest value of each name. Messages may be lost, repeated or late. Nodes may start late,
+      crash, or be cut off for a while.
+    - A node never goes back to an older version, as long as it keeps its disk.
+    - A node sends its summary at most once per interval, however many items there are. Where many nodes hear each other, only a few send.
+
+    Limits:
+
+    - A node that has not heard of the newest version may set a value that loses. Use a replicated log for values that must not be lost.
+    - You cannot delete a name; set it to None.
+    - Each summary lists all items. That is fine for hundreds of items, or for a few dozen over UDP.
+    - Each check of the interval costs a tick.
+
+    Here five sensors form a line, and the network loses a fifth of all messages. Both ends set the same name at once:
+
+        from bloompy import rule, table
+        from bloompy.sim import Faults, Simulation
+        from bloompy.std import Trickle
+
+        class Sensor(Trickle):
+            link = table("node")
+
+            @rule
+            def neighbours(self):
+                self.near <= self.link
+
+        sim = Simulation(seed=1, faults=Faults(drop=0.2))
+        for name, beside in {"a": "b", "b": "ac", "c": "bd", "d": "ce", "e": "d"}.items():
+            sim.add(Sensor, name, beat_s=0.25).link.insert(*beside)
+        sim["a"].put.insert(("rate", 10))
+        sim["e"].put.insert(("rate", 20))
+        sim.run(for_s=30)
+        assert all(list(node.item) == [("rate", 1, 20)] for node in sim)
     """
 
     low_s = param(1.0)

@@ -187,4 +187,60 @@ class Participant(CommitProtocol):
 
 
 class TwoPhaseCommit(Coordinator, Participant):
-    """A node with both roles. It can start transactions, and take part in its own transactions and in those of other nodes."""
+    """A node with both roles. It can start transactions, and take part in its own transactions and in those of other nodes.
+
+    Guarantees:
+
+    - Atomicity: no two nodes decide differently, and no node changes its decision.
+    - Validity: a transaction commits only if all have voted yes. Without faults, it commits whenever all vote yes.
+    - Durability: decisions survive crashes.
+    - Termination: once all nodes are up and connected, every participant learns the decision.
+
+    Messages may be lost, repeated, late or reordered, and the network may be cut. A node may crash or lose power at any point of a tick.
+    Disks must keep what was fsynced, and no message may be in flight for longer than `keep_s`. Use each transaction id once.
+
+    Limits:
+
+    - The protocol blocks. A participant that voted yes waits for the coordinator, however long that is down. Agreeing on the outcome by
+      consensus avoids this.
+    - It locks nothing. Your program must make sure that it can keep its promise after a yes.
+    - Participants do not ask each other for the decision. A participant that only reads takes part in both phases, too.
+    - If the coordinator crashes before it decides, there is no `outcome`. Ask the participants, or submit the work again under a new id.
+
+    Here Ann pays Bob. His node crashes after it has voted, and the transfer still completes. The second transfer is aborted, because Ann
+    cannot pay:
+
+        from bloompy import Bloom, interface, module, rule, table
+        from bloompy.sim import Simulation
+        from bloompy.std import TwoPhaseCommit
+
+        class Bank(Bloom):
+            account = table("name: str -> money: int", durable=True)
+            transfer = interface.input("tx, node: str -> change: tuple")
+            commit = module(TwoPhaseCommit, retry_s=0.2)
+
+            @rule
+            def transact(self):
+                self.commit.submit <= self.transfer
+                # A node votes yes if its account can pay. (This works for one transfer at a time, since it reserves no money.)
+                self.commit.vote <= ((a.coordinator, a.tx, self.account[a.work[0]].money + a.work[1] >= 0) for a in self.commit.ask)
+                self.account <+- ((d.work[0], self.account[d.work[0]].money + d.work[1]) for d in self.commit.learned if d.commit)
+
+        sim = Simulation()
+        here, there = sim.add(Bank, "here"), sim.add(Bank, "there")
+        here.account.insert(("ann", 10))
+        there.account.insert(("bob", 0))
+        sim.run(for_s=0.1)
+
+        here.transfer.insert((1, "here", ("ann", -7)), (1, "there", ("bob", 7)))
+        sim.run(for_s=0.0015)
+        there.crash()
+        sim.run(for_s=1)
+        there.restart()
+        sim.run(for_s=1)
+        assert (here.account["ann"].money, there.account["bob"].money) == (3, 7)
+
+        here.transfer.insert((2, "here", ("ann", -7)), (2, "there", ("bob", 7)))
+        sim.run(for_s=1)
+        assert (here.account["ann"].money, there.account["bob"].money) == (3, 7)
+    """

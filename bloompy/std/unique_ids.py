@@ -10,6 +10,34 @@ class UniqueIds(Bloom):
         ask: request an id, under any key. If you repeat a request, you get a new id.
         given: the id, a pair (address, number), in the same tick. The counter is on disk before the tick's messages leave. So an id that
             anybody has seen is never given out again, not even after a crash.
+
+    Limits:
+
+    - Every tick that gives ids writes to disk.
+    - If a node loses its disk, it gives the same ids again. Start it under a new address.
+    - The ids of one node always grow, but those of different nodes are not in one order.
+
+    Here the node loses power after every request, and its clock is set back. `Snowflakes` survives that, too:
+
+        from bloompy.sim import Simulation
+        from bloompy.std import Snowflakes, UniqueIds
+
+        def ids(program, **parameters):
+            sim = Simulation(start_s=1_600_000_000)
+            given = []
+            node = sim.add(program, "a", setup=lambda node: node.given.on_insert(lambda row: given.append(row.id)), **parameters)
+            for number in range(3):
+                node.ask.insert(number)
+                sim.run(for_s=0.01)
+                node.power_loss()
+                node.restart()
+                node.skew(-60 * number)
+            return given
+
+        assert ids(UniqueIds) == [("a", 1), ("a", 2), ("a", 3)]
+        flakes = ids(Snowflakes, worker=5)
+        assert flakes[0] < flakes[1] < flakes[2]
+        assert [flake >> 12 & 1023 for flake in flakes] == [5, 5, 5]
     """
 
     ask = interface.input("request")                  # a request for an id
@@ -60,6 +88,8 @@ class Snowflakes(Bloom):
     The ids of one node always grow, whatever its clock does. The node stores its last stamp (milliseconds and sequence) on disk, and always
     picks a greater one. (Twitter's Snowflake of 2010 rejects requests while its clock is behind, and can repeat ids if it restarts during
     that time.)
+
+    `UniqueIds` has an example, and its limits apply. If a node loses its disk, start it as another worker.
     """
 
     worker = param(0)

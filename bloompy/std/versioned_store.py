@@ -36,6 +36,40 @@ class VersionedStore(Bloom):
 
     Outputs:
         response: the values of all siblings, and one context that covers them.
+
+    A get that asks several replicas also repairs them: this replica collects their versions, and sends them the versions that they lack.
+
+    Limits:
+
+    - The store is not linearizable. A get may see a put that is not acknowledged yet, and a later get at another replica may miss it.
+    - A replica answers only while it reaches its quorum. There is no sloppy quorum, and no hinted hand-off.
+    - All replicas hold all keys. To divide keys among nodes, use a `HashRing`.
+
+    Here two writers change a cart during a partition. A reader gets both siblings, and replaces them:
+
+        from bloompy.lattices import Map
+        from bloompy.sim import Simulation
+        from bloompy.std import VersionedStore
+
+        sim = Simulation()
+        a, b = (sim.add(VersionedStore, name, gossip_s=1.0) for name in "ab")
+        for node in (a, b):
+            node.join.insert("a", "b")
+
+        def ask(node, collection, row):
+            answer = node.call(collection, row, reply="response")
+            sim.run(for_s=2)
+            return answer.result()
+
+        milk = ask(a, "put", (1, "cart", "milk", Map()))
+        sim.partition({"a"}, {"b"})
+        ask(a, "put", (2, "cart", "milk, bread", milk.context))
+        ask(b, "put", (3, "cart", "milk, tea", milk.context))
+        sim.heal()
+        sim.run(for_s=2)
+        both = ask(b, "get", (4, "cart"))
+        assert both.values == ("milk, bread", "milk, tea")
+        assert ask(b, "put", (5, "cart", "milk, bread, tea", both.context)).values == ("milk, bread, tea",)
     """
 
     write_copies = param(1)

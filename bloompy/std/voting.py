@@ -1,6 +1,9 @@
 """Voting over the network.
 
 The node that opens a ballot, the *caller*, polls the voters until a choice has a majority, or no choice can get one.
+
+From Alvaro et al., "I Do Declare: Consensus in a Logic Language" (NetDB 2009, section 3). Quorums are from Gifford, "Weighted Voting for
+Replicated Data" (SOSP 1979).
 """
 
 from bloompy import agg, channel, interface, param, periodic, row, rule, scratch, table
@@ -22,6 +25,43 @@ class Voting(Tally):
         ask: a ballot in which this node has not voted, with its question. The row appears with each poll, until the node has voted.
         answer: this node's choice. Only the first answer counts, and it is on disk before it is sent. So all callers of a ballot get the
             same votes, even after a crash, and never see different winners.
+
+    A ballot ends if enough voters are up and answer. Messages may be lost, repeated, late or reordered, and the network may be cut for a
+    while. Voters may crash, as long as they keep their disks.
+
+    Limits:
+
+    - If the votes are split, nobody is elected. To try again, open a new ballot.
+    - Callers store nothing durable. A caller that restarts must open its ballot again.
+    - Votes are kept forever.
+    - This is not consensus: voters do not consider what earlier ballots may have chosen. Paxos adds exactly that.
+
+    Here two nodes open the same ballot, and each voter agrees with the first proposal that reaches it. Messages get lost, and voters crash.
+    The winner differs from run to run, but both callers always see the same one:
+
+        from bloompy import row, rule
+        from bloompy.sim import Faults, Simulation
+        from bloompy.std import Voting
+
+        class Polite(Voting):
+            @rule
+            def opinion(self):
+                self.answer <= (row(a, choice=a.question) for a in self.ask)
+
+        voters = ("a", "b", "c", "d", "e")
+        results = set()
+        for seed in range(20):
+            sim = Simulation(seed, faults=Faults(drop=0.2, delay=0.5, crashes=3, until_s=2.0, spare={"a", "b"}))
+            for voter in voters:
+                sim.add(Polite, voter, electorate=voters)
+            sim["a"].open.insert((seed, "ann"))
+            sim["b"].open.insert((seed, "bob"))
+            sim.run(until=2)
+            sim.calm()
+            sim.run_until(lambda: len(sim["a"].result) and len(sim["b"].result), limit_s=10)
+            assert sim["a"].result.rows() == sim["b"].result.rows()
+            results |= {row.choice for row in sim["a"].result}
+        assert results == {"ann", "bob"}
     """
 
     retry_s = param(0.5)

@@ -1,6 +1,7 @@
 """Chord: a sorted ring over joins, crashes and partitions, and the node that a key belongs to. Under random faults: `tests/mutants/chord.py`.
 
-The campaigns at the end check the figures of docs/std/chord.md.
+The campaigns at the end check the mean number of hops among 100 and 1,000 nodes, and how many lookups agree while nodes come and go.
+`python -m pytest -m campaign tests/std/test_chord.py --seeds 1:3` runs them, and `python -m tests.std.churn` prints such figures.
 """
 
 from __future__ import annotations

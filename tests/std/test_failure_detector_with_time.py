@@ -1,6 +1,9 @@
 """`FailureDetector` in every order of messages, timers and steps of time. Each search is complete, up to its `until_s`.
 
 The tests check two bounds, and that one second less is too little for each of them.
+
+The docstring of `FailureDetector` states the bounds. The models have two nodes, one of which may crash. `AccrualFailureDetector` and
+`Membership` are not checked in this way. To run all searches, pass `-m "slow or not slow"` to pytest.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 A model has no clock rates, but a bound on the distance between two clocks, `skew_s`. The holder's clock may go from that far ahead of the
 server's to that far behind it within one term. So the holder needs a margin of twice `skew_s`.
+
+The models have a server, two holders and one resource, and time passes in steps of one second. To run all searches, pass
+`-m "slow or not slow" --seeds 0:6` to pytest.
 """
 
 from __future__ import annotations

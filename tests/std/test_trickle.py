@@ -1,4 +1,7 @@
-"""Trickle: all get the newest, whatever happens; one node's intervals; how much a quiet network talks."""
+"""Trickle: all get the newest, whatever happens; one node's intervals; how much a quiet network talks.
+
+`python -m tests.campaigns tests/std/test_trickle.py --minutes 5` also tests 100 nodes.
+"""
 
 from __future__ import annotations
 
