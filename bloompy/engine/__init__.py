@@ -10,7 +10,7 @@ docs/evaluation.md explains the algorithms. In the code, begin here:
 The folders hold the parts of the evaluator:
 
 - `planning/` turns rules into relations and query plans.
-- `functions/` generates Python functions from the plans.
+- `rule_codegen/` generates Python functions from the plans.
 - `rows/` stores rows and their changes.
 - `views/` updates views incrementally.
 - `columnar/` fills large views with numpy.

@@ -174,7 +174,22 @@ class Learner(Protocol):
 
 
 class Synod(Proposer, Acceptor, Learner):
-    """Proposer, acceptor and learner in one node, with the properties that must hold for all nodes together."""
+    """Proposer, acceptor and learner in one node, with the properties that must hold for all nodes together.
+
+    Simulations and explorations check these invariants in every tick. A `Node` checks all except those marked "cluster".
+
+    - `accepted_within_promise`: an acceptor has accepted nothing above its promise.
+    - `one_value_a_ballot`, `votes_of_a_ballot_agree`: in one ballot, only one value is proposed, and only one is accepted.
+    - `values_come_from_somewhere`: a proposed value is the proposer's own, or an acceptor reported it.
+    - `one_value_is_chosen`, `agreement` (cluster): no learner learns two values, and no two learners learn different ones.
+    - `promises_are_kept` (cluster): an acceptor never forgets a promise, not even in a crash.
+    - `votes_are_kept` (cluster): an acceptor never forgets a vote that it has sent. It can only vote again in a higher ballot.
+    - `a_quorum_stands_behind_it` (cluster): a majority has accepted the chosen value.
+
+    The last two read the table `accepted`, which shows a vote one tick after the acceptor has stored and sent it. So a model of `Synod`
+    needs `Model(atomic=True, allow="atomic")`. Otherwise a learner can be quicker than that tick, and the invariants miss a durable vote. A
+    model of `Proposer` and `Acceptor` has no such limit.
+    """
 
     @invariant(scope="cluster")
     def agreement(self) -> None:

@@ -15,12 +15,13 @@ from tests.docs.pages import ROOT, blocks
 PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted((ROOT / "docs").rglob("*.md"))]
 
 
-def test_the_program_of_the_page_on_explain_prints_what_the_page_says(tmp_path: Path) -> None:
-    program, wanted, *_ = blocks((ROOT / "docs" / "explain.md").read_text(encoding="utf-8"))
-    (tmp_path / "routes.py").write_text(program.text, encoding="utf-8")
+def test_the_whole_explanation_of_which_the_page_on_evaluation_shows_a_part(tmp_path: Path) -> None:
+    program, *_ = blocks((ROOT / "docs" / "evaluation.md").read_text(encoding="utf-8"))
+    wanted = Path(__file__).with_name("explained_routes.txt").read_text(encoding="utf-8")
+    (tmp_path / "routes.py").write_text(program.text.replace("Routes()", "Routes(profile=True)"), encoding="utf-8")
     done = subprocess.run([sys.executable, "routes.py"], cwd=tmp_path, capture_output=True, text=True, encoding="utf-8")
     assert done.stderr == ""
-    assert without_times(done.stdout) == without_times(wanted.text)
+    assert without_times(done.stdout) == without_times(wanted)
 
 
 def without_times(text: str) -> list[str]:
@@ -34,7 +35,7 @@ def without_times(text: str) -> list[str]:
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_every_kind_of_point_is_in_the_table(kind: str) -> None:
-    page = (ROOT / "docs" / "calm.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "lattices.md").read_text(encoding="utf-8")
     assert any(f"`{kind}`" in line for line in page.splitlines() if line.startswith("| "))
 
 

@@ -9,8 +9,7 @@ import pytest
 from tests.docs.pages import PICTURES, ROOT, Block, Shown, blocks, matches, pictures, rewritten, run_page
 
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
-RUN = [page for page in PAGES if page.name != "explain.md" and {"python", "sh"} & {block.language for block in blocks(page.read_text("utf-8"))}]
-"""But for the page whose output is times; test_docs.py has it."""
+RUN = [page for page in PAGES if {"python", "sh"} & {block.language for block in blocks(page.read_text("utf-8"))}]
 
 
 @pytest.mark.slow

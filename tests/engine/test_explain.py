@@ -1,4 +1,4 @@
-"""What `explain()` says is what happens; `docs/explain.md` has a whole explanation, which is tested as well."""
+"""What `explain()` says is what happens; `tests/docs/explained_routes.txt` has a whole explanation, which is tested as well."""
 
 from __future__ import annotations
 

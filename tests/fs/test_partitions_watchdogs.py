@@ -1,4 +1,12 @@
-"""What must hold among partitions: each of these states is one that must not be, and is noticed."""
+"""What must hold among partitions: each of these states is one that must not be, and is noticed.
+
+The invariants say:
+
+- Each file is in one place.
+- Each path means the same everywhere, and each directory is on all partitions, unless it is locked.
+- All partitions make the same decision.
+- If a transaction is committed, all participants were prepared, and applying it never fails.
+"""
 
 from __future__ import annotations
 

@@ -104,3 +104,10 @@ def test_the_files_that_docstrings_and_comments_name_exist() -> None:
     named = {(path, name) for path in sources for name in re.findall(r"`(?:\.\./)*([\w/]+\.py)`", path.read_text(encoding="utf-8"))}
     assert len(named) > 100
     assert sorted(f"{path.relative_to(ROOT)}: {name}" for path, name in named if f"/{name}\n" not in known and name not in USERS_FILES) == []
+
+
+def test_the_folders_that_the_docstrings_of_packages_name_exist() -> None:
+    guides = [path for package in PACKAGES for path in (ROOT / package).rglob("__init__.py")]
+    named = {(path, name) for path in guides for name in re.findall(r"`([\w./]+)/`", path.read_text(encoding="utf-8"))}
+    assert len(named) > 20
+    assert sorted(f"{path}: {name}" for path, name in named if not any((above / name).is_dir() for above in path.parents)) == []

@@ -1,4 +1,7 @@
-"""Random campaigns: all faults, several clients, members that come and go; then all heals, is answered, and was one list all the time."""
+"""Random campaigns: all faults, several clients, members that come and go; then all heals, is answered, and was one list all the time.
+
+The clients' histories must be linearizable, and replicas at equal slots must have equal states.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,9 @@
 
 Each search is complete, up to its `until_s`. No commands are proposed. The pulse is one second, and `self.rand` is always 0.5, so a replica
 waits 1.5 times its `election_s`. Different values of `election_s` take the place of the random waits.
+
+These searches are narrow. All replicas have one clock. Messages take no time, and keep their order on each connection. There are no
+restarts or leases. Only simulations, such as those of `test_campaign.py`, cover these and longer delays.
 """
 
 from __future__ import annotations

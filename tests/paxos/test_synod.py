@@ -1,4 +1,10 @@
-"""Single-decree Paxos under faults, and in every order of messages. `stories/synod.txt` has it by the tick."""
+"""Single-decree Paxos under faults, and in every order of messages. `stories/synod.txt` has it by the tick.
+
+The searches have three acceptors, and two proposers with different values. The tests also check how many states each search finds.
+`python -m pytest -m "" tests/paxos/test_synod.py --seeds 0:11` runs all models.
+
+`python -m tests.mutants Paxos` checks that the searches find planted mistakes, including those of the versions published in Overlog.
+"""
 
 from __future__ import annotations
 

@@ -10,6 +10,10 @@ so a late copy of the request changes nothing.
 
 A change to a directory concerns all partitions, and moving a file between partitions concerns two. Partition 0, the coordinator, carries
 out such requests in a transaction (`transactions.py`).
+
+New files and chunks get the id `index * partitions + partition`, where `index` is a position in that partition's log. So two partitions
+never give out the same id, and need not ask each other. A client has a session with each partition. To measure a directory, it adds up the
+answers of all partitions.
 """
 
 from bloompy import agg, invariant, row, rule, scratch, table
