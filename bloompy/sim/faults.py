@@ -88,7 +88,8 @@ class Faults:
         spare: the addresses of nodes that never crash or pause, and whose clocks are right.
         long_tail: the names of the ranges that are not strict limits. In a series of random runs, a few faults last longer than these
             ranges say. Give any of "delay_s", "partition_s", "down_s" and "pause_s". An overlong fault may outlast the timeouts of the
-            program. It ends when the test calls `must` or `calm`.
+            program. It ends when the test calls `must` or `calm`. While the test waits in `settle` or `run_until`, faults exceed
+            their range only in the first half of its time limit.
     """
 
     drop: float = _share_field()
@@ -123,6 +124,8 @@ class Faults:
     @classmethod
     def mix(cls, **changes: Any) -> Faults:
         """Return the usual faults: some frames are lost, late or arrive twice, and there may be a partition, a crash and a pause.
+
+        The values are `drop=0.05`, `duplicate=0.05`, `delay=0.2`, `partitions=1`, `crashes=1`, `pauses=1` and `power_loss=0.3`.
 
         Args:
             **changes: attribute values that replace the usual ones. If you give a range such as `down_s`, no fault exceeds it.

@@ -249,12 +249,20 @@ def lineage_driven(
     The search first tries the faults that block the result's derivations, and then all other faults. If these are too many for
     `max_runs`, it prefers faults that change how the result is reached, and blocks the new derivations too.
 
+    The search objects in these cases, unless `allow` has their name:
+
+    - "no messages": no node sends a message to another one. It only warns if all messages come after the end of the faults, so that it
+      tried only crashes.
+    - "no faults": no fault could happen. It only warns if the limits themselves allow none.
+    - "local rows": no expected row came from a message. This is a warning.
+    - "never reached": the condition of a `sim.sometimes` was true in no run. This is a warning.
+
     Args:
         test: a function of a simulation. A decorated test works too. In a run without faults, the test must call `expect` at least once.
         end_of_faults_s: all faults happen before this time.
         crashes: how many nodes may crash. They stay down.
         omissions: whether messages can be lost.
-        max_runs: how many runs to make at most.
+        max_runs: how many runs to make at most. The runs that remove needless faults from a counterexample do not count.
         seed, **options: arguments of `Simulation`.
         prove: pass False to stop after trying all faults that block the known derivations. Then the result is never `complete`.
         allow: turns off the errors and warnings which say that the search checked little or nothing.

@@ -32,7 +32,7 @@ def test_every_famous_bug_is_found_and_drawn_with_the_native_token(seeds: Seeds)
 
 
 def test_the_asyncio_worker_of_the_manual_writes_after_its_lease() -> None:
-    page = (ROOT / "docs" / "asyncio.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "simulation.md").read_text(encoding="utf-8")
     files = {block.text.partition("\n")[0]: block.text for block in blocks(page)}
     lines = "".join(files[f"# {name}.py"] for name in ("services", "worker", "test_worker")).split("\n")
     # The three files become one, without pytest.

@@ -93,13 +93,28 @@ class Counterexample:
         return trace_run(self._space, self._failure).trace
 
     def report(self) -> Report:
-        """Return the report, which you can print: the faults, the space-time diagram, `why`, the final state and the replay token."""
+        """Return the report, which you can print: the faults, the space-time diagram, `why`, the final state and the replay token.
+
+        The diagram's margin has the number of the step, or the fastest clock if time passes. If a tick raised an error, the final state is
+        the one before that step.
+        """
         from bloompy.sim.exploring.reports.counterexample_report import PresentedRun
 
         return PresentedRun(*self._parts()).report()
 
     def why(self) -> list[Why | WhyNot]:
-        """Return the explanations of the rows behind the failure, or behind the `sometimes` of an example. A report shows the first two."""
+        """Return the explanations of the rows behind the failure, or behind the `sometimes` of an example. A report shows the first two.
+
+        The rows depend on what failed:
+
+        - For an invariant, they are the rows from which it derived its violation.
+        - For another error in a tick, they are the message or input of that tick.
+        - For `every_step`, they are the rows that the predicate reads and the last step changed.
+        - For `every_history`, they are the replies to the operations that the checker blames.
+        - For other properties, they are the rows that decide the predicate in the last state. To find them, bloompy calls the predicate
+          again with one row removed or added. If no single row changes the answer, it explains a key or collection that the predicate found
+          empty, or else the newest rows that it read.
+        """
         from bloompy.sim.exploring.reports.counterexample_report import PresentedRun
 
         return PresentedRun(*self._parts()).answers

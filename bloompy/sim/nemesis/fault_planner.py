@@ -1,4 +1,7 @@
-"""Plans the next run of a campaign: the shape of its faults (`shapes.py`), and how it spreads lost and late frames."""
+"""Plans the next run of a campaign: the shape of its faults (`shapes.py`), and how it spreads lost and late frames.
+
+Delays and duplicates may gather on a few channels. Losses do so only if the test also allows partitions.
+"""
 
 from __future__ import annotations
 

@@ -109,6 +109,10 @@ class _ShrinkLimitReached(Exception):
 def shrink(test: Test, outcome: Outcome, *, runs: int = RUNS, time_limit_s: float = TIME_LIMIT_S) -> Shrunk:
     """Shrink a failing run, and return the smallest run that fails in the same way.
 
+    The same way means the same class of error, and the same invariant, goal or line. Shrinking leaves out faults, delays and steps of the
+    test. It also tries one partition instead of many lost messages, and earlier and rounder times. While more than three faults are left,
+    it tries other seeds too.
+
     Args:
         test: the test that failed.
         outcome: the failing run.

@@ -103,6 +103,18 @@ class Result:
     def require(self, *, allow: str | Iterable[str] = ()) -> Self:
         """Return the result if the history is correct, and raise otherwise. In pytest, the error shows the whole explanation.
 
+        A correct history may still show little. These weaknesses have names:
+
+        - "no answers": it is empty, no operation was answered, or none has a name that the checker knows. `check_unique_ids` needs two
+          answers.
+        - "no reads": no answer could have been wrong. Only writes were answered, or the model never returns `INCONSISTENT`.
+        - "no effects": no answer shows the effect of a write. For example, the clients read other keys than they write.
+        - "other operations": the checker skipped operations whose names no checker knows.
+
+        A weakness that does not raise `NothingChecked` gives a warning, and so do all of them in an example of hypothesis. Under faults,
+        one run may rightly get no answer, so a search objects to the first three only if all its runs have the same. For a loop of your
+        own, use `bloompy.sim.search.evidence.gathering`.
+
         Args:
             allow: the weaknesses of the history that you accept. Pass one or several of "no answers",
                 "no reads", "no effects" and "other operations".

@@ -48,6 +48,23 @@ def isolated(history: History, level: str = "serializable", *, objects: Literal[
     Every reported anomaly is real. The check misses anomalies that no read shows. If the test uses lists and reads all of them after the
     last write, the check is exact for "serializable" and "strict serializable".
 
+    One transaction comes before another if it wrote what the other overwrote (`ww`), wrote what the other read (`wr`), or read what the
+    other overwrote (`rw`). These are the anomalies:
+
+    - "G0": a cycle of `ww`.
+    - "G1a": a transaction read what a failed transaction wrote.
+    - "G1b": a transaction read a value that its writer then changed again.
+    - "G1c": a cycle of `ww` and `wr`.
+    - "G-single": a cycle with one `rw`.
+    - "G-nonadjacent": a cycle with several `rw`, but no two in a row.
+    - "G2-item": a cycle with any number of `rw`.
+    - "…-process", "…-realtime": the same anomaly, if you also count the order of each client, or of the clock.
+    - "lost update": several transactions read the same version, and all of them changed it.
+    - "dirty update": a transaction changed what a failed transaction had written.
+    - "internal": a transaction does not see its own writes, or reads the same thing twice with different results.
+    - "phantom": a transaction read a value that nobody wrote.
+    - "duplicate elements", "incompatible order", "cyclic versions": the reads do not fit any order of versions.
+
     Args:
         history: the transactions.
         level: one of `LEVELS`.

@@ -1,5 +1,8 @@
 """The simulator judges the search. `soundness.py` explains the main comparison, and `test_planted_mistakes.py` shows what it finds.
 
+It runs random programs with the driver of real nodes, under random options of a model. Each state and each failure that it reaches must be
+in the complete search, and each counterexample must replay.
+
 With `-s`, each campaign prints how much it has compared.
 """
 

@@ -1,4 +1,7 @@
-"""Protocols that fail only if some faults change how they work, and further faults follow. `repaired=True` removes each bug."""
+"""Protocols that fail only if some faults change how they work, and further faults follow. `repaired=True` removes each bug.
+
+The search for detours was tuned on them. `python -m benchmarks.lineage` prints the runs that it needs for each.
+"""
 # mypy: ignore-errors
 # ruff: noqa: B015
 # fmt: off
