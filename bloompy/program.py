@@ -101,6 +101,28 @@ class Bloom:
 
     If a class body has a mistake, Python raises a `RuleError` when you define the class (see `bloompy.errors`). The class keyword `stages`
     takes functions that change the program (see `bloompy.stages`).
+
+    Optional class attributes tell `bloompy ui` how to show a node. The node does not start if one does not fit its collections.
+
+    - `__kind__ = "Shop"` names the node's group on the page. The default is the name of the class.
+    - `__leader__ = "boss"` names a collection with one row, whose first column is the leader's address.
+    - `__leading__` names a collection that has rows while this node leads. You need it if a candidate names itself in `__leader__` before
+      it has won.
+    - `__known__ = {"Till": "till"}` names the collections that list other nodes, by kind; "" is the node's own kind. The address is in
+      the column `address`, or else in the first one. It can also be a tuple of addresses.
+    - `__silent__ = {"Till": "closed"}` does the same for nodes that do not respond. The column `seen` says when each responded last.
+    - `__removed__ = "sold"` names the collection of nodes that somebody removed on purpose. The page does not miss them.
+    - `__requests__ = {"order": ("bill", "buy {item}")}` names a channel of requests, that of their replies, and a text with columns of
+      the request. Without a text, write `{"order": "bill"}`. A reply matches a request as for `Node.call`. The node counts all replies.
+      It times a request from its tick until the reply leaves, so the disk counts, and the network does not. Above 80 requests a second,
+      it times only a sample, and can miss the slowest.
+    - `__stories__ = {"late": "orders are late"}` names collections that are empty if all is well, the worst first. If one has rows for a
+      second, the page says "3 orders are late", and later "3 orders were late". So write the text in the plural, with "are" or "have". If
+      the program has a leader, only the leader reports them.
+    - `__unsure__` names a collection that has rows while those of `__stories__` prove nothing, for example just after a start.
+    - `__views__ = {"files": "shops.seen:shelves"}` names a view of the page, and the function that computes its JSON. The function gets
+      two arguments. `read("till")` returns that table's rows by key, as of the last tick; do not change them. `given` has the parameters
+      of the request, as texts.
     """
 
     program_ir: ClassVar[nodes.Program] = nodes.Program("Bloom", (), ())

@@ -1,7 +1,7 @@
 """Find out, before a program runs, whether the order of messages can change its results.
 
 On the command line, write `bloompy check module:Class`. A *point of order* is a place in a rule where the order of messages matters.
-`docs/calm.md` explains the results and what they assume.
+`docs/lattices.md` explains the results and what they assume.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 At a *point of order*, the program's result can depend on the order, batching or duplication of messages.
 
 A program without a point of order is *confluent*. Its final tables and its sent messages depend only on which messages arrive.
-`docs/calm.md` lists the assumptions, and the cases in which the analysis is conservative.
+`docs/lattices.md` lists the assumptions, and the cases in which the analysis is conservative.
 
 `collection_behavior` first finds out which collections hold *transient* rows, which last for one tick, and which hold *persistent* rows.
 Each rule is then checked for three groups of points:

@@ -84,7 +84,7 @@ class Limits:
         reach_s: how many seconds the node tries to reach a peer before it drops the messages to it.
         linger_s: how many seconds the node may delay deferred changes (`<+`, `<-`, `<+-`), so that they can share a tick with incoming
             messages. The node delays them only if earlier ticks with deferred changes had no effect beyond updating rows.
-            With 0, it never delays them.
+            With 0, it never delays them. Readers in the same process may see these rows later, but answers and callbacks do not wait.
         idle_linger_s: how many seconds the node may delay a timer, so that it can share a tick with incoming messages.
             The node delays only timers that have had no effect so far. If `linger_s` is above 0, this limit also applies to the deferred
             changes of a tick that changed no durable table.

@@ -2,7 +2,7 @@
 
 A question asks for the rows that have given values in some columns. The program rewrite `asked` turns a view into an on-demand view, which
 derives only the rows that are asked for. Answering a question about an on-demand view takes a tick.
-The question enters that tick as a row in a helper collection, the *question scratch*. See docs/questions.md.
+The question enters that tick as a row in a helper collection, the *question scratch*. See docs/stages.md.
 """
 
 from __future__ import annotations

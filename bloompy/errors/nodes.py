@@ -113,6 +113,7 @@ class NodeStopped(BloomError):
     """You called a node, client, server or local cluster that is not running.
 
     Start it with `with` or `async with`. In a simulation, restart the node. If an error has ended it, the traceback shows that error first.
+    Only the blocking clients of the file system and the key-value store need no `with`: they connect at their first call.
 
     Example:
         class Client(Bloom):

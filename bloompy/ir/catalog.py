@@ -12,7 +12,21 @@ from attrs import frozen
 class Relations:
     """The catalog of one program. Each attribute is a relation: a frozenset of rows with named columns.
 
-    `Program.catalog` returns an instance. The manual's page on stages explains the columns.
+    `Routes.program_ir.catalog` returns the catalog of the class `Routes`.
+
+    Attributes:
+        collection: `name -> kind, durable, owner, line`. `owner` is the class that declares the collection.
+        column: `collection, position -> name, type, key, address`. `type` is the text of the type, or "".
+        rule: `rule -> label, statement, kind, operator, head, module, file, line, text`. `rule` is the position in `program.rules`.
+            An invariant has the head "".
+        atom: `rule, position -> collection, variable, how`. An atom is a place where a rule reads a collection.
+            `how` is "for", "in", "not in", "any", "not any", "get", or "row" for `self.c[key]`.
+        equal: `rule, atom, column, other_atom, other_column`. The rule matches these two columns, by `==` or as a key.
+            Both directions have a row.
+        fixed: `rule, atom, column`. The rule matches this column with a value that needs no row, such as a param.
+        reads: `head, collection -> monotone, later`. `monotone` says that all rules of the head read the collection monotonically.
+            `later` says that none of them uses `<=`.
+        stratum: `collection -> number`. A tick derives lower numbers first. A collection that no `<=` fills has 0.
     """
 
     collection: Annotated[frozenset[Any], "name -> kind, durable, owner, line"]

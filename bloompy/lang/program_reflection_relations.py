@@ -1,6 +1,6 @@
 """Builds the catalog of a program: relations that describe its collections and rules, so that compiler stages can query them.
 
-`bloompy.ir.catalog` declares the columns of each relation, and docs/stages.md explains them.
+`bloompy.ir.catalog` declares and explains the columns of each relation.
 """
 
 from collections.abc import Iterable, Mapping

@@ -10,6 +10,15 @@ A lattice is a class that says how to merge two values. The values themselves ar
 Merging is associative, commutative and idempotent. So the result is the same if values arrive in another order, or arrive twice.
 `bloompy.testing.laws` checks these three laws.
 
+Lattices have these costs:
+
+- A view without recursion keeps the values of each key, and merges them again only if it loses one.
+- In a recursive view, an addition costs only what grows. After a deletion below the view, bloompy recomputes it.
+- A growing set is copied once for each tick, rule and round of a recursion, not for each element.
+- A rule with one `for e in x.set` or `e in x.set` reads only the new elements. A rule that reads only other columns costs nothing when
+  the value grows.
+- A scratch with lattice columns and both standing and transient rows is recomputed in every tick.
+
 The idea is from "Logic and Lattices for Distributed Programming" (Conway, Marczak, Alvaro, Hellerstein, Maier; SoCC 2012), which calls it
 Bloom^L.
 

@@ -65,7 +65,8 @@ def morphism(*parameters: type[Lattice] | None, to: type[Lattice]) -> Callable[[
 def morphism(*given: Any, to: type[Lattice] | None = None) -> Any:
     """Declare that a function is a morphism: f(merge(a, b)) == merge(f(a), f(b)), for each argument. Every morphism is monotone.
 
-    It takes the same arguments as `monotone`. `bloompy.testing.laws.check_morphism` checks your claim in tests.
+    bloompy can apply a morphism to the new part of a value alone.
+    The decorator takes the same arguments as `monotone`. `bloompy.testing.laws.check_morphism` checks your claim in tests.
     """
     return _marked(given, to, True)
 

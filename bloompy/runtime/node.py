@@ -84,6 +84,10 @@ class Node(NodeLifecycle, Generic[P]):
     In all forms, any thread can insert rows into the program's collections, and any event loop can await `call` and `ask`.
     Reading a table gives its rows as of the last committed tick.
 
+    While the node is not running, `call`, `ask`, `send` and `wait` raise `NodeStopped`. So does a `call` or `ask` that is waiting when
+    the node ends. An `insert`, `upsert` or `delete` waits for the next start, with a `RuntimeWarning` if you have stopped the node. It
+    raises `NodeStopped` if an error has ended the node, or if the stopped node is the member of a group.
+
     Args:
         program: an instance of a `Bloom` class. If it has no address yet, its `me` becomes the node's address.
         listen: "host:port" for TCP; port 0 is any free port. With None, the node opens no port.
@@ -97,7 +101,8 @@ class Node(NodeLifecycle, Generic[P]):
         transport: a transport other than TCP (`UdpTransport`, `MemoryNetwork().join(…)`).
         on_invariant: "raise" undoes a tick that violates an invariant, "log" only logs the violation.
         limits: how much the node accepts, holds and sends.
-        batch: "all" lets a tick take all waiting messages, "message" only the oldest one.
+        batch: "all" lets a tick take all waiting messages, "message" only the oldest one. `sim.add` has the same argument,
+            unless your class has a param named `batch`. Then use `Simulation(limits=Limits(tick_rows=1))`, for all nodes.
         name: what the cluster's page calls this node, such as "shop1".
         recording: the directory in which the node records its last minutes of activity. By default it is beside the store, such as
             `state-db.recording`. A node without a store uses a temporary directory. `Limits(recorded_bytes=0)` switches the recording off.

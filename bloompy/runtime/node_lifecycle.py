@@ -194,6 +194,10 @@ class NodeLifecycle:
         If you write `await node.start()`, the callbacks of `on_insert` run in your event loop, and otherwise in the node's thread.
         A node that is running stays as it is. A node that you have stopped continues with its rows, at the same address.
 
+        `start` and `stop` block your event loop until the node has opened or closed its store and connections. They cannot know whether
+        you will await them.
+        To keep the loop free, write `await asyncio.to_thread(node.start)`. Callbacks then run in the node's thread.
+
         Raises:
             TransportError, AuthenticationError, StoreError: the node cannot start.
             UsageError: the node cannot continue, because an error has ended it, it is the member of a group, you gave it a transport,
@@ -221,6 +225,9 @@ class NodeLifecycle:
 
         In the node's own event loop, as in a callback or under `async with`, the node stops soon afterwards.
         To wait for that, write `await node.stop()`, which works everywhere.
+
+        The tasks of `async def` callbacks get one second, and then the node cancels them. If they run in your event loop, you must await
+        this method, or they keep running. Stopping a node twice does no harm.
 
         Raises:
             Exception: the error that had ended a node in its own thread. You get it only once.

@@ -58,6 +58,15 @@ def private() -> Any:
     You can leave out the parentheses, but type checkers need them. In a text schema, write `"user: str -> password: str = private"`.
     Rules, stores and messages still use the real values. The recorder also hides copies of the values in other columns, and all values
     computed from them. Equal values get equal hashes, so joins can be replayed. `bloompy check` lists the rules that cannot be replayed.
+
+    - For a key column, write `key(private=True)`, and for a param, `param("", private=True)`. A store needs no migration.
+    - Mark the column in channels too, because the receiver may have other rules.
+    - Hashes are equal on all nodes with the same secret; without a secret, only within one process. Anyone with the secret can test
+      guesses against them.
+    - The recorder also hashes the values that rules compare with a private value, or compute it from. It hides the texts of errors and
+      the rows in `dead_letter`, since they may quote any value.
+    - A rule cannot be replayed if it computes with a private value, orders by it, or compares it with a constant.
+    - These stay visible: `None`, empty values, the lengths of tuples, which rows exist, and the addresses that the node talks to.
     """
     return _FieldFlags(private=True)
 

@@ -60,6 +60,7 @@ class Stage(Catalog):
                 self.drop <= ((r.rule,) for r in self.rule if r.kind == "invariant")
 
     List your subclass in `stages=[…]`. To set its params, list an instance instead.
+    To see what its rules find, make `Unchecked(described=Routes.program_ir)`, call `tick()`, and read `add` and `drop`.
 
     Scratches:
         add: statements to add, as source text in the column `text`. For the columns `near` and `kind`, see the arguments of `stated`.

@@ -45,13 +45,28 @@ def asked(view: str, *columns: str) -> Asked:
 
         class Gate(Access, stages=[asked("may", "who", "thing")]): …
 
+    The scratches below the view are derived on demand too. One stays complete if a rule reads all of it, or if it is an output.
+
+    A rule can ask with `for`, `in`, `not in`, `any`, `all`, `[…]`, `get` or the value of a query, also by other columns. If it takes its
+    questions from a table, the answers stay, and bloompy updates them incrementally. But a result that negates or aggregates such answers
+    is transient: bloompy recomputes it in each tick, and `on_insert` reports it each time.
+
+    The stage rejects a program in these cases:
+
+    - A rule needs all of the view. Give the rule values to ask for. If it fills a view, add `asked` for that view too.
+    - A column does not exist, or is an aggregate or a lattice value. Ask by the columns that the rows are grouped by.
+    - A rule negates or aggregates answers, and further questions to the same view depend on its result. Fill the result with `<+`.
+    - A `<~` rule reads only tables and views, and depends on negated or aggregated answers. It would send in every tick, so join it with
+      a request or a `periodic`.
+    - A rule of an outer module, or a cluster invariant, reads the view or a scratch below it. Move it into the class with the stage.
+    - The program has rules over several nodes. Leave the stage out.
+
     Args:
         view: the name of a scratch or an output that rules fill with `<=`.
         columns: the columns that each question gives. To ask by other columns too, list the stage again.
 
     Raises:
-        StageError: a rule needs all rows of the view, or a column is an aggregate or does not exist.
-            The error is raised when you define the class.
+        StageError: the stage rejects the program. The error is raised when you define the class.
     """
     if not columns or not all(isinstance(name, str) for name in (view, *columns)):
         raise StageError("asked(…) needs the name of a view and the names of columns", hint='write asked("may", "who", "thing")')

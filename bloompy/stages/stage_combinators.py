@@ -18,6 +18,13 @@ def staged(program: type[T], *stages: AnyStage) -> type[T]:
 
         Traced = staged(Routes, traced)
 
+    - The stages of the base classes run first, each once, and then those that you list. `traced` always comes last. After that, bloompy
+      checks the strata.
+    - A subclass runs the stages again, on all its rules. An inner module is changed only by its own stages.
+    - bloompy checks names and numbers of columns after each stage. A `StageError` names the stage and the line of the user's rule.
+    - A rewritten rule keeps the line and label of the original, and can use the names of its module. A rule with the scope `""` can use
+      only Python's builtins. `rule.made` names the stages that changed a rule.
+
     Args:
         program: a Bloom class.
         stages: the stages, in the order in which to run them. If the class already has stages, they run before these.

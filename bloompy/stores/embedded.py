@@ -74,6 +74,28 @@ class EmbeddedStore:
 
         Node(program, store=EmbeddedStore("state.db", adopt=True))
 
+    The file's directory must exist. `""`, `":memory:"` and URIs are errors, since they would keep nothing. A new store is called
+    `state.db-begun` until it is complete. Its lock holds even if your process reads the file. A forked child cannot use the store.
+
+    A tick only appends to the log, which has 6 to 20 MB, and more only after very large changes. The store copies the rows to the main
+    file in short steps. When it closes, it copies the rest and removes the log. After a crash, the next start copies them.
+
+    Before it changes anything, the store checks each row, table and log record. It notices missing or old rows, misplaced pages, and
+    files that were copied at different moments. It also rejects empty files, foreign files and later formats. A write that a power
+    failure interrupted is not damage, because nothing that depends on it was sent. The store cannot notice:
+
+    - damage to the very last record of the log, which looks like an unfinished record;
+    - a log whose whole end is missing or zero, or that was replaced by an older one, unless rows were copied from it since;
+    - a disk that reports an fsync and does not do it;
+    - a second node on another machine, if a network file system ignores locks.
+
+    A store notes which class used it last. It seems to belong to another program in two cases:
+
+    - It has rows, but none of the tables that the program declares.
+    - The class has another name, and the two share at most half of their tables. The side with fewer tables counts.
+
+    If a table is empty, and a removed table with the same columns has rows, the logger `bloompy.store` warns that `was=` may be missing.
+
     Args:
         path: the file of the store. While the store is open, and after a crash, `path-log` and perhaps `path-wal` are beside it.
         adopt: use the store even if it seems to belong to another program. The stored tables are kept.

@@ -106,5 +106,5 @@ def plan_migration(
     return SchemaMigration(place, name, old, declared, {column: value for column, value in added.items() if column not in old_columns})
 
 
-MIGRATION_HINT = "declare it as it was, or declare a new table and fill it in a @migration (docs/changing-programs.md)"
+MIGRATION_HINT = "declare it as it was, or declare a new table and fill it in a @migration (docs/nodes.md)"
 """The advice for rows that cannot be converted automatically."""

@@ -214,4 +214,4 @@ def _check_successor(place: str, name: str, successor: str, tables: Mapping[str,
         raise StoreError(f"{place}: a later version of the program renamed the table {name!r} to {successor!r}", hint=hint)
 
 
-_MERGE_HINT = "declare both, and merge their rows in a @migration (docs/changing-programs.md)"
+_MERGE_HINT = "declare both, and merge their rows in a @migration (docs/nodes.md)"

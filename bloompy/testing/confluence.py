@@ -5,7 +5,7 @@ The functions here test the prediction by running the program.
 
 A point of order is a place in a program where the order of messages can change the result. If a program has no such points, all its runs
 must end with the same tables, and must send the same messages. For other programs, `check_confluence` searches for two runs that differ,
-and shows them with as few inputs as possible. `docs/calm.md` explains which results count as equal.
+and shows them with as few inputs as possible. `docs/lattices.md` explains which results count as equal.
 A run *settles* when its tables stop changing and no new messages are sent.
 """
 
@@ -223,7 +223,9 @@ def check_confluence(
             With False, it fails if no runs differ. With None, a difference fails the check only if the analysis found no point of order.
         **parameters: params of the program. You can also pass `allow=`, unless the program has a param of that name.
             The check complains if it could hardly have found a difference, and `allow=` turns such complaints off.
-            Give one or several of "no inputs", "other addresses", "few runs", "errors" and "no results".
+            Give one name or several. "no inputs" accepts that no node received a row, and "other addresses" accepts inputs for a node
+            that is not in `nodes`. "few runs" accepts that no two runs settled, and "errors" that every run raised an error.
+            "no results" accepts that no run stored, sent or showed a row.
 
     Raises:
         AssertionError: the result is not what you expect. The message shows the smallest difference.

@@ -9,6 +9,9 @@ Spaces separate the names in a line. That is safe, because no name contains whit
 Every frame carries its own names, so the receiver does not have to remember the names of earlier frames.
 Restarts and lost or reordered frames therefore do no harm.
 
+The names never keep a row from being sent. If a single row leaves no room for them, the frame carries their checksum. Only a receiver
+with the same names in the same order accepts such a row.
+
 Nodes of earlier releases send no names, and their columns are matched by position. If such a node gets a frame with names, it accepts the
 rows, but it counts and logs the last pair as an undeclared channel. To avoid that, the TCP and UDP transports can remove the pair with
 `detach`.

@@ -43,6 +43,8 @@ _DATAGRAM: Decoder[tuple[int, str, str, bytes]] = Decoder(tuple[int, str, str, b
 class UdpTransport:
     """A `Transport` over UDP.
 
+    A row can have at most about 1,200 bytes. A larger one becomes a dead letter at its sender.
+
     Args:
         listen: "host:port". Port 0 takes any free port.
         secret: the secret that all nodes share. It is required unless you listen on loopback. With a list of two secrets, this node

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 RUN_THIS = re.compile(r"<!-- run this: (\S+) -->")
 
-_MANUAL = "start/playground"
+_MANUAL = "start/install"
 _INDEX = "playground/index.html"
 _IF_MISSING = "<!-- if there is no playground -->"
 _MISSING = "This site was built without the playground. To include it, install Node.js, and build the site again."

@@ -1,6 +1,6 @@
 """The playground: a static page on which a visitor edits a protocol and tests it. Python runs in the browser, as Pyodide.
 
-`python -m docs.playground` builds and serves it. The site of the docs contains it, too. `docs/start/playground.md` is the manual.
+`python -m docs.playground` builds and serves it. The site of the docs contains it, too. `docs/start/install.md` is the manual.
 
 Where to begin:
 

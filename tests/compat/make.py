@@ -4,6 +4,9 @@
     PYTHONPATH=OLD:tests/compat python tests/compat/make.py tests/compat/stores/COMMIT [KIND …]
 
 What must be in them is in `kept_programs.py`. Each is a `.tar.xz`, since most of a store is empty pages.
+
+Replicas and backups of groups have two formats: the log of format 1 has the input of the ticks, and that of format 2 has their effects.
+All other formats have version 1. A replica's store also has a checksum of its rules, which is the same for each version of Python.
 """
 
 from __future__ import annotations

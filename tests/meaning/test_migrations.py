@@ -172,4 +172,4 @@ def test_a_store_error_names_the_way(tmp_path: Path) -> None:
     store.run(First)
     with pytest.raises(StoreError) as caught:
         store.run(type("First", (Bloom,), {"price": table("item -> cents: int", durable=True)}))
-    assert "@migration (docs/changing-programs.md)" in str(caught.value.hint)
+    assert "@migration (docs/nodes.md)" in str(caught.value.hint)

@@ -29,15 +29,15 @@ def test_each_famous_bug_is_an_example_with_run_this() -> None:
     assert not bugs
 
 
-@pytest.mark.parametrize("name", ["index.md", "start/tour.md", "start/playground.md"])
+@pytest.mark.parametrize("name", ["index.md", "start/tour.md", "start/install.md"])
 def test_a_page_links_to_the_tour_only_if_there_is_a_playground(name: str) -> None:
     assert 'href="../playground/index.html#example=order"' in with_links(page(name), "../playground/index.html")
     assert "run-this" not in with_links(page(name), None)
 
 
 def test_the_manual_says_if_there_is_no_playground() -> None:
-    assert "This site was built without" in with_links(page("start/playground.md"), None)
-    assert "This site was built without" not in with_links(page("start/playground.md"), "playground/index.html")
+    assert "This site was built without" in with_links(page("start/install.md"), None)
+    assert "This site was built without" not in with_links(page("start/install.md"), "playground/index.html")
 
 
 def test_a_mark_must_name_an_example() -> None:

@@ -1,4 +1,7 @@
-"""What the analysis of order claims of random programs holds when they run: what it calls confluent ends alike under all schedules tried."""
+"""What the analysis of order claims of random programs holds when they run: what it calls confluent ends alike under all schedules tried.
+
+For many thousand programs: `python -m tests.campaigns tests/random/test_calm.py --minutes 10`.
+"""
 
 from __future__ import annotations
 

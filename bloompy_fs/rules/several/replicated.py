@@ -47,7 +47,7 @@ class ReplicatedNameNode(
     lease_s. The group uses the `cluster_id` of its first leader.
     """
 
-    # These attributes tell `bloompy ui` how to show a replica. docs/nodes.md explains each of them.
+    # These attributes tell `bloompy ui` how to show a replica. The docstring of `Bloom` explains each of them.
     __kind__ = "NameNode"
     __leader__ = "log.leader"
     __leading__ = "log.leading"

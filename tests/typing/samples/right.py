@@ -1,4 +1,4 @@
-"""Rules over typed rows that mypy --strict and pyright accept, under the header of docs/linters.md."""
+"""Rules over typed rows that mypy --strict and pyright accept, under the header of docs/cheat-sheet.md."""
 # ruff: noqa: B015
 # pylint: disable=pointless-statement, expression-not-assigned
 # mypy: disable-error-code="operator"
