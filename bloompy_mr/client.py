@@ -381,6 +381,39 @@ class Client:
         Each call is a map task, and calls that are submitted together share a job. A call may run more than once: when its worker dies, or
         when it is slow. The first result counts. Workers fetch calls from this process, so they need no shared directory.
 
+        A worker process serves all jobs of one executor, so it imports a library only once. It ends after 10 idle seconds. Both sides
+        unpickle data only from a peer that has the secret or a certificate. Only TLS encrypts the connection.
+
+        A call runs in the working directory that your program had at `submit`, or on another machine in that with the same path. If the
+        worker cannot enter it, the call runs in an empty temporary directory.
+
+        A future can raise these errors:
+
+        - The exception of its call, with the worker's traceback as `__cause__`. The call is not retried.
+        - `JobFailed`, if the call crashes its process or exceeds a limit of tasks in four attempts. The other calls go on; those that were
+          running start again. A call that takes longer than the task timeout (10 minutes) must call `alive()`.
+        - `JobFailed`, if you kill the job, or if workers cannot connect to `listen`.
+        - `CallFailed`, if a function, argument, result or exception cannot be pickled, or if the call leaves a file in its temporary
+          working directory. If an error ends the executor's background thread, all unfinished futures raise it, too.
+
+        You can end calls in these ways:
+
+        - If you cancel a future, a call that has not begun never runs. A running call goes on.
+        - `shutdown()`, the end of the `with` block, and the end of your program wait for all calls and their callbacks. Callbacks run one
+          at a time.
+        - After `shutdown(wait=False)`, the client waits for the calls when it closes, unless an exception is being raised or handled.
+        - If you close the client without a shutdown, it logs a warning and cancels waiting calls. Running ones raise `CallFailed`. `submit`
+          raises `NodeStopped` before the client's `with` block.
+
+        These things differ from `ProcessPoolExecutor`:
+
+        - Each call gets a new copy of the globals of your own modules. Installed packages keep their state. So instead of an `initializer`,
+          do the setup in the function, or in an installed package under `functools.cache`.
+        - The cluster's map slots set the number of workers.
+        - Workers have the environment variables that the TaskTracker or `LocalCluster` had when it started.
+        - Workers lack your `sys.path`. Import your own modules at the top of the file, not inside the function.
+        - `print` writes to the task's log, which `bloompy mr logs` shows.
+
         Args:
             name: the name that the executor's jobs have in the list of jobs.
             priority: jobs with a lower number run first.

@@ -53,7 +53,7 @@ class SignatureRefused(BloomError):
 class DataError(BloomError):
     """A key or value of a job cannot be stored, hashed or sorted, or map output is damaged.
 
-    Emit one of the types in the tables of `docs/mapreduce.md`. If map output is damaged, its map task runs again automatically.
+    Emit one of the types that the reference of `Job` lists. If map output is damaged, its map task runs again automatically.
     """
 
     code = "BMR104"

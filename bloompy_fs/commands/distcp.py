@@ -61,6 +61,12 @@ def distcp(
     Repeat the second command later to copy what has changed.
 
     If you give --source-secret-file or --source-tls, the target's secret and --tls are not used for the source.
+
+    Without --update or --overwrite, an existing file is an error. No option deletes files from TARGET. Each file appears when it is
+    complete, and the command then compares its checksum with that of the source.
+
+    The command copies 16 files at a time, through this machine. If that is too slow, run one command for each directory, on several
+    machines.
     """
     if update and overwrite:
         raise click.UsageError("give --update or --overwrite, not both")

@@ -103,6 +103,14 @@ def columns(path: str, format: str | None, encoding: str | None, secret: Cluster
 
     PATH is a file, a directory or a glob. The command infers the column types from the first records.
     It also infers how the files write missing values, numbers and dates. Comments point out lines of totals or units.
+
+    Remove such lines: a run takes them for records if they fit the declared types, and stops otherwise.
+
+    Phone numbers, codes such as 007, and columns that can be read in several ways stay texts. Numbers that a float would round become
+    Decimal. A column that some files lack gets `| None`. Columns with the same name are left out, with a warning.
+
+    The command examines at most 500,000 fields, 50,000 JSON lines and 100 files, and the last line of an uncompressed CSV file. Then it
+    reads those records with its own declaration, and prints any error that would stop a run.
     """
     from bloompy_mr.flows.flow import Flow
     from bloompy_mr.flows.formats.schema_inference import infer_schema

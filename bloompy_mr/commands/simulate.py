@@ -85,6 +85,12 @@ def simulate(
     Times are in seconds; map_s and reduce_s are the durations of one task. Only submit_s, maps and map_s are required.
     You can add the columns priority and group. The result shows, for each group, how long its jobs took from submission to end.
     By default, each user is a group.
+
+    map_s is the time on a healthy machine near the input, and reduce_s the time after the last map. submit_s can be seconds since 1970. The
+    file can come from a spreadsheet, with semicolons and decimal commas.
+
+    With the same seed, all policies get the same tasks, slow TaskTrackers and deaths. Hours without a job cost no CPU time. For tasks that
+    take hours, raise --heartbeat-s and --tick-s; for tasks of a second, lower them.
     """
     from bloompy_mr.policies import make_jobtracker
     from bloompy_mr.simulation import SimulatedCluster, compare, read_jobs

@@ -153,6 +153,33 @@ def streaming(
     Example: bloompy mr streaming -input logs -output counts -mapper 'cut -f 1' -reducer 'uniq -c'
 
     The commands run without a shell. For pipes, write sh -c '…'. Without --jobtracker, the job runs on this machine.
+
+    -D sets these properties. Their names from Hadoop 1 work, too. Each separator is a tab by default.
+
+    \b
+    mapreduce.job.name, mapreduce.job.reduces
+      The name of the job, and the number of reduce tasks.
+    stream.map.output.field.separator, stream.num.map.output.key.fields
+      Which fields of a mapper's line are the key; by default the first.
+      For a reducer's lines, write reduce instead of map.
+    stream.reduce.input.field.separator
+      What a reducer finds between key and value.
+    mapreduce.output.textoutputformat.separator
+      What the output has between key and value.
+    mapreduce.map.output.key.field.separator
+      The separator within a key, for the next two properties.
+    mapreduce.partition.keypartitioner.options
+      The fields that choose the reduce task, such as -k1,2; by default all.
+      It needs -partitioner KeyFieldBasedPartitioner.
+    mapreduce.partition.keycomparator.options
+      The order of keys, such as -k2,2nr; by default that of bytes. It needs
+      mapreduce.job.output.key.comparator.class=KeyFieldBasedComparator.
+    stream.non.zero.exit.is.failure
+      false accepts any exit status, as of a grep that finds nothing.
+    mapreduce.input.fileinputformat.split.maxsize
+      The size of the pieces of large files, in bytes; by default 1 to 32 MiB.
+    mapreduce.input.fileinputformat.split.minsize, mapreduce.job.maps
+      Longer pieces. Set a large minsize if a mapper must get whole files.
     """
     job = _job(**described)
     for remark in job.remarks:

@@ -147,6 +147,17 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
         words.run()
         assert words.counts["rose"].n == 2
 
+    A time with a zone is an instant, also in the hour that the clocks repeat. Its zone depends on where it comes from:
+
+    - A time from CSV or JSON lines has the offset in its text, such as +02:00.
+    - A time from Parquet, `.rows`, a param, or rows that you pass keeps its named zone. A time that the clocks skip, such as 02:30 in
+      spring, becomes 03:30.
+    - The same holds for `astimezone`, `fromtimestamp` and `tzinfo=` in a rule, or in a function that the rule calls. It also holds for any
+      function that is declared `-> datetime`, or whose result fills a `datetime` column.
+
+    bloompy looks at functions and global times when you define the class, so define them before it. Inside a function, and in your own sets
+    and dicts, a time of the repeated hour with a `ZoneInfo` equals no time of another zone.
+
     Args:
         **given: for a data set, the path of its files, or rows to use instead; for an output, the path of the file that `run()` writes; for
             a param, its value.
@@ -255,6 +266,20 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
 
         The result is the same as that of `tick()`. Each run starts from the files; earlier ticks have no effect on it.
 
+        An output gets the format of its file name, or plain lines if the name tells none. Names such as `.xlsx` and `.zip` are rejected. So
+        are values that would come back changed:
+
+        - in all formats except `.rows`: half a character, which is left by decoding with the wrong encoding;
+        - in CSV and TSV: the NUL character, and an empty text in a column with `| None`;
+        - in JSON lines: infinity and NaN;
+        - in Parquet: values of different types in one column, integers beyond 64 bits, and a `time` with a zone;
+        - in plain lines: rows with several columns, and texts with line breaks.
+
+        For Parquet, declare the type of each column, so that other programs can read several outputs together. A `Decimal` becomes
+        DECIMAL(38, 18), and bloompy reads it back with the places that it had. If a value has more digits, its column gets another type,
+        and you get a warning. A `datetime` column has the zone of its first time, if any; CSV and JSON lines get each time's offset.
+        `top.parquet.gz` and `top.parquet.zst` are ordinary Parquet files whose pages have that compression.
+
         Args:
             workers: how many map tasks, and how many reduce tasks, run at once on this machine. The default is the number of cores.
             on: a client of a running JobTracker. Its TaskTrackers then run the jobs.
@@ -264,12 +289,14 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
             small: inputs of up to this many bytes in total are processed without a job.
             split_bytes: the size of the input of a map task.
             ticks: the number of ticks. Changes made with `<+`, `<-` and `<+-` take effect in the next tick.
+                Rules by columns keep up to 256 MB of their input in memory for later ticks.
             progress: a function to call with the name of a step, such as "step 2, hits", and its progress, from 0 to 1.
             early: a function for partial results, called with a `Snapshot` after 25, 50 and 75 % of the input.
                 An output has no partial results if computing it takes a further job after the running one.
                 Partial results also need reduce slots that are free while the maps run.
             escape_formulas: in CSV and TSV outputs, put an apostrophe before each text that a spreadsheet would take for a formula.
-                Such a text begins with `=`, `+`, `-` or `@`, for example. Numbers stay as they are.
+                Such a text begins with `=`, `+`, `-`, `@`, their full-width forms, a tab or a line break, also after spaces.
+                Numbers stay as they are.
 
         Returns:
             a report of what the run did. The rows are in the outputs.

@@ -90,12 +90,43 @@ def files(
         visits = files("visits/*.csv", "user, url, time: int")
         users = files("users.csv", "name -> country")
 
+    The type of a column says what it accepts:
+
+    - Without a type, it takes any text of a CSV file, and any value of other formats. Lists become tuples.
+    - `int`, `float` and `Decimal` take `12` and `1.5`, also with spaces around them, but not `12_34`. `int` takes `12.0`, but not `1e3`.
+    - `bool` takes true, yes, t and 1, and false, no, f and 0.
+    - `date` and `datetime` take ISO 8601, such as 2024-03-31 14:05.
+    - With `| None`, an empty field, a JSON null and a missing column are None. bloompy warns you if all files lack the column.
+    - `tuple`, `frozenset`, enums, UUIDs and frozen dataclasses take values as JSON writes them, even in a field of a CSV file. For a JSON
+      object, declare a dataclass with the fields that you need.
+
+    The name `page_url` also matches "Page URL", and `timestamp` matches "@timestamp". In JSON lines, the first 64 KiB of a file decide how
+    it spells a name. A field that first appears later must have exactly the declared name.
+
+    In CSV files:
+
+    - bloompy skips lines of separators and spaces, and repeated headers from files that somebody joined. It keeps `"",""`, a record of
+      empty texts, unless the file quotes every field.
+    - A record of several lines must have quotes only around whole fields, and doubled inside them. So a missing quote stops the run, and
+      cannot merge two records.
+    - MySQL and Spark write a backslash before a quote inside a field. If that changes a column that a rule reads, the record is bad, unless
+      you declare the backslash as `escapechar`.
+    - `null`, `decimal`, `thousands` and `dates` apply, as they do to plain lines.
+
+    In Parquet files:
+
+    - A folder such as `country=de/` gives the files in it the column `country`. Declare it like any other.
+    - Python's times have no nanoseconds. bloompy cuts them off, and logs a warning if a declared column has any. To find out, it reads such
+      columns once more.
+    - A date outside the years 1 to 9999, such as DuckDB's infinity, makes its record bad. A page that fails its checksum stops the run.
+    - Rules by columns skip a row group if its statistics show that no row passes their comparisons with constants.
+
     Args:
         path: a file, a glob, or a directory with its subdirectories, local or `fs://host:port/…`.
         schema: the columns, as text or as a `Row` class. bloompy finds them by name, and ignores other columns.
-            A column without a type holds strings. With `| None`, an empty field is None. With an arrow (`->`), rows have a key, and two
-            different rows with the same key raise a `KeyConflict`. Without an arrow, every record is a row, even a duplicate.
-            The extra columns `file` and `at` then give each record's file and its position in that file.
+            With an arrow (`->`), rows have a key, and two different rows with the same key raise a `KeyConflict`.
+            Without an arrow, every record is a row, even a duplicate.
+            The extra columns `file` and `at` then give each record's path, and the byte where it begins (in Parquet, its row number).
         format: "csv", "tsv", "jsonl", "parquet", "rows" or "lines". By default, the names of the files decide.
         header: whether CSV files begin with the names of the columns. If not, declare all columns in their order.
         encoding: the encoding of files without a byte-order mark, such as "cp1252". The default is Unicode.

@@ -28,6 +28,13 @@ class DaskCluster(HostedCluster):
     The JobTracker is a thread of this process. Each worker gets one TaskTracker, even if it joins later or restarts. While a job runs,
     Dask neither reaches its idle timeout nor scales down. It still runs its own tasks, which compete with those of the jobs.
 
+    - A placeholder task named `bloompy` keeps each worker during a job. Between jobs, Dask may scale down or time out. If an adaptive
+      cluster has no worker left, a job makes it start one.
+    - Dask's memory limit does not cover the tasks of jobs, so set `memory_mb`.
+    - Tasks inherit the worker's environment variables, and write map output to its `local_directory`. They cannot use `get_worker()` or
+      `upload_file`.
+    - Dead TaskTrackers, input, output and secrets are handled as in a `RayCluster`.
+
     Args:
         client: a `distributed.Client` that is not asynchronous. The default is Dask's current client.
         options: the same keyword arguments as for `RayCluster`, such as `cpus` and `map_slots`. Each thread of a worker counts as a CPU.

@@ -50,6 +50,16 @@ class RayCluster(HostedCluster):
     The JobTracker is a thread of this process. Each node with CPUs gets one TaskTracker, even if it joins later. If a TaskTracker
     dies, the cluster starts another one.
 
+    - A TaskTracker counts as dead after about ten seconds (`expiry_s`). If Ray shuts down and none is left, unfinished jobs and calls raise
+      `ClusterError`. If your program is killed, the TaskTrackers stop by themselves.
+    - A TaskTracker waits until Ray's own tasks and actors have freed its CPUs, and holds them even while it is idle. Ray's autoscaler does
+      not remove its node until the `with` block ends.
+    - Tasks reserve no GPUs and no memory. They inherit the environment variables of Ray's `runtime_env`. By default, `OMP_NUM_THREADS` is
+      the TaskTracker's CPUs divided by its map slots.
+    - All nodes must reach the input and output: a shared directory, or `fs://` with `fs_secret`.
+    - By default, each cluster makes a new secret. It is in no log, command line or environment variable. But it travels over Ray's
+      connections, as does `fs_secret`. Of `tls`, only the path travels.
+
     Args:
         cpus: how many CPUs the TaskTracker reserves on each node. By default it reserves them all, so Ray can run nothing else there.
         map_slots, reduce_slots: how many tasks each TaskTracker runs at once. The default is the number of its CPUs.

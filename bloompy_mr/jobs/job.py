@@ -45,8 +45,25 @@ def _paths(side_files: Any) -> tuple[str, ...]:
 class Job:
     """The functions and settings of a MapReduce job. You can also write them as the methods and attributes of a class.
 
-    Keys and values can have most types, including your own. `combine` and `reduce` get them as `map` emitted them. Keys must be sortable.
-    Keys that compare equal count as one key, even if their types differ. The tables in `docs/mapreduce.md` have the details.
+    Keys and values can have most types, including your own. `combine` and `reduce` get them as `map` emitted them.
+
+    - None, numbers, text, bytes, dates and times, UUIDs, paths and IP addresses work. So do tuples, lists, dicts, sets, `Counter`, `deque`
+      and the like.
+    - Dataclasses, named tuples, enums, attrs classes and other objects with `==` work. Define their class at the top level of the job's
+      module, or of an installed one.
+    - numpy scalars and arrays work, if numpy is installed wherever reduce tasks run.
+    - Objects without `==`, functions, open files, exceptions, classes defined within a function, and numpy records fail.
+    - Pairs that go directly to the output can have any type: those of `reduce`, or of `map` in a job without `reduce`.
+
+    Keys must also be sortable:
+
+    - Equal values are one key, such as `1`, `1.0`, `True` and `Decimal(1)`. `reduce` gets one of them. nan is one key for each type, also
+      within tuples.
+    - Keys of one type come in ascending order, and enums by name. Types come in this order: None, numbers, nan, text, bytes, tuples, dates,
+      datetimes, times, timedeltas, frozensets, then other objects, class by class.
+    - Lists, dicts, mutable sets, complex numbers, and objects without `hash()` or an order by `<` fail.
+    - The default `partition` takes None, numbers, text, bytes, dates and times, UUIDs, enums, IP addresses, tuples and frozensets. It also
+      takes dataclasses whose hash depends only on their fields. For other keys, write your own, or use a single reduce task.
 
     Attributes:
         map: `map(key, value)` yields pairs. With the input format "lines", the value is a line without its line end, and the key is its

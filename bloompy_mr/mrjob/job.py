@@ -22,6 +22,25 @@ class MRJob(MRJobDefinition):
 
     Each uppercase attribute has a lowercase method of the same name. Override that method to compute the value.
 
+    These features of mrjob work:
+
+    - `steps`, `*_init`, `*_final`, combiners, `mapper_raw`, `*_cmd`, protocols, counters and status.
+    - `*_pre_filter`. A filter runs in a shell, and may end with status 1 if it reports no error, as `grep` does.
+    - `SORT_VALUES`. As on Hadoop, it selects two key fields and partitions by the first. The job's own properties override that.
+    - `reporter:` lines on `sys.stderr` update counters, and lines on `self.stdout` go to the output.
+    - Passthrough and file options, `--cmdenv`, `--output-dir` and `--step-output-dir`. Modules beside the script travel with the job if it
+      imports them at the top.
+    - `make_runner`, `sandbox`, `--mapper`, `--reducer`, `map_pairs` and the like.
+
+    Lines are as in mrjob's local runners. A CR alone does not end one, a key without a value gets no tab, and a reducer without input may
+    write output.
+
+    bloompy ignores these with a warning: `-r hadoop`, `-r emr`, options for their machines, `mrjob.conf`, `LIBJARS` and
+    `HADOOP_OUTPUT_FORMAT`.
+
+    It rejects these, and names a remedy: Spark and jar steps, `ARCHIVES`, `HADOOP_INPUT_FORMAT`, `--setup`, `--py-files`, `--conf-path`,
+    your own `run_mapper` or `run_reducer`, `s3://` and `hdfs://`.
+
     Args:
         args: the command line. The default is `sys.argv[1:]`.
 

@@ -26,6 +26,26 @@ class Fcfs(Queues, Windows):
 
     Jobs are ordered by priority, and then by age. The first job gets all slots that it can use. Map tasks go to trackers near their input
     first.
+
+    A policy fills some of these collections:
+
+    - `pool_of(jobid -> pool)` says which jobs share. A pool is a text; the default is "".
+    - `share(kind, pool -> running, minimum, weight, most)` says who is next. Pools below their `minimum` go first, by `running / minimum`.
+      The others follow by `running / weight`; the weight must be above 0. A pool gets no slot while `running` is `most` or more.
+    - `held(jobid, kind)` has the jobs that take only slots near their input. `bloompy_mr/rules/delay.py` is an example.
+    - `candidate` says which running tasks get a speculative attempt, and where. `bloompy_mr/rules/native.py` is an example.
+
+    It can read these:
+
+    - `job(jobid -> name, user, priority, submit, maps, reduces)` has all jobs, and `active` those that have not ended.
+    - `live(jobid, taskid, n -> kind, tracker, incarnation, start, speculative)` has the running attempts. `kind` is "map", "reduce" or
+      "commit"; a job's one commit task publishes its output.
+    - `queued(kind, pool)` has the pools in which tasks wait.
+    - `finished(jobid, kind -> tasks)` counts finished tasks, and `capacity(tracker, kind -> slots)` the slots of each TaskTracker.
+    - `passed_over(jobid, kind)` has the held jobs that declined a slot in this tick.
+
+    Do not read `self.now` in rules for `pool_of`, `share` or `held`: the JobTracker would order all waiting tasks again in each tick. Keep
+    the time in a table instead. To share fairly among something other than users, subclass `Fair` and replace its method `pools`.
     """
 
     # How many commit tasks a tracker can run at once.

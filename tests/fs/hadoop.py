@@ -141,8 +141,8 @@ def configure(folder: Path, properties: Mapping[str, Any]) -> None:
 
 
 def configure_namenodes(folder: Path, addresses: Sequence[str]) -> None:
-    """Write the configuration of `docs/files.md`, with which Java's clients know three NameNodes as `hdfs://files`."""
-    page = (Path(__file__).parents[2] / "docs" / "files.md").read_text(encoding="utf-8")
+    """Write the configuration of `docs/hdfs.md`, with which Java's clients know three NameNodes as `hdfs://files`."""
+    page = (Path(__file__).parents[2] / "docs" / "hdfs.md").read_text(encoding="utf-8")
     actual = {f"h{number}:9000": address for number, address in enumerate(addresses, 1)}
     shown = re.findall(r"<name>(.*?)</name>\s*<value>(.*?)</value>", page)
     configure(folder, {name: actual.get(value, value) for name, value in shown})

@@ -1,4 +1,4 @@
-"""Java's shell and Spark while the leading NameNode is killed. The job and the configuration are those of `docs/files.md`.
+"""Java's shell and Spark while the leading NameNode is killed. The job and the configuration are those of `docs/hdfs.md`.
 
     .ci/foreign tests/fs/test_hdfs_leaders.py
 """
@@ -25,7 +25,7 @@ from . import hadoop
 
 pytestmark = pytest.mark.foreign
 
-PAGE = (ROOT / "docs" / "files.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs" / "hdfs.md").read_text(encoding="utf-8")
 
 
 @contextmanager

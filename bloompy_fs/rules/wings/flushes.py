@@ -10,6 +10,9 @@ new probe begins.
 
 In HDFS, the Java client asks a DataNode itself, and other client libraries miss the flushed bytes. Here the NameNode asks on behalf of all
 clients.
+
+If no DataNode answers, the request gets the length that the NameNode knows, after 1 to 2 s. A NameNode waits longer in its first
+`retention_s`.
 """
 
 from bloompy import agg, row, rule, scratch, table

@@ -20,6 +20,16 @@ for runs that violate them:
 Step 2 can be repeated, so a new leader simply asks again. Two leaders may propose different lengths.
 Both lengths are safe, and the entry that comes first in the log wins. A replica is allowed to be longer than its chunk, so nobody has to
 cut it. While no DataNode answers, the file stays open.
+
+The old writer can still flush between steps 1 and 2, and the file keeps these bytes. The agreed length is that of the shortest intact
+replica. If all DataNodes that answer have restarted, none is intact, and the longest replica counts. The leader proposes the length
+
+- at once, if all DataNodes of the pipeline have answered;
+- after `pipeline_patience_s`, if an intact replica is among the answers;
+- otherwise after `retention_s`, if the answers have the length that the writer last told the NameNode.
+
+HDFS differs in three ways. It lets a DataNode lead the recovery, it cuts replicas to the agreed length, and among the replicas of restarted
+DataNodes it takes the shortest.
 """
 
 from bloompy import agg, row, rule, scratch, table

@@ -1,4 +1,9 @@
-"""`ColumnarStep` tries one step of a flow by columns. It prepares the inputs, and decides where each of its jobs runs."""
+"""`ColumnarStep` tries one step of a flow by columns. It prepares the inputs, and decides where each of its jobs runs.
+
+After their reduction, inputs stay in memory up to eight times `small` (128 MB). The largest input is then read once, and meets the most
+selective join first. Larger inputs are joined by partitions, which go to files beyond about 100 MB for each side. A cluster runs the same
+plans. The client's process then filters the files of up to four times `small`, and merges the groups of the tasks.
+"""
 
 from __future__ import annotations
 
