@@ -11,7 +11,7 @@ from typing import Any
 
 from bloompy.pictures import theme
 
-_SHARED_SCRIPTS = ("dom", "text", "api", "components", "derivation", "server_names", "views")
+_SHARED_SCRIPTS = ("dom", "text", "api", "components", "derivation", "server_names", "views", "view_help")
 """The scripts in `page/common`. All other scripts can use the names that these scripts define."""
 
 _VIEW_SCRIPTS = {

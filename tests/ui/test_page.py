@@ -61,6 +61,16 @@ def test_what_is_not_there_says_what_brings_it(page: Page) -> None:
         expect(page.locator("nav a")).to_have_count(0)
 
 
+def test_the_help_explains_the_view_that_is_shown(page: Page) -> None:
+    with BackgroundServer(WebServer(site())) as server:
+        page.goto(f"{server.url}#nodes")
+        expect(page.locator("h1")).to_have_text("No nodes.")
+        page.keyboard.press("?")
+        expect(page.get_by_role("dialog")).to_contain_text("Stood still:")
+        expect(page.get_by_role("dialog")).not_to_contain_text("In an incident:")
+        page.goto("about:blank")
+
+
 def test_a_counterexample_and_an_example_of_a_model_show_steps_and_reasons(page: Page, tmp_path: Path) -> None:
     model = two_phase(2, Hasty)
     model.sometimes("tm hears", lambda view: len(view["tm"].ready) > 0)

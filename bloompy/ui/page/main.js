@@ -255,7 +255,7 @@ const KEY_HELP = [
   { keys: ["F"], effect: "go to the failure" },
   { keys: ["Esc"], effect: "in Nodes: all servers, then the present" },
   { keys: ["T"], effect: "light or dark" },
-  { keys: ["?"], effect: "show these keys" },
+  { keys: ["?"], effect: "show this help" },
 ];
 
 /** Create the dialog that lists the keys. `drawTabs` fills its first row. */
@@ -265,10 +265,17 @@ function createHelpDialog() {
     return h("tr", {}, h("td", {}, keyCaps), h("td", {}, effect));
   });
   const closeForm = h("form", { method: "dialog" }, h("button", { class: "act" }, "Close"));
-  return h("dialog", {}, h("h3", {}, "Keys"), h("table", {}, h("tr", { id: "digits" }), rows), closeForm);
+  return h("dialog", {}, h("h3", {}, "Keys"), h("table", {}, h("tr", { id: "digits" }), rows), closeForm, h("div", { id: "view-help" }));
 }
 
 const helpDialog = createHelpDialog();
+
+/** Open the dialog, with the help of the current view below the keys. */
+function showHelp() {
+  const entries = Object.entries(VIEW_HELP[viewName] ?? {});
+  $("view-help").replaceChildren(...entries.map(([subject, sentences]) => h("p", {}, h("b", {}, `${subject}: `), sentences.join(" "))));
+  helpDialog.showModal();
+}
 
 /** Do what a key means, and return whether it means anything. The view may take over the keys that move the selection. */
 function handleKey(key) {
@@ -276,7 +283,7 @@ function handleKey(key) {
   const columnIndex = columns.indexOf(view.selectedColumn());
   const goToNearest = (index) => view.goToMoment(Math.max(0, Math.min(view.momentCount() - 1, index)));
   if (/^[1-9]$/.test(key) && tabNames()[key - 1]) location.hash = tabNames()[key - 1];
-  else if (key === "?") helpDialog.showModal();
+  else if (key === "?") showHelp();
   else if (key === "t") toggleTheme();
   else if (view.onKey?.(key)) return true;
   else if (key === "ArrowDown") goToNearest(view.momentIndex() + 1);
@@ -302,7 +309,7 @@ function onKeyDown(event) {
 
 /** Connect the frame's buttons, the keyboard and the window to their handlers. */
 function addListeners() {
-  $("keys").onclick = () => helpDialog.showModal();
+  $("keys").onclick = showHelp;
   $("theme").onclick = toggleTheme;
   $("back").onclick = () => handleKey("ArrowUp");
   $("on").onclick = () => handleKey("ArrowDown");
