@@ -178,6 +178,8 @@ class Monitor(BackgroundServer):
         password: a password to use in place of the secret. Plain HTTP sends the password unencrypted, so a separate password keeps the
             secret from being exposed.
         metrics: a function that returns additional metrics. It is called between two ticks, and the next tick waits for it.
+            A value may be any number or a `bool`, and a label may have any value. If a metric is wrong or the function raises, the scrape
+            still has the node's own metrics. `bloompy_metric_errors` then counts the errors, and the log names the first.
         health: a function that returns whether the program can take requests. It is called between two ticks, and also for the cluster's
             page. The node's own checks come first: the node must be running, must not hang, and must have a leader if it is a replica.
 

@@ -18,6 +18,9 @@ def counts(program: Bloom, *, silent: bool = False) -> list[RuleCount]:
     You can call this from any thread while a node runs the program. `bloompy top`, `/metrics` and the page of the cluster share the same
     counts.
 
+    A row may count again if bloompy recomputes its view. If several rules find the same row, it counts for one of them. If numpy fills a
+    large view at once, all rows count for the view's last rule.
+
     Args:
         program: an instance of a program.
         silent: return only the rules that have found no rows. By default, only the rules that have found rows are returned.

@@ -65,6 +65,17 @@ def config(context: click.Context, command: tuple[str, ...], as_json: bool) -> N
         [fs.datanode]                    # for bloompy fs datanode
         data_dir = "/var/lib/chunks"
 
+    Your own file is in ~/.config/bloompy/ on Linux, and in ~/Library/Application Support/bloompy/ on macOS. --config FILE or
+    BLOOMPY_CONFIG replaces both files; name /dev/null to use none.
+
+    A flag is true or false, an option that you can repeat is a list, and --set NAME=VALUE is a section such as [fs.datanode.set].
+    Paths are relative to the file, and ~ is your home directory. Addresses such as `namenode` belong at the top, because [fs.namenode]
+    is the section of the server. Prefer `secret_file` to `secret`: bloompy warns if others can read a file with a secret.
+    The file may be in UTF-8 or UTF-16, with a byte-order mark or Windows line ends.
+
+    The servers that `demo`, `paxos serve --local` and LocalCluster start ignore the file and the environment, except BLOOMPY_LOG_FORMAT,
+    BLOOMPY_LOG_LEVEL and BLOOMPY_RECORDED_BYTES. `paxos serve --local` passes its own secret on to its replicas.
+
     The exit status is 2 if the file has a mistake.
     """
     from bloompy.tools.commands import main

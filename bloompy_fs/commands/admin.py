@@ -97,6 +97,10 @@ def balance(client: Client, threshold: float, stop: bool) -> None:
     """Move chunks until all disks are about equally full.
 
     The NameNode continues even if you interrupt this command.
+    It also continues after a change of leaders, and stops early if no other chunk can move. It copies a chunk before it deletes one.
+
+    In each round, a DataNode sends or receives at most 20 chunks (moves_per_round). Then the NameNode waits 20 s (settle_s) until all
+    disks are measured again. Change both with `namenode --set`.
     """
     progress = client.balance(-1 if stop else threshold / 100)
     while progress.threshold is not None:

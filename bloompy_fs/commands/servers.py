@@ -72,6 +72,14 @@ def namenode_command(
 
     It runs until Ctrl-C or SIGTERM. The store is permanently tied to this NameNode and its initial --members, so no other NameNode can use
     it.
+    The file STORE.owner records that. A store without this file belongs to the first NameNode that starts with it.
+
+    After each start, the NameNode copies and deletes no chunks, but clients can write. This ends when DataNodes have reported 99.9 % of the
+    chunks (safe_share), or after 60 s (safe_timeout_s). Repair begins 15 s after a chunk has become under-replicated (propagation_s).
+    Each DataNode then sends eight copies at a time (streams_per_source).
+
+    A DataNode with less than 64 MiB free gets no chunks (reserve_bytes); a lower value also applies to the NameNode's own disk.
+    The NameNode lists a dead DataNode until it is back, or for remember_s seconds. Change all these with --set.
     """
     from bloompy.runtime.foreground_server import run_until_signal
     from bloompy_fs.hdfs.rpc_port_settings import HdfsSettings
@@ -157,6 +165,11 @@ def datanode_command(
     It runs until Ctrl-C or SIGTERM. Every look_s seconds it checks that all chunk files are there and unchanged.
     It also scrubs: it rereads and verifies all data, at up to scrub_bytes_per_s. After each pass, it pauses for scrub_s seconds.
     Missing and corrupt chunks are copied from other DataNodes.
+    If you put a missing chunk file back, the next check finds it. The DataNode does not touch other files in its directory.
+
+    It also makes a test write every two seconds. If that fails, /health, the metrics and the log say so. The NameNode then places nothing
+    here, and has the chunks copied to others; clients can still read them. The DataNode returns after three good writes.
+    If its directory was removed or replaced, restart it.
     """
     from bloompy.runtime.foreground_server import run_until_signal
     from bloompy.transports.addresses import own_address

@@ -110,6 +110,16 @@ def export(client: Client, file: Path, prefix: str) -> None:
     """Write all keys and values as JSON Lines, to the new file FILE or to standard output.
 
     If a client changes a key during the export, the output may have the old or the new value. For a consistent snapshot, use `backup`.
+    An export has no checksum. The leader sorts the keys once for each export or listing, and does not respond meanwhile.
+    With many more than 100,000 keys, raise its election_s.
+
+    \b
+    Each line is {"key": …, "value": …}. Values that JSON lacks look like this:
+        tuple        an array
+        infinity     {"float": "inf"}
+        bytes        {"base64": "AAE="}
+        frozenset    {"set": [1, 2]}
+        Map, Bag     {"msgpack": "…"}, in Base64
     """
     from bloompy.stores.atomic_files import new_file
     from bloompy_paxos.backups.json_export import line_of

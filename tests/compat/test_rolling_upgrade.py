@@ -1,5 +1,8 @@
 """Servers of real earlier releases are replaced one at a time, while clients of both versions write.
 
+The tests upgrade three replicas, and three NameNodes with four DataNodes. A client of `hdfs://` writes too, if `hdfs-native` is installed.
+Both versions lead in turn, each gets snapshots from the other, and one replica goes back once. No acknowledged write may be lost.
+
 Run it with `-m slow -s --seeds 0:3` to see how many writes were acknowledged, and the longest pause.
 """
 
