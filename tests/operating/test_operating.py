@@ -16,7 +16,8 @@ from prometheus_client.parser import text_string_to_metric_families
 from bloompy_fs.blocking import Client
 from tests.operating.servers import FILES, SECRET, Servers, composed, service_manager, unit
 
-PAGE = FILES / "metrics.md"
+PAGE = FILES.with_suffix(".md")
+METRICS_PAGE = FILES / "metrics.md"
 MEMBERS = "namenode1:8001,namenode2:8001,namenode3:8001"
 
 
@@ -86,7 +87,7 @@ def served(servers: Servers) -> dict[str, tuple[str, str]]:
 
 def shown() -> dict[str, tuple[str, str]]:
     """The same as the page has it."""
-    rows = re.findall(r"^\| `(\w+)` \| (.*?) ?\| (.*?) \|$", PAGE.read_text(), re.MULTILINE)
+    rows = re.findall(r"^\| `(\w+)` \| (.*?) ?\| (.*?) \|$", METRICS_PAGE.read_text(), re.MULTILINE)
     assert len({name for name, *_ in rows}) == len(rows)
     return {name: (labels, about) for name, labels, about in rows}
 
