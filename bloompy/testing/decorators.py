@@ -235,7 +235,7 @@ def exhaustive(
     thorough: bool = False,
     **options: Any,
 ) -> Any:
-    """Check every state that a small cluster can reach (see `bloompy.checker`).
+    """Check every state that a small cluster can reach (see `bloompy.sim.exploring`).
 
         @exhaustive(network="set", states=56)
         def test_two_phase_commit(model):

@@ -4,6 +4,9 @@
     PYTHONPATH=OLD:tests/compat python tests/compat/make.py tests/compat/stores/COMMIT [KIND …]
 
 What must be in them is in `kept_programs.py`. Each is a `.tar.xz`, since most of a store is empty pages.
+
+Replicas and backups of groups have two formats: the log of format 1 has the input of the ticks, and that of format 2 has their effects.
+All other formats have version 1. A replica's store also has a checksum of its rules, which is the same for each version of Python.
 """
 
 from __future__ import annotations
@@ -30,7 +33,7 @@ from bloompy_fs.blocking import Client as FsClient
 from bloompy_fs.cluster import LocalCluster
 from bloompy_paxos.cluster import LocalCluster as Replicas
 
-ServedDirectory = imported("bloompy_fs.commands.supervisor:ServedDirectory", "bloompy_fs.servers.supervisor:ServedDirectory", "bloompy_fs.servers.serving:ServedDirectory")
+ServedDirectory = imported("bloompy_fs.commands.supervisor:ServedDirectory", "bloompy_fs.commands.supervisor:ServedDirectory", "bloompy_fs.servers.serving:ServedDirectory")
 GroupAddresses = imported("bloompy_paxos.replica_address_file:GroupAddresses", "bloompy_paxos.directory:Group")
 ReplicaIdentity = imported("bloompy_paxos.server:ReplicaIdentity", "bloompy_paxos.server:Identity")
 

@@ -9,7 +9,7 @@ class Shop(Bloom):
 
 _COMMIT = """
 from bloompy import Bloom, channel, interface, param, rule, row, table
-from bloompy.checker import Model
+from bloompy.sim.exploring import Model
 from bloompy.testing import exhaustive
 class Manager(Bloom):
     rms = param(())
@@ -226,7 +226,7 @@ asyncio.run(main())
     "bloompy.checker.model.Model": f"{_COMMIT}\nSAMPLE\n",
     "bloompy.checker.model.Model.eventually_always": """
 from bloompy import Bloom, bootstrap, table
-from bloompy.checker import Model
+from bloompy.sim.exploring import Model
 class Alone(Bloom):
     leader = table("name")
     @bootstrap

@@ -42,7 +42,7 @@ def noting(owner, name):
     setattr(owner, name, lambda *given: made.append(name) or function(*given))
 
 compile_method = assembly.compile_method
-noting(program_assembly, "compile_method")
+noting(assembly, "compile_method")
 from bloompy.std.routing import Routing
 routing = Routing("a")
 assembly.compile_method = compile_method  # the user's own rules are compiled each time

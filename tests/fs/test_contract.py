@@ -18,11 +18,10 @@ from bloompy.sim import Simulation
 from bloompy_fs.blocking import Client
 from bloompy_fs.commands import fs as commands
 from bloompy_fs.filesystem import BloompyFileSystem
-
-from . import world
-from .http import Served, served
-from .model import Model, shown
-from .ticks import Stepped
+from tests.fs.http import Served, served
+from tests.fs.rules import simulated_cluster
+from tests.fs.rules.model import Model, shown
+from tests.fs.rules.ticks import Stepped
 
 CONTRACT = [line.partition("|") for line in Path(__file__).with_name("contract.txt").read_text().splitlines() if "|" in line and line[0] != "#"]
 
@@ -83,7 +82,7 @@ def by_namenode(there: Served, fs: Client) -> Way:
 
 def by_partitions(there: Served, fs: Client) -> Way:
     sim = Simulation()
-    client = world.Client(sim, world.start(sim, 2, setup=world.join))
+    client = simulated_cluster.Client(sim, simulated_cluster.start(sim, 2, setup=simulated_cluster.join))
 
     def ask(op: str, path: str, *args: Any) -> tuple[str, Any]:
         task = sim.spawn(client.ask(op, path, *args))

@@ -200,7 +200,7 @@ NAMED_IN = {"tests/meaning/queries.txt": "agg.{}(", "tests/random/queries.py": "
 
 def test_every_aggregate_has_all_that_a_new_one_needs() -> None:
     """The steps are in CONTRIBUTING.md."""
-    functions = {name for name, one in vars(agg).items() if isfunction(one) and one.__module__ == agg.__name__ and name[0] != "_"}
+    functions = {name for name, value in vars(agg).items() if isfunction(value)}
     assert functions - {"aggregate"} == set(ARGUMENTS) == {*AGGREGATES, "rank"}
     texts = {file: (Path(__file__).parents[2] / file).read_text(encoding="utf-8") for file in NAMED_IN}
     assert not [f"{file} lacks {name}" for name in AGGREGATES for file, form in NAMED_IN.items() if form.format(name) not in texts[file]]

@@ -283,7 +283,7 @@ def test_the_kind_of_a_failure_is_its_class_and_place():
     assert high.kind[0] == low.kind[0] == "bloompy.errors.InvariantViolation"
     assert "none_high" in high.kind[1]
     assert "none_low" in low.kind[1]
-    assert raised.kind[-1].endswith(f"test_search.py:{Watched.program_ir.rules[1].span.line}")
+    assert raised.kind[-1].endswith(f"test_campaign.py:{Watched.program_ir.rules[1].span.line}")
     assert "ZeroDivisionError" in str(raised.kind)
 
 

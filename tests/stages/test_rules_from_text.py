@@ -61,7 +61,7 @@ def test_text_can_use_params_aggregates_temporaries_and_inner_tables(evaluator: 
 def test_an_invariant_fails_at_the_line_of_near() -> None:
     shop = adding(("invariant", "(x for x in self.item if x.cost < 0)", "item"))()
     shop.item.insert(("tea", -1))
-    with pytest.raises(InvariantViolation, match=f"test_stating.py:{Shop.item.span.line}"):
+    with pytest.raises(InvariantViolation, match=f"test_rules_from_text.py:{Shop.item.span.line}"):
         shop.tick()
 
 

@@ -15,8 +15,7 @@ from bloompy.transports.authentication_handshake import secret_bytes
 from bloompy_fs.client import AsyncClient
 from bloompy_fs.common.argument_checks import WrongArgument
 from bloompy_fs.errors import FsError
-
-from .fakes import SECRET, FakeNameNode
+from tests.fs.fakes import SECRET, FakeNameNode
 
 pytestmark = pytest.mark.anyio
 

@@ -23,8 +23,7 @@ from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.commands import fs as commands
 from bloompy_fs.common.argument_checks import WrongArgument
 from bloompy_fs.common.chmod_modes import mode_of
-
-from .transcripts import differing, stories
+from tests.fs.transcripts import differing, stories
 
 CLUSTER = {"datanodes": 2}
 CLIENT = {"replication": 1}

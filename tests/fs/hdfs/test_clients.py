@@ -24,12 +24,11 @@ import pytest
 from benchmarks import hdfs
 from bloompy.tools.serving.launchers import wait_for
 from bloompy_fs.hdfs.rpc_port_settings import HdfsSettings
-
-from . import hadoop
-from .http import HERE, served
-from .rpc import ByHand
-from .test_contract import CONTRACT
-from .transcripts import differing, stories
+from tests.fs.hdfs import hadoop
+from tests.fs.hdfs.rpc_client import ByHand
+from tests.fs.http import HERE, served
+from tests.fs.test_contract import CONTRACT
+from tests.fs.transcripts import differing, stories
 
 hdfs_native = pytest.importorskip("hdfs_native")
 

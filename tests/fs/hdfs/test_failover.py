@@ -1,4 +1,4 @@
-"""Java's shell and Spark while the leading NameNode is killed. The job and the configuration are those of `docs/files.md`.
+"""Java's shell and Spark while the leading NameNode is killed. The job and the configuration are those of `docs/hdfs.md`.
 
     .ci/foreign tests/fs/hdfs/test_failover.py
 """
@@ -20,12 +20,11 @@ import pytest
 from bloompy_fs import Client
 from bloompy_fs.commands.supervisor import LOOPBACK, ServedDirectory
 from tests.docs.pages import ROOT, blocks
-
-from . import hadoop
+from tests.fs.hdfs import hadoop
 
 pytestmark = pytest.mark.foreign
 
-PAGE = (ROOT / "docs" / "files.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs" / "hdfs.md").read_text(encoding="utf-8")
 
 
 @contextmanager

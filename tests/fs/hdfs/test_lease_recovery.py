@@ -16,11 +16,10 @@ from bloompy.tools.serving.launchers import wait_for
 from bloompy_fs import ChunkLost, Client
 from bloompy_fs.commands.supervisor import LOOPBACK, ServedDirectory
 from bloompy_fs.errors import FsTimeout
-
-from . import hadoop
-from .hdfsclient import APPEND
-from .hdfsclient import Client as Transfer
-from .rpc import ByHand
+from tests.fs.hdfs import hadoop
+from tests.fs.hdfs.datanode_client import APPEND
+from tests.fs.hdfs.datanode_client import Client as Transfer
+from tests.fs.hdfs.rpc_client import ByHand
 
 CALLS = count(1)
 LIMITS = {"soft_limit_s": 1.0, "hard_limit_s": 3_600.0, "tend_s": 0.2, "sweep_s": 0.1, "pipeline_patience_s": 0.3, "repair_s": 0.2}

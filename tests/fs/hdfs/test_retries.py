@@ -11,9 +11,8 @@ import pytest
 from bloompy_fs import Client
 from bloompy_fs.hdfs import block_write_rpc_methods
 from bloompy_fs.hdfs.rpc_port_settings import HdfsSettings
-
-from .http import HERE, served
-from .rpc import ByHand
+from tests.fs.hdfs.rpc_client import ByHand
+from tests.fs.http import HERE, served
 
 
 @pytest.fixture(scope="module")

@@ -19,9 +19,8 @@ import pytest
 
 from bloompy.tools.serving.launchers import wait_for
 from bloompy_fs import Client
-
-from . import hadoop
-from .test_hdfs_leaders import kill_leader, three_namenodes
+from tests.fs.hdfs import hadoop
+from tests.fs.hdfs.test_failover import kill_leader, three_namenodes
 
 pytestmark = pytest.mark.foreign
 

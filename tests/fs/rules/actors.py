@@ -10,10 +10,9 @@ from attrs import define, field
 
 from bloompy.testing.histories import INCONSISTENT, Operation, Recorder, linearizable
 from bloompy.testing.histories import Model as Judge
-
-from .disks import Record, Refused
-from .model import Model, shown
-from .world import NEW, Client, World
+from tests.fs.rules.disks import Record, Refused
+from tests.fs.rules.model import Model, shown
+from tests.fs.rules.simulated_cluster import NEW, Client, World
 
 # -- names
 

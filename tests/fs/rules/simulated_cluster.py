@@ -20,10 +20,9 @@ from bloompy_fs.common.session_names import session_name
 from bloompy_fs.partitioned import PartitionedNameNode, ReplicatedPartition
 from bloompy_fs.protocol import REMOTE, Protocol
 from bloompy_fs.replicated import ReplicatedNameNode
-
-from .disks import Disks
-from .model import SUPERUSER, Model, shown
-from .ticks import Watched
+from tests.fs.rules.disks import Disks
+from tests.fs.rules.model import SUPERUSER, Model, shown
+from tests.fs.rules.ticks import Watched
 
 DATANODES = ("d0", "d1", "d2", "d3")
 RACKS = {"d0": "/a", "d1": "/a", "d2": "/b", "d3": "/b", "d4": "/a"}

@@ -25,9 +25,8 @@ from bloompy_fs.placement import partition_of
 from bloompy_fs.rules.core import CoreNameNode
 from bloompy_fs.rules.datanode import DataNode
 from tests import stories as texts
-
-from .ticks import LENGTH, Stepped, lent
-from .world import Replica
+from tests.fs.rules.simulated_cluster import Replica
+from tests.fs.rules.ticks import LENGTH, Stepped, lent
 
 WORD = re.compile(r'[();]|"[^"]*"|[^\s();]+')
 NAME = re.compile(r"[A-Z][a-z]\w*")

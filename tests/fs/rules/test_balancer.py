@@ -5,9 +5,8 @@ from __future__ import annotations
 from bloompy.sim import Simulation
 from bloompy_fs.namenode import NameNode
 from bloompy_fs.rules.wings.balancer import FEW
-
-from .ticks import Stepped
-from .world import World
+from tests.fs.rules.simulated_cluster import World
+from tests.fs.rules.ticks import Stepped
 
 
 def test_a_new_disk_is_filled_until_all_are_within_the_threshold() -> None:

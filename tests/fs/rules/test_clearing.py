@@ -12,8 +12,7 @@ from bloompy.errors import UsageError
 from bloompy_fs.namenode import NameNode
 from bloompy_fs.rules import pieces
 from bloompy_fs.rules.paths import PathsWhenAsked
-
-from .ticks import Stepped
+from tests.fs.rules.ticks import Stepped
 
 
 class Plain(Stepped):

@@ -10,10 +10,9 @@ from hypothesis import strategies as st
 
 from bloompy_fs.namenode import NameNode
 from bloompy_fs.replicated import ReplicatedNameNode
-
-from .test_namespace_random import FILES, PATHS, REQUESTS, requests
-from .ticks import Stepped
-from .told import parse
+from tests.fs.rules.story_runner import parse
+from tests.fs.rules.test_namespace_random import FILES, PATHS, REQUESTS, requests
+from tests.fs.rules.ticks import Stepped
 
 STATE = [name for name in ReplicatedNameNode._state_names if hasattr(NameNode, name)]
 

@@ -18,11 +18,10 @@ from bloompy_fs.common import open_chunk_length
 from bloompy_fs.common.open_chunk_queries import PipelineMessages
 from bloompy_fs.namenode import NameNode
 from tests.campaigns.seeds import Seeds
-
-from . import actors
-from .disks import Disks
-from .searching import check_under_faults
-from .world import World
+from tests.fs.rules import actors
+from tests.fs.rules.disks import Disks
+from tests.fs.rules.searching import check_under_faults
+from tests.fs.rules.simulated_cluster import World
 
 # -- random runs
 

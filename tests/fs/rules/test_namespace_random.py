@@ -10,9 +10,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.strategies import SearchStrategy, integers, sampled_from
 
-from .model import SUPERUSER, Model, shown
-from .ticks import Stepped
-from .told import parse
+from tests.fs.rules.model import SUPERUSER, Model, shown
+from tests.fs.rules.story_runner import parse
+from tests.fs.rules.ticks import Stepped
 
 
 def requests(*those: tuple[Any, ...]) -> SearchStrategy[Any]:

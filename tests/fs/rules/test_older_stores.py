@@ -26,10 +26,9 @@ from bloompy_fs.placement import is_given, partition_of
 from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_paxos.status import Status
 from tests.campaigns.seeds import Seeds
-
-from .disks import Disks
-from .searching import check_under_faults
-from .world import Client, Replica, addresses
+from tests.fs.rules.disks import Disks
+from tests.fs.rules.searching import check_under_faults
+from tests.fs.rules.simulated_cluster import Client, Replica, addresses
 
 DATANODES = ("d0", "d1", "d2")
 SECONDS = {

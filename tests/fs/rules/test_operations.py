@@ -28,9 +28,8 @@ from bloompy_fs.common.operations import (
 from bloompy_fs.common.session_names import groups_of, is_bound, session_name
 from bloompy_fs.common.session_names import user_of as user_in
 from bloompy_fs.files import Status
-
-from .ticks import Stepped
-from .told import USERS
+from tests.fs.rules.story_runner import USERS
+from tests.fs.rules.ticks import Stepped
 
 SAID = {
     "replication": 2, "recursive": True, "target": "/ann/new", "into": False, "replace": True, "host": "h", "excluded": (), "length": 60,

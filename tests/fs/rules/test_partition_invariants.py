@@ -1,4 +1,12 @@
-"""What must hold among partitions: each of these states is one that must not be, and is noticed."""
+"""What must hold among partitions: each of these states is one that must not be, and is noticed.
+
+The invariants say:
+
+- Each file is in one place.
+- Each path means the same everywhere, and each directory is on all partitions, unless it is locked.
+- All partitions make the same decision.
+- If a transaction is committed, all participants were prepared, and applying it never fails.
+"""
 
 from __future__ import annotations
 
@@ -8,9 +16,8 @@ import pytest
 
 from bloompy.errors import InvariantViolation
 from bloompy.sim import Simulation
-
-from .told import directory
-from .world import join, start
+from tests.fs.rules.simulated_cluster import join, start
+from tests.fs.rules.story_runner import directory
 
 LOCK = (1_000, 1, "mkdir", "/", ())
 """As long as "/" is locked on a partition, it may differ from the others."""

@@ -15,10 +15,9 @@ from bloompy.sim import Decision, Schedule, SimNode, Simulation
 from bloompy_fs.common.two_phase_messages import UNREACHED
 from bloompy_fs.placement import partition_of
 from tests.campaigns.seeds import Seeds
-
-from .ticks import POOL
-from .told import parse
-from .world import Client, at_rest, join, start, tree
+from tests.fs.rules.simulated_cluster import Client, at_rest, join, start, tree
+from tests.fs.rules.story_runner import parse
+from tests.fs.rules.ticks import POOL
 
 BEGUN = 1_000  # decrees before the test begins
 

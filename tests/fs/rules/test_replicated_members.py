@@ -18,8 +18,7 @@ from bloompy_fs.errors import FsError
 from bloompy_fs.servers import namenode_server
 from bloompy_fs.servers.errors import StoreGone, WrongStore
 from bloompy_paxos.errors import WrongMember
-
-from .test_standing import health, rows
+from tests.fs.commands.test_health import health, rows
 
 CALM = {"pulse_s": 0.2, "election_s": 2.0}
 """With fewer heartbeats, the NameNodes use less of a busy machine, and call no elections without a reason."""

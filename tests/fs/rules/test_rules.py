@@ -9,9 +9,8 @@ import pytest
 from bloompy_fs.common.internal_proposals import OWN_SESSIONS
 from bloompy_fs.common.two_phase_messages import STEPS
 from bloompy_fs.placement import home_of, partition_of
-
-from .ticks import Stepped
-from .told import Told, ToldPartition
+from tests.fs.rules.story_runner import Told, ToldPartition
+from tests.fs.rules.ticks import Stepped
 
 # -- requests
 

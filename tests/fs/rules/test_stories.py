@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from .told import Told, ToldCore, ToldDataNode, ToldPartition, ToldRecovery, ToldReplica, ToldWriters, live, stories
+from tests.fs.rules.story_runner import Told, ToldCore, ToldDataNode, ToldPartition, ToldRecovery, ToldReplica, ToldWriters, live, stories
 
 TOLD = {
     "chunks": Told, "core": ToldCore, "datanode": ToldDataNode, "partitions": ToldPartition, "permissions": Told, "reads": ToldReplica,

@@ -11,10 +11,9 @@ from bloompy.sim import Faults, Simulation
 from bloompy.testing.histories import Recorder
 from bloompy_fs.rules import pieces
 from tests.campaigns.seeds import Seeds
-
-from . import actors
-from .searching import check_under_faults
-from .world import World
+from tests.fs.rules import actors
+from tests.fs.rules.searching import check_under_faults
+from tests.fs.rules.simulated_cluster import World
 
 CLIENTS = frozenset({"s", "c1", "a1", "x", "y", "w0", "w1", "r", "o", "m"})
 FAULTY_S = 5.0

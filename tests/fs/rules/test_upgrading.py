@@ -12,11 +12,10 @@ from bloompy_fs.common.operations import ARGUMENTS, READS
 from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_paxos.batches import commands_of
 from tests.campaigns.seeds import Seeds
-
-from . import actors
-from .searching import check_under_faults
-from .test_recovery import FAULTS, FAULTY_S
-from .world import World
+from tests.fs.rules import actors
+from tests.fs.rules.searching import check_under_faults
+from tests.fs.rules.simulated_cluster import World
+from tests.fs.rules.test_lease_recovery import FAULTS, FAULTY_S
 
 ARGUMENTS_OF_0_1 = {
     "mkdir": 2, "create": 6, "begin": 4, "rm": 2, "rename": 4, "addchunk": 4, "commit": 5, "abandon": 2, "append": 7, "close": 1,

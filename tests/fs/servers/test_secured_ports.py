@@ -40,10 +40,9 @@ from bloompy_fs.hdfs.user_authentication import User, WebHdfsTickets
 from bloompy_fs.servers import DataNodeServer, NameNodeServer
 from bloompy_fs.webhdfs.http_server import HttpSettings
 from tests.certificates.issuing import Certificates
-
-from . import hdfsclient
-from .rpc import ByHand
-from .test_tls import PRIVATE, with_homes
+from tests.fs.hdfs import datanode_client
+from tests.fs.hdfs.rpc_client import ByHand
+from tests.fs.servers.test_tls import PRIVATE, with_homes
 
 SECRET, PASSWORD = "known to all users", "known to operators"
 HERE = "127.0.0.1:0"
@@ -137,8 +136,8 @@ def test_a_ticket_opens_one_file_and_the_secret_that_users_know_opens_nothing(se
         for password in ("", SECRET):
             assert fetched(f"{url}{OPEN}&user.name=ann&delegation={own_ticket}", nobody, password).status == 401
     [chunk] = servers.fs.chunks("/ann/private")
-    with hdfsclient.Client(chunk.holders[0].address) as client:
-        assert client.read(hdfsclient.block(chunk.number, token=BlockTickets(SECRET.encode()).to_read("ann", chunk.number)), 0, 5) == b""
+    with datanode_client.Client(chunk.holders[0].address) as client:
+        assert client.read(datanode_client.block(chunk.number, token=BlockTickets(SECRET.encode()).to_read("ann", chunk.number)), 0, 5) == b""
 
 
 @pytest.mark.parametrize("path", ["/", "/metrics"])
@@ -229,7 +228,7 @@ def test_the_secret_changes_while_clients_read_and_write() -> None:
         with closing(hand.socket):
             [located] = hand.call(1, "getBlockLocations", src="/first", offset=0, length=5)["located"]["blocks"]
         for node in located["nodes"]:
-            with hdfsclient.Client(f"127.0.0.1:{node['address']['data_port']}") as client:
+            with datanode_client.Client(f"127.0.0.1:{node['address']['data_port']}") as client:
                 assert client.read({"block": located["block"], "token": located["token"]}, 0, 5) == b"first"
 
     def restart_all(password: str) -> None:

@@ -37,10 +37,9 @@ from bloompy_fs.rules.several.partitioned import ReplicatedPartition
 from bloompy_fs.servers import DataNodeServer, namenode_server
 from bloompy_fs.servers.user_message_filter import FOR_HDFS, user_may_send
 from tests.certificates.issuing import Certificates, trust
-
-from . import hdfsclient
-from .rpc import ByHand
-from .test_hdfs import Writer
+from tests.fs.hdfs import datanode_client
+from tests.fs.hdfs.rpc_client import ByHand
+from tests.fs.hdfs.test_protocol import Writer
 
 DATA = random.Random(1).randbytes(2_500_000)
 PRIVATE = b"what ann keeps to herself"
@@ -374,10 +373,10 @@ def test_a_datanode_stores_only_what_a_ticket_for_this_user_names(secured: Secur
 def test_a_user_cannot_order_a_copy(secured: Secured) -> None:
     [chunk] = secured.ann.chunks("/ann/private")
     holder, other = chunk.holders[:2]
-    header = hdfsclient.block(chunk.number, token=hdfsclient.NO_TOKEN | {"identifier": ticket_of(holder)})
+    header = datanode_client.block(chunk.number, token=datanode_client.NO_TOKEN | {"identifier": ticket_of(holder)})
     with closing(AuthenticatedStream(60.0)) as stream:
         stream.connect(holder.address, secured.credentials("ann"))
-        stream.ask(COPY, "TransferBlock", header={"header": header}, targets=hdfsclient.targets([other.address]), target_kinds=[1])
+        stream.ask(COPY, "TransferBlock", header={"header": header}, targets=datanode_client.targets([other.address]), target_kinds=[1])
         assert stream.message("BlockReply")["status"] == NO_ACCESS
 
 
@@ -391,8 +390,8 @@ def test_clients_of_hdfs_need_the_tickets_of_their_namenode(secured: Secured) ->
         [located] = hand.call(1, "getBlockLocations", src="/ann/private", offset=0, length=100)["located"]["blocks"]
         for holder in chunk.holders:
             for token, found in ((None, b""), (located["token"], PRIVATE)):
-                with hdfsclient.Client(holder.address) as client:
-                    assert client.read(hdfsclient.block(chunk.number, token=token), 0, len(PRIVATE)) == found
+                with datanode_client.Client(holder.address) as client:
+                    assert client.read(datanode_client.block(chunk.number, token=token), 0, len(PRIVATE)) == found
         _, transfer = Writer(hand, "/ann/log").block(b"flushed")
         with transfer:
             assert secured.ben.read("/ann/log") == b"flushed"

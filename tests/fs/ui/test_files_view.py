@@ -23,9 +23,8 @@ from bloompy.web.server import WebServer
 from bloompy_fs.ui import directory_sizes
 from bloompy_fs.ui import files_and_replicas_view as seen
 from bloompy_fs.ui.files_and_replicas_view import files
+from tests.fs.rules.simulated_cluster import CHUNK, World
 from tests.ui.browser import Page, browser, expect
-
-from .world import CHUNK, World
 
 FILES = {"/logs/a": (3, 3), "/logs/b": (2, 1), "/logs/old/c": (1, 1), "/odd <b>\"'\x07": (3, 1)}
 
