@@ -39,13 +39,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from bloompy_mr.client import Client, JobStatus
+    from bloompy_mr.client import Client
     from bloompy_mr.cluster import LocalCluster
     from bloompy_mr.flows.flow import Flow
     from bloompy_mr.flows.input_file_collections import files
     from bloompy_mr.hosted.on_dask import DaskCluster
     from bloompy_mr.hosted.on_ray import RayCluster
     from bloompy_mr.jobs.job import Job
+    from bloompy_mr.jobs.status import JobStatus
     from bloompy_mr.jobs.task_context import alive, count, input_file
     from bloompy_mr.jobtracker import JobTracker
     from bloompy_mr.tracker.tasktracker import TaskTracker

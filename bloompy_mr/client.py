@@ -1,4 +1,4 @@
-"""Defines `Client` and the records that it returns. A client submits MapReduce jobs to a JobTracker, and follows their progress.
+"""`Client` submits MapReduce jobs to a JobTracker, and follows their progress.
 
 To submit a job, the client checks the output directory, splits the input into map tasks, and sends the signed job to the JobTracker.
 To wait for a job, it polls the job's status. Task logs come directly from the TaskTrackers.
@@ -8,37 +8,30 @@ from __future__ import annotations
 
 import getpass
 import logging
-import os
 import sys
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from functools import partial
-from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, NamedTuple, Self
+from typing import TYPE_CHECKING, Any, Self
 from weakref import WeakSet
-
-from attrs import frozen
 
 from bloompy.base.human_readable_text import counted
 from bloompy.errors import NodeStopped, WireError
 from bloompy.runtime.clients.session import QUIET_S
 from bloompy.transports.addresses import join_address, own_address, split_address
-from bloompy_mr.credentials import FsSecret, cluster_secret_of, fs_secret_of, tls_in
+from bloompy_mr.credentials import cluster_secret_of, fs_secret_of, tls_in
 from bloompy_mr.data.default_sizes import SPLIT_BYTES
-from bloompy_mr.errors import FetchFailed, JobError, JobFailed, UnknownJob
-from bloompy_mr.io.file_systems import FS_SCHEME, files_of, join
-from bloompy_mr.io.input_listing import SUCCESS
-from bloompy_mr.io.output_commit import complete, existing_output_name, leftovers
+from bloompy_mr.errors import FetchFailed, JobError, UnknownJob
+from bloompy_mr.io.output_checks import absolute_output, check_output, clean_up_workplaces, prepare_output
 from bloompy_mr.io.splits import PlacedSplit, files_in, tasks_of
-from bloompy_mr.io.temp_directories import is_orphan
 from bloompy_mr.jobs import jobfile, sidefiles
 from bloompy_mr.jobs.job import Job, job_of
 from bloompy_mr.jobs.rpc_client import AsyncJobTrackerRpc, JobTrackerRpc
+from bloompy_mr.jobs.status import OVER, JobStatus, ListedAttempt, ListedJob, ListedTracker, TaskLog
 from bloompy_mr.jobs.work_interface import Work
 from bloompy_mr.tracker.tasklogs import LEFT_OUT_BYTES
-from bloompy_mr.worker.failure_messages import with_source
 
 if TYPE_CHECKING:
     from concurrent.futures import Executor
@@ -47,121 +40,16 @@ if TYPE_CHECKING:
     from bloompy_mr.executor.executor import ClusterExecutor
     from bloompy_mr.online.early import EarlyOutput, EarlyOutputWatcher
 
-_log = logging.getLogger("bloompy.client")
 
-OVER = frozenset({"SUCCEEDED", "FAILED", "KILLED"})
-"""The statuses of a job that has ended."""
+__all__ = ["OVER", "Client", "JobStatus", "ListedAttempt", "ListedJob", "ListedTracker", "TaskLog", "prepare_output"]
+
+_log = logging.getLogger("bloompy.client")
 POLL_S = 0.01
 """The shortest pause between two polls of a job's status."""
 MOST_POLL_S = 0.5
 """The longest pause between two polls."""
 RESTART_S = 600.0
 """How long a client waits by default for a JobTracker that may be restarting."""
-
-
-@frozen
-class JobStatus:
-    """The state of a job.
-
-    Attributes:
-        status: RUNNING, SUCCEEDED, FAILED or KILLED.
-        submit, finish: when the job was submitted and when it ended, in seconds by the JobTracker's clock. `finish` is 0 while it runs.
-        error: why the job failed.
-        maps, maps_done, map_progress: the number of map tasks, how many are done, and the share of the work that is done, from 0 to 1.
-        reduces, reduces_done, reduce_progress: the number of reduce tasks, how many are done, and the share of their work that is done.
-        attempts: the number of attempts in each state: RUNNING, SUCCEEDED, FAILED and KILLED. SPECULATIVE counts speculative attempts in
-            any state.
-        counters: the sums of the job's counters, over all successful attempts.
-    """
-
-    jobid: int
-    name: str
-    status: str
-    submit: float
-    finish: float
-    error: str
-    maps: int
-    maps_done: int
-    map_progress: float
-    reduces: int
-    reduces_done: int
-    reduce_progress: float
-    attempts: Mapping[str, int]
-    counters: Mapping[str, int]
-
-    @property
-    def over(self) -> bool:
-        """Whether the job has finished, successfully or not."""
-        return self.status in OVER
-
-    def failure(self) -> JobFailed:
-        """Return the exception for a job that failed or was killed."""
-        return JobFailed(f"job {self.jobid} ({self.name}) {self.status}: {with_source(self.error)}", jobid=self.jobid, status=self.status)
-
-
-class ListedJob(NamedTuple):
-    """A job, as `Client.jobs` lists it.
-
-    `status` is RUNNING, SUCCEEDED, FAILED or KILLED. `submit` and `finish` are times in seconds, and `finish` is 0 while the job runs.
-    """
-
-    jobid: int
-    name: str
-    user: str
-    priority: int
-    submit: float
-    status: str
-    finish: float
-
-
-class _AttemptFields(NamedTuple):
-    """The tuple fields of `ListedAttempt`. That subclass adds `reason` as a plain attribute, which is not part of the tuple."""
-
-    taskid: int
-    n: int
-    kind: str
-    tracker: str
-    start: float
-    speculative: bool
-    state: str
-    finish: float
-
-
-class ListedAttempt(_AttemptFields):
-    """An attempt, that is, one run of a task. `n` numbers the attempts of a task from 0, and `finish` is 0 while the attempt runs.
-
-    Attributes:
-        reason: for a speculative attempt, why it was started, such as "attempt 0 was 15 % done and needed 559 s more"; otherwise "".
-    """
-
-    reason: str = ""
-
-
-@frozen
-class TaskLog:
-    """Lines that a task printed or logged.
-
-    Attributes:
-        taskid, n: the number of the task, and of its attempt.
-        kind: map or reduce.
-        tracker: the TaskTracker that ran the attempt.
-        text: the lines.
-    """
-
-    taskid: int
-    n: int
-    kind: str
-    tracker: str
-    text: str
-
-
-class ListedTracker(NamedTuple):
-    """A live TaskTracker."""
-
-    name: str
-    host: str
-    map_slots: int
-    reduce_slots: int
 
 
 class Client:
@@ -273,8 +161,8 @@ class Client:
         """
         job = job_of(written, **changes)
         self.check_running()
-        output = _absolute(output)
-        old_workplaces = _check_output(output, self.fs_secret)
+        output = absolute_output(output)
+        old_workplaces = check_output(output, self.fs_secret)
         input_paths = [inputs] if isinstance(inputs, str) else list(inputs)
         files = files_in(input_paths, self.fs_secret, job.input_format == "files", job.encoding)
         map_slots = sum(tracker.map_slots for tracker in self.trackers())
@@ -286,7 +174,7 @@ class Client:
             watcher = watcher_for(job, placed, early)
         # A watcher puts the splits in random order, so that the first map tasks read a random sample of the input.
         jobid = self.submit_work(job, watcher.placed if watcher else placed, output, priority, watcher, user)
-        _clean_up_workplaces(old_workplaces)
+        clean_up_workplaces(old_workplaces)
         return jobid
 
     def submit_work(
@@ -648,74 +536,3 @@ def _log_text_after(offset: int, log_reply: bytes) -> tuple[str, int]:
     if dropped_bytes > offset:
         text = f"({dropped_bytes - offset} bytes omitted)\n{text}"
     return text, max(dropped_bytes + len(log_tail), offset)
-
-
-def _absolute(path: str) -> str:
-    """Return an absolute path for an output directory, so that all machines mean the same directory.
-
-    A symbolic link is resolved, because the job publishes its output by a rename, which cannot put a directory in place of a link.
-    """
-    if path.startswith(FS_SCHEME):
-        return path
-    return os.path.realpath(path) if os.path.islink(path) else str(Path(path).absolute())
-
-
-def _check_output(output: str, secret: FsSecret) -> list[str]:
-    """Raise JobError if a job cannot write to the directory `output`, or if the directory already contains output.
-
-    Otherwise, return the workplaces of other jobs for this directory. A workplace is the temporary directory in which a job collects its
-    output. It stays behind if the job is interrupted.
-    """
-    file_system = files_of(output, secret)
-    if not output.startswith(FS_SCHEME):
-        _check_writable(Path(output))
-    # An earlier job may have died while it moved its files into the directory. Finish that move first.
-    complete(file_system, output)
-    if output_file := existing_output_name(file_system, output):
-        if file_system.exists(join(output, SUCCESS)):
-            _remove_orphans(leftovers(file_system, output))
-            problem = "already contains output"
-        else:
-            problem = f"already contains output, perhaps incomplete: it has {output_file}, but no {SUCCESS}"
-        raise JobError(f"{output} {problem}", hint="choose another directory, or remove this one")
-    return leftovers(file_system, output)
-
-
-def prepare_output(output: str, secret: FsSecret) -> str:
-    """Prepare an output directory for `Client.submit_work`, and return its absolute path.
-
-    This also removes the temporary directories that dead clusters have left for this output.
-
-    Raises:
-        JobError: the directory already contains output, or cannot be written.
-    """
-    output = _absolute(output)
-    _clean_up_workplaces(_check_output(output, secret))
-    return output
-
-
-def _clean_up_workplaces(workplaces: list[str]) -> None:
-    """Remove the temporary directories whose owning processes have died. Log a warning for each directory that remains."""
-    for workplace in _remove_orphans(workplaces):
-        _log.warning("%s belongs to a job that was interrupted, or still runs elsewhere; if none runs, remove it", workplace)
-
-
-def _remove_orphans(workplaces: list[str]) -> list[str]:
-    """Remove the temporary directories whose owning processes are known to have died. Return the remaining directories."""
-    orphans = [workplace for workplace in workplaces if is_orphan(Path(workplace))]
-    for orphan in orphans:
-        files_of(orphan).remove(orphan)
-    return [workplace for workplace in workplaces if workplace not in orphans]
-
-
-def _check_writable(output: Path) -> None:
-    """Raise JobError if the local directory `output` cannot be created or written.
-
-    Without this check, a job could fail after hours of work.
-    """
-    nearest_existing = next(path for path in (output, *output.parents) if path.exists())
-    if not nearest_existing.is_dir():
-        raise JobError(f"{output} cannot be a directory: {nearest_existing} is a file", hint="choose another directory")
-    if not os.access(nearest_existing, os.W_OK | os.X_OK):
-        hint = "choose another directory, or change its permissions"
-        raise JobError(f"cannot write output to {output}: you have no permission to write to {nearest_existing}", hint=hint)

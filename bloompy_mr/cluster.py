@@ -20,10 +20,11 @@ from bloompy.runtime.deferred_signals import let_interrupts_through
 from bloompy.runtime.not_running import ended_by, set_at_start
 from bloompy.tools.serving.local_cluster import LocalServers
 from bloompy.transports.credentials import Credentials, GivenTLS, Secret, credentials_of
-from bloompy_mr.client import Client, JobStatus
+from bloompy_mr.client import Client
 from bloompy_mr.credentials import ClusterSecret, cluster_secret_of, fs_secret_of, tls_in
 from bloompy_mr.errors import ClusterError
 from bloompy_mr.jobs.jobfile import output_of
+from bloompy_mr.jobs.status import JobStatus
 from bloompy_mr.jobtracker import FcfsJobTracker
 from bloompy_mr.node import jobtracker_node
 from bloompy_mr.policies import make_jobtracker

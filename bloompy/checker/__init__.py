@@ -11,24 +11,24 @@ The checker does not use `Simulation`. A step is one tick of one node, a fault, 
 
 Where to begin:
 
-- `model.py` is the API with which a test describes the cluster. `properties.py` and `view.py` belong to its properties.
-- `exploration.py` starts a search. `exploration_result.py` and `counterexample.py` are what it returns.
-- `assumptions.py` says what a model leaves out of real runs.
+- `model.py` has the public class.
+- `exploration.py` starts a search, and `exploration_result.py` is what it returns.
 
 Each of these folders uses only the earlier ones:
 
-1. `semantics/` says what a model means: its states, and the steps between them.
-2. `checks/` evaluates the properties.
-3. `reductions/` makes a search smaller.
-4. `search/` visits the states.
-5. `reports/` explains and repeats a failing run.
+1. `description/` collects what a test says about the cluster.
+2. `semantics/` says what that means: the states, and the steps between them.
+3. `checks/` evaluates the properties.
+4. `reductions/` makes a search smaller.
+5. `search/` visits the states.
+6. `reports/` explains and repeats a failing run.
 """
 
-from bloompy.checker.counterexample import Counterexample as Counterexample
+from bloompy.checker.description.view import NodeView as NodeView
+from bloompy.checker.description.view import View as View
 from bloompy.checker.exploration import Exploration as Exploration
 from bloompy.checker.exploration import ModelReplay as ModelReplay
 from bloompy.checker.exploration import Progress as Progress
 from bloompy.checker.exploration import explore as explore
 from bloompy.checker.model import Model as Model
-from bloompy.checker.view import NodeView as NodeView
-from bloompy.checker.view import View as View
+from bloompy.checker.reports.counterexample import Counterexample as Counterexample

@@ -8,23 +8,23 @@ from collections.abc import Callable
 from attrs import evolve
 
 from bloompy.base.progress_line import ProgressLine
-from bloompy.checker.assumptions import relaxed
-from bloompy.checker.counterexample import Counterexample, build_counterexample
+from bloompy.checker.description.model import ROW_ORDER, ModelDescription
 from bloompy.checker.exploration_result import Exploration as Exploration
-from bloompy.checker.model import ROW_ORDER, Model
+from bloompy.checker.reports.counterexample import Counterexample, build_counterexample
 from bloompy.checker.reports.replay_result import ModelReplay as ModelReplay
 from bloompy.checker.search.horizon_walks import failure_after_horizon
 from bloompy.checker.search.model_search import ModelSearch, SearchOptions, search_model
 from bloompy.checker.search.model_search import Progress as Progress
 from bloompy.checker.search.second_search import run_second_searches
 from bloompy.checker.search.vacuity import vacuity_warnings
+from bloompy.checker.semantics.assumptions import relaxed
 from bloompy.errors import UsageError
 from bloompy.sim.argument_checks import check_count, check_seconds
 from bloompy.sim.vacuity.weak_tests import warn_doubtful
 
 
 def explore(
-    model: Model,
+    model: ModelDescription,
     *,
     reduce: bool = False,
     max_states: int | None = None,

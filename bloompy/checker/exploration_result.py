@@ -12,13 +12,13 @@ from bloompy.checker.checks.assumption_summary import assumption_sentence
 from bloompy.checker.checks.coverage_summary import coverage_sentence, unexpired_phrases
 from bloompy.checker.checks.state_reader import StateReader
 from bloompy.checker.checks.unmodeled_features import unmodeled_features
-from bloompy.checker.counterexample import Counterexample, build_counterexample
-from bloompy.checker.model import Model
-from bloompy.checker.properties import LIVENESS_KINDS
+from bloompy.checker.description.model import ModelDescription
+from bloompy.checker.description.properties import LIVENESS_KINDS
+from bloompy.checker.description.view import View
+from bloompy.checker.reports.counterexample import Counterexample, build_counterexample
 from bloompy.checker.search.vacuity import checks_only_errors
 from bloompy.checker.semantics.state import Failure, Run, State
 from bloompy.checker.semantics.state_space import StateSpace
-from bloompy.checker.view import View
 from bloompy.errors import IncompleteExploration, NeverReached, NothingChecked, UsageError
 from bloompy.sim.vacuity.weak_tests import warn_doubtful
 
@@ -47,7 +47,7 @@ class Exploration:
             `eventually` and `leads_to` need all states, so this says nothing about them.
     """
 
-    model: Model
+    model: ModelDescription
     states: int = 0
     transitions: int = 0
     depth: int = 0

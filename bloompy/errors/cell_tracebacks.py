@@ -25,7 +25,7 @@ _PICTURE = "_bloompy_picture"
 """The attribute in which an error carries its `_Picture`."""
 
 _OUR_PACKAGES = ("bloompy", "bloompy_fs", "bloompy_mr", "bloompy_paxos")
-_PLUMBING = (*_OUR_PACKAGES, "IPython", "anyio", *sys.stdlib_module_names)
+_PLUMBING = (*_OUR_PACKAGES, "IPython", "anyio", "uvloop", *sys.stdlib_module_names)
 """A short traceback leaves out the frames of these packages."""
 
 _MAX_FRAMES = 3

@@ -21,7 +21,6 @@ from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import BloomError
 from bloompy.interfaces import Codec, Receiver, Transport
 from bloompy.ir.program import Collection, Program
-from bloompy.runtime.counters import Counters
 from bloompy.schema import PlainRow, parse_schema
 
 _LOG = traceback_logger("bloompy.node")
@@ -165,24 +164,3 @@ _TOO_LONG = as_json({"error": "the answer is longer than a message may be", "hin
 def _texts(pairs: tuple[Any, ...]) -> dict[str, str]:
     """Convert the (name, value) pairs of a question to a dict of texts."""
     return {str(name): str(value) for name, value in pairs}
-
-
-def recent_activity(counters: Counters, after: int) -> dict[str, Any]:
-    """Return the node's recent activity, and the current time by the same clock.
-
-    `Pace` has a numbered entry for each half second. We return the entries whose number is greater than `after`.
-    """
-    return {"now": counters.pace.look(counters.ticks), "halves": counters.pace.after(after)}
-
-
-def client_answer(counters: Counters, watches: bool, question: str, given: Mapping[str, str]) -> bytes:
-    """Answer a question that was sent to a client, which has no program.
-
-    Only "who" is supported: it returns the client's kind and its activity.
-
-    Args:
-        watches: whether the client is itself an observer.
-    """
-    if question != "who":
-        raise BloomError("this is a client, and has no program")
-    return as_json({"kind": "watcher" if watches else "client", "client": True, **recent_activity(counters, int(given.get("after", "0")))})

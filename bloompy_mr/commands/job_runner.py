@@ -17,7 +17,8 @@ from bloompy_mr.commands.logs import first_lines, show_logs
 from bloompy_mr.credentials import ClusterSecret
 
 if TYPE_CHECKING:  # Importing these at run time would slow down --help.
-    from bloompy_mr.client import Client, JobStatus
+    from bloompy_mr.client import Client
+    from bloompy_mr.jobs.status import JobStatus
     from bloompy_mr.tracker.fork_server_launcher import ForkServerProcess
     from bloompy_mr.tracker.tasktracker import TaskTracker
 

@@ -12,7 +12,8 @@ from bloompy.tools.output import data_of, json_option, number_of, write_json
 from bloompy_mr.commands.command_group import mr, with_client
 
 if TYPE_CHECKING:  # Importing these at run time would slow down --help.
-    from bloompy_mr.client import Client, ListedAttempt
+    from bloompy_mr.client import Client
+    from bloompy_mr.jobs.status import ListedAttempt
 
 TIMES = {"submit": "submit_s", "start": "start_s", "finish": "finish_s"}
 """The JSON key of each time field. Times are seconds since 1970. A finish time of 0 means "not finished yet"."""

@@ -11,7 +11,8 @@ from bloompy.base.human_readable_text import printable
 from bloompy_mr.commands.command_group import mr, with_client
 
 if TYPE_CHECKING:  # Importing these at run time would slow down --help.
-    from bloompy_mr.client import Client, TaskLog
+    from bloompy_mr.client import Client
+    from bloompy_mr.jobs.status import TaskLog
 
 
 @mr.command()

@@ -19,7 +19,8 @@ from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs import jobfile
 
 if TYPE_CHECKING:
-    from bloompy_mr.client import Client, JobStatus
+    from bloompy_mr.executor.job_client import JobClient
+    from bloompy_mr.jobs.status import JobStatus
 
 _log = logging.getLogger("bloompy.client")
 
@@ -38,7 +39,7 @@ class CallBatches:
     is decided.
     """
 
-    def __init__(self, client: Client, work: ExecutorWork, name: str, priority: int) -> None:
+    def __init__(self, client: JobClient, work: ExecutorWork, name: str, priority: int) -> None:
         self._client = client
         self._work = work
         self._name = name

@@ -21,7 +21,7 @@ from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs.work_interface import TaskContext, Work
 
 if TYPE_CHECKING:
-    from bloompy_mr.worker.reduce_task import FetchedRuns
+    from bloompy_mr.jobs.fetched_runs import FetchedRuns
 
 
 @frozen

@@ -29,7 +29,7 @@ from bloompy_mr.executor.future_callbacks import CallFuture, FutureCallbackRunne
 from bloompy_mr.executor.serialization import packed
 
 if TYPE_CHECKING:
-    from bloompy_mr.client import Client
+    from bloompy_mr.executor.job_client import JobClient
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -44,7 +44,7 @@ MOST_CALLS = 10_000
 class ClusterExecutor(Executor):
     """Runs calls on a cluster. Create it with `Client.executor`, which documents the arguments."""
 
-    def __init__(self, client: Client, listen: str, name: str, priority: int) -> None:
+    def __init__(self, client: JobClient, listen: str, name: str, priority: int) -> None:
         self._client = client
         self._numbers = itertools.count()
         # This condition guards the next five attributes, and wakes the background thread.

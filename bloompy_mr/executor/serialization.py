@@ -19,8 +19,8 @@ from typing import Any, NamedTuple
 
 from bloompy_mr.errors import CallFailed
 from bloompy_mr.executor.working_directory import current_directory, run_in
+from bloompy_mr.jobs.failure_messages import reason, with_source
 from bloompy_mr.jobs.jobfile import JobPickler, by_value, is_users
-from bloompy_mr.worker.failure_messages import reason, with_source
 
 _NO_RESOURCES = "must not refer to open files, sockets, locks or generators"
 _NO_SEARCH_PATH = (

@@ -24,7 +24,7 @@ from bloompy_mr.errors import JobError
 from bloompy_mr.flows.flow import Flow
 from bloompy_mr.flows.input_file_collections import DataSet
 from bloompy_mr.io.file_systems import FS_SCHEME
-from bloompy_mr.worker.failure_messages import reason
+from bloompy_mr.jobs.failure_messages import reason
 
 SHOWN_ROWS = 20
 """The number of rows that are printed for each output."""

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Self
 from attrs import evolve
 
 from bloompy.engine.rows.tick_types import Environment
-from bloompy_mr.client import Client, JobStatus, ListedAttempt
+from bloompy_mr.client import Client
 from bloompy_mr.errors import JobFailed
 from bloompy_mr.flows.collection_data import WorkDirectory
 from bloompy_mr.flows.job_fingerprints import fingerprint
@@ -23,6 +23,7 @@ from bloompy_mr.io.file_systems import files_of, join
 from bloompy_mr.io.input_listing import SUCCESS
 from bloompy_mr.io.output_commit import part_name
 from bloompy_mr.io.splits import PlacedSplit, Split
+from bloompy_mr.jobs.status import JobStatus, ListedAttempt
 
 if TYPE_CHECKING:
     from types import TracebackType

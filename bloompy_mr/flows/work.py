@@ -32,8 +32,8 @@ from bloompy_mr.flows.skipped_record_counts import BadRecordCollector
 from bloompy_mr.io.file_systems import files_of
 from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs.crash_breadcrumbs import CrashBreadcrumb
+from bloompy_mr.jobs.fetched_runs import FetchedRuns
 from bloompy_mr.jobs.work_interface import TaskContext, Work
-from bloompy_mr.worker.reduce_task import FetchedRuns
 
 MAX_PARTITIONS = 1_024
 """A columnar step divides a large input into at most this many partitions."""

@@ -16,7 +16,7 @@ from bloompy_mr.jobs.task_progress import TaskProgress
 if TYPE_CHECKING:
     from bloompy_mr.io.splits import Split
     from bloompy_mr.jobs.crash_breadcrumbs import CrashBreadcrumb
-    from bloompy_mr.worker.reduce_task import FetchedRuns
+    from bloompy_mr.jobs.fetched_runs import FetchedRuns
 
 
 class RenamedSideFile(NamedTuple):

@@ -12,9 +12,10 @@ from bloompy.base.human_readable_text import printable
 from bloompy.errors import BloomError
 from bloompy.tools.output import as_click_error, discard_stdout
 from bloompy.tools.serving.stop_signals import Terminated
-from bloompy_mr.client import Client, JobStatus
+from bloompy_mr.client import Client
 from bloompy_mr.commands.job_progress import progress_display
 from bloompy_mr.commands.job_runner import summary
+from bloompy_mr.jobs.status import JobStatus
 from bloompy_mr.mrjob.job_base_class import MRJobDefinition
 from bloompy_mr.mrjob.runner import MRJobRunner
 from bloompy_mr.mrjob.step import StepFailedException

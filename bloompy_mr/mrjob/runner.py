@@ -16,12 +16,14 @@ from typing import Any, Self
 import click
 
 from bloompy.tools.command_base import ConfigurableCommand
-from bloompy_mr.client import Client, JobStatus, prepare_output
+from bloompy_mr.client import Client
 from bloompy_mr.commands.command_group import connection_options, user_option
 from bloompy_mr.commands.job_runner import JobRunner, local_options
 from bloompy_mr.errors import JobError, JobFailed
 from bloompy_mr.io.file_systems import FS_SCHEME, TaskFileSystem, files_of, join
+from bloompy_mr.io.output_checks import prepare_output
 from bloompy_mr.io.output_commit import is_part
+from bloompy_mr.jobs.status import JobStatus
 from bloompy_mr.mrjob.job_base_class import MRJobDefinition, ended_lines
 from bloompy_mr.mrjob.options import LOCAL_RUNNERS
 from bloompy_mr.mrjob.step import StepFailedException

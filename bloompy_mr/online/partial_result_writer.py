@@ -23,7 +23,7 @@ from bloompy_mr.jobs.task_progress import TaskProgress
 from bloompy_mr.jobs.work_interface import TaskContext, Work
 
 if TYPE_CHECKING:
-    from bloompy_mr.worker.reduce_task import FetchedRuns
+    from bloompy_mr.jobs.fetched_runs import FetchedRuns
 
 _LENGTH = struct.Struct(">I")
 

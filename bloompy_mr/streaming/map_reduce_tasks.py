@@ -27,7 +27,7 @@ from bloompy_mr.streaming.task_environment import task_environment
 from bloompy_mr.worker.map_task import MapOutputBuffer
 
 if TYPE_CHECKING:
-    from bloompy_mr.worker.reduce_task import FetchedRuns
+    from bloompy_mr.jobs.fetched_runs import FetchedRuns
 
 Lines: TypeAlias = Generator[bytes, None, None]
 Stage: TypeAlias = Callable[[Iterator[bytes]], Lines]

@@ -12,11 +12,13 @@ from typing import Any
 
 from attrs import evolve, frozen
 
-from bloompy_mr.client import Client, JobStatus, prepare_output
+from bloompy_mr.client import Client
 from bloompy_mr.data.default_sizes import SPLIT_BYTES
 from bloompy_mr.errors import JobError
 from bloompy_mr.io.file_systems import FS_SCHEME, BlockLocation
+from bloompy_mr.io.output_checks import prepare_output
 from bloompy_mr.io.splits import LEAST_BYTES, SPLIT_SLACK, InputFile, PlacedSplit, files_in, tasks_of
+from bloompy_mr.jobs.status import JobStatus
 from bloompy_mr.jobs.work_interface import RenamedSideFile
 from bloompy_mr.streaming.external_command import StreamingCommand
 from bloompy_mr.streaming.hadoop_properties import INPUTS, LEAST_SPLIT, MAPS, NAME, OUTPUT, REDUCES, Properties, variables_of

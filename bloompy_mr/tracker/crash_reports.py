@@ -14,8 +14,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from bloompy_mr.jobs.failure_messages import is_ours
 from bloompy_mr.tracker.tasklogs import KEPT_BYTES, log_tail_text
-from bloompy_mr.worker.failure_messages import is_ours
 
 CRASHES = frozenset({signal.SIGSEGV, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGABRT})
 """The signals that indicate a crash, as opposed to a kill from outside."""

@@ -33,15 +33,15 @@ from bloompy_mr.io.output_commit import JobOutput, NamedOutputs
 from bloompy_mr.io.resource_error_context import TaskOutputFile, note_full_disk, note_full_memory, reporting_write_errors
 from bloompy_mr.jobs import task_context
 from bloompy_mr.jobs.crash_breadcrumbs import CrashBreadcrumb
+from bloompy_mr.jobs.failure_messages import reason
+from bloompy_mr.jobs.fetched_runs import FetchedRuns
 from bloompy_mr.jobs.jobfile import JobFile, JobSettings, load
 from bloompy_mr.jobs.sidefiles import SideFileCache
 from bloompy_mr.jobs.task_progress import TaskProgress
 from bloompy_mr.jobs.work_interface import TaskContext, Work
 from bloompy_mr.worker import tracker_protocol
 from bloompy_mr.worker.attempt_start_permits import TicketPipe
-from bloompy_mr.worker.failure_messages import reason
 from bloompy_mr.worker.job_adapter import work_of
-from bloompy_mr.worker.reduce_task import FetchedRuns
 
 if TYPE_CHECKING:
     from bloompy_mr.online.partial_result_writer import EarlyReducer

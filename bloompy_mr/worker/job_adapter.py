@@ -8,11 +8,12 @@ from typing import BinaryIO
 from attrs import frozen
 
 from bloompy_mr.io.splits import Split
+from bloompy_mr.jobs.fetched_runs import FetchedRuns
 from bloompy_mr.jobs.job import Job
 from bloompy_mr.jobs.work_interface import TaskContext, Work
 from bloompy_mr.worker.map_task import pairs_of, run_map
 from bloompy_mr.worker.output_pairs import checked_pairs, write_pairs
-from bloompy_mr.worker.reduce_task import FetchedRuns, reduced
+from bloompy_mr.worker.reduce_task import reduced
 
 
 @frozen

@@ -40,9 +40,9 @@ from bloompy_mr.io.line_reader import CHUNK_BYTES
 from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs import task_context
 from bloompy_mr.jobs.crash_breadcrumbs import CrashBreadcrumb, records_of
+from bloompy_mr.jobs.failure_messages import name_record
 from bloompy_mr.jobs.job import Job, Moment, Pair
 from bloompy_mr.jobs.task_progress import TaskProgress
-from bloompy_mr.worker.failure_messages import name_record
 from bloompy_mr.worker.output_pairs import SideOutputs, checked_pairs, yielding
 
 # These two limits bound the values that a `MapOutputBuffer` holds in memory: by their number and by their estimated size.

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections import defaultdict
 
 from bloompy.checker.checks.state_reader import StateReader
-from bloompy.checker.properties import beginning
+from bloompy.checker.description.properties import beginning
+from bloompy.checker.description.stimuli import TimerFiring
 from bloompy.checker.semantics.state_space import StateSpace
-from bloompy.checker.semantics.stimuli import TimerFiring
 
 
 class PlainGraph:

@@ -7,7 +7,7 @@ from functools import cache
 from random import Random
 
 from bloompy import exec_source
-from bloompy.checker.assumptions import ASSUMPTIONS
+from bloompy.checker.semantics.assumptions import ASSUMPTIONS
 from bloompy.errors import RuleError
 from bloompy.sim.exploring import Model
 from tests.checker.random_models import FIRST, HEAD, RULES, SECOND, THIRD

@@ -15,8 +15,8 @@ from random import Random
 
 import pytest
 
-from bloompy.checker.assumptions import ASSUMPTIONS
 from bloompy.checker.search import model_search
+from bloompy.checker.semantics.assumptions import ASSUMPTIONS
 from bloompy.errors import UsageError
 from bloompy.sim.exploring import Model
 from tests.checker import random_models

@@ -11,11 +11,11 @@ from random import Random
 import pytest
 
 from bloompy import Bloom, agg, bootstrap, channel, interface, param, periodic, rule, scratch, table
-from bloompy.checker.assumptions import relaxed
 from bloompy.checker.checks.fairness import Fairness
-from bloompy.checker.counterexample import build_counterexample
+from bloompy.checker.reports.counterexample import build_counterexample
 from bloompy.checker.search import liveness, model_search, time_stops
 from bloompy.checker.search.model_search import SearchOptions, search_model
+from bloompy.checker.semantics.assumptions import relaxed
 from bloompy.errors import CounterexampleFound, DoubtfulTest, NothingChecked, UsageError
 from bloompy.sim.exploring import Model
 from bloompy.testing import exhaustive

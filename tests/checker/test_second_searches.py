@@ -9,8 +9,8 @@ import re
 import pytest
 
 from bloompy import Bloom, agg, bootstrap, channel, interface, invariant, periodic, rule, scratch, table
-from bloompy.checker.assumptions import relaxed
 from bloompy.checker.search import second_search
+from bloompy.checker.semantics.assumptions import relaxed
 from bloompy.errors import DoubtfulTest, UsageError
 from bloompy.sim.exploring import Model
 from bloompy.testing import exhaustive

@@ -10,7 +10,7 @@ import warnings
 import pytest
 
 from bloompy import Bloom, channel, interface, invariant, lattice, param, periodic, rule, table
-from bloompy.checker.model import MODEL_ALLOWS
+from bloompy.checker.description.model import MODEL_ALLOWS
 from bloompy.checker.reports.counterexample_trace import trace_run
 from bloompy.checker.semantics.state import Failure, Run
 from bloompy.checker.semantics.state_space import StateSpace

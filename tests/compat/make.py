@@ -33,7 +33,7 @@ from bloompy_fs.blocking import Client as FsClient
 from bloompy_fs.cluster import LocalCluster
 from bloompy_paxos.cluster import LocalCluster as Replicas
 
-ServedDirectory = imported("bloompy_fs.commands.supervisor:ServedDirectory", "bloompy_fs.commands.supervisor:ServedDirectory", "bloompy_fs.servers.serving:ServedDirectory")
+ServedDirectory = imported("bloompy_fs.commands.supervisor:ServedDirectory", "bloompy_fs.servers.supervisor:ServedDirectory", "bloompy_fs.servers.serving:ServedDirectory")
 GroupAddresses = imported("bloompy_paxos.replica_address_file:GroupAddresses", "bloompy_paxos.directory:Group")
 ReplicaIdentity = imported("bloompy_paxos.server:ReplicaIdentity", "bloompy_paxos.server:Identity")
 

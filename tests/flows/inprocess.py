@@ -10,11 +10,11 @@ import cloudpickle
 from bloompy_mr.io.input_listing import SUCCESS
 from bloompy_mr.io.output_commit import JobOutput, part_name
 from bloompy_mr.io.splits import PlacedSplit
+from bloompy_mr.jobs.fetched_runs import FetchedRuns
 from bloompy_mr.jobs.task_progress import TaskProgress
 from bloompy_mr.jobs.work_interface import TaskContext
 from bloompy_mr.online.early import EarlyOutputWatcher
 from bloompy_mr.online.partial_result_writer import EarlyReducer
-from bloompy_mr.worker.reduce_task import FetchedRuns
 
 
 class InProcess:

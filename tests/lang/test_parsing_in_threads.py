@@ -180,7 +180,7 @@ OUTSIDE_OUR_THREADS = {
     "bloompy_mr/flows/command_helpers.py": "reads the command line",
     "bloompy_mr/mrjob/protocol.py": "runs in the main thread of a task or a command",
     "bloompy_mr/worker/__main__.py": "runs in a worker process that is ending",
-    "bloompy_mr/worker/failure_messages.py": "runs in a worker process",
+    "bloompy_mr/jobs/failure_messages.py": "runs in a worker process",
 }
 
 

@@ -8,76 +8,74 @@ import subprocess
 import sys
 from functools import cache
 from pathlib import Path
+from typing import NamedTuple
+
+import pytest
 
 ROOT = Path(__file__).parents[2]
 
-# Lowest first. A module may import from its own layer and from those above it in this list.
+# Folders, the lowest first. A module may import from its own layer and from the lower ones.
 LAYERS = [
+    # A program as data
     ["bloompy.base"],
-    ["bloompy.base.markup.value_format", "bloompy.base.markup.theme", "bloompy.base.markup.html_markup", "bloompy.base.markup.result_cards"],  # how all that is shown looks
     ["bloompy.errors"],
     ["bloompy.values"],
     ["bloompy.lattices"],
-    ["bloompy.schema.type_checks"],
     ["bloompy.schema"],
-    ["bloompy.schema.column_matching"],
     ["bloompy.collections"],
-    [f"bloompy.groups.{name}" for name in ("__init__", "addresses", "routing_channels")],  # all that a client knows of groups
     ["bloompy.ir"],
-    ["bloompy.declarations", "bloompy.agg"],
+    ["bloompy.declarations"],
     ["bloompy.lang", "bloompy.analysis"],
-    [f"bloompy.pictures.{name}" for name in ("svg", "layered_layout", "dataflow_graph_types", "dataflow", "dataflow_svg", "dataflow_mermaid_graphviz")],  # others draw runs
-    ["bloompy.engine.rows.tick_types"],
+    # Its evaluation
     ["bloompy.engine.rows"],
     ["bloompy.engine.planning"],
     ["bloompy.engine.names"],
     ["bloompy.engine.rule_codegen"],
     ["bloompy.engine.columnar"],
     ["bloompy.engine.views"],
-    ["bloompy.engine.incremental.tick_delta"],
-    ["bloompy.engine.incremental.tick_binding"],
     ["bloompy.engine.explain"],
-    ["bloompy.engine.evaluator_protocols"],
-    ["bloompy.engine.reference", "bloompy.engine.incremental.evaluator"],
-    ["bloompy.engine"],  # the machine, and provenance on it
+    ["bloompy.engine.reference", "bloompy.engine.incremental"],
+    ["bloompy.engine"],
     ["bloompy.stages"],
-    ["bloompy.program.inheritance", "bloompy.program"],
     ["bloompy.program"],
+    # A node
     ["bloompy.groups"],
-    ["bloompy.stages.catalog", "bloompy.stages.__init__"],  # stages in rules are programs themselves
     ["bloompy.interfaces"],
     ["bloompy.recording"],
-    [f"bloompy.incidents.{name}" for name in ("__init__", "incident", "program_lookup", "autosave")],  # nodes save incidents; the rest draws them
-    ["bloompy.transports", "bloompy.stores", "bloompy.runtime", "bloompy.explainer"],
+    ["bloompy.transports"],
+    ["bloompy.stores", "bloompy.explainer"],
+    ["bloompy.runtime"],
     ["bloompy.web", "bloompy.certificates"],
-    ["bloompy"],  # the public names
-    ["bloompy.recording.trace_events"],  # plain records of a run, which pictures draw
-    ["bloompy.pictures"],
-    ["bloompy.notebook"],
-    ["bloompy.sim"],  # `SimulationCore`, and all that only receives a simulation
-    ["bloompy.incidents"],
-    [f"bloompy.testing.{name}" for name in ("histories", "failure_causes", "failure_explanation")],  # pages explain failures with these
+    # The workbench
+    ["bloompy.pictures", "bloompy.notebook"],
+    ["bloompy.sim"],
+    ["bloompy.incidents", "bloompy.histories"],
+    ["bloompy.failures"],
     ["bloompy.ui"],
-    ["bloompy.sim.simulation", "bloompy.sim.__init__"],  # the public `Simulation`: its `resume` needs incidents, and its `ui` needs pages
-    # These modules create simulations, and tests must get the public class from them.
-    [
-        *(f"bloompy.sim.{name}" for name in ("nemesis.simulation", "travel", "lineage", "fault_enumeration", "state_fingerprints")),
-        *(f"bloompy.search.{name}" for name in ("running", "shrinking", "campaign", "run_display")),
-        *(f"bloompy.search.{name}" for name in ("run_plans", "run_summary", "parallel_runs")),
-        *(f"bloompy.search.{name}" for name in ("archive", "archive_file", "continuation")),
-        *(f"bloompy.search.worker_{name}" for name in ("channel", "process", "pool")),
-    ],
-    [f"bloompy.ui.{name}" for name in ("__init__", "showing", "run.outcome_conversion", "run.what_if")],  # pages that run a test again
-    ["bloompy.search.clients", "bloompy.search.failure_report"],
-    ["bloompy.sim.exploring"],  # a model has clients, histories and reports, as a simulation has
+    ["bloompy.search"],
+    ["bloompy.checker"],
     ["bloompy.testing"],
+    # The library, the commands and the systems
     ["bloompy.std"],
     ["bloompy.monitoring"],
-    ["bloompy.tools", "bloompy.__main__"],
+    ["bloompy.tools"],
     ["bloompy_paxos"],
     ["bloompy_fs"],
     ["bloompy_mr"],
 ]
+
+FACES_WITH_CODE = {
+    "bloompy.__main__": "It starts the commands.",
+    "bloompy.sim.simulation": "The public `Simulation` adds `resume`, which needs incidents, and `ui`, which needs pages.",
+    "bloompy.stages.catalog": "A stage in rules is itself a program.",
+}
+"""A *face* is a public import path. It belongs to no layer, and may import from any. All faces but these only export names."""
+
+CIRCLES = {
+    ("bloompy.analysis", "bloompy.lang"): "The compiler asks what a rule reads, and the reports of the analyses quote the rule's source.",
+    ("bloompy_fs.common", "bloompy_fs.errors"): "Errors describe wrong paths, and the checks of arguments raise these errors.",
+}
+"""The parts of a package that import each other, each pair with its reason."""
 
 
 @cache
@@ -92,56 +90,101 @@ def modules() -> dict[str, Path]:
 
 
 def within(module: str, prefix: str) -> bool:
-    """Whether a module is the prefix or below it; "bloompy" stands for its own `__init__` only."""
-    return module == prefix or (prefix != "bloompy" and module.startswith(prefix + "."))
+    """Whether a module is the prefix or below it."""
+    return module == prefix or module.startswith(prefix + ".")
 
 
 @cache
 def layer(module: str) -> int:
     """The number of a module's layer; the longest prefix decides."""
-    name = f"{module}.__init__" if any(f"{module}.__init__" in names for names in LAYERS) else module
-    found = [(len(prefix), number) for number, names in enumerate(LAYERS) for prefix in names if within(name, prefix)]
-    assert found, f"{module} belongs to no layer: add it to LAYERS"
-    return max(found)[1]
+    matches = [(len(prefix), number) for number, names in enumerate(LAYERS) for prefix in names if within(module, prefix)]
+    assert matches, f"{module} belongs to no layer: move it into a folder, or add its folder to LAYERS"
+    return max(matches)[1]
 
 
 IMPORT = re.compile(r"^ *(?:from (\S+) import (\([^)]*\)|.*)|import (.*))", re.MULTILINE)
 FOR_TYPES = re.compile(r"^( *)if .*TYPE_CHECKING.*\n(?:\1 .*\n|\n)*", re.MULTILINE)
 
 
-@cache
-def imported(path: Path) -> tuple[tuple[str, int, bool], ...]:
-    """The modules of this distribution that a file imports anywhere, with the line, and whether that is for their types only.
+class Import(NamedTuple):
+    """One name that a file imports from a module of this distribution. The name is "" if it imports the module itself."""
 
-    They are found by how they look, in a tenth of the time that it takes to parse all files.
-    """
-    text = re.sub(r'""".*?"""', lambda quoted: "\n" * quoted[0].count("\n"), path.read_text(encoding="utf-8"), flags=re.DOTALL)  # examples
-    typed = [block.span() for block in FOR_TYPES.finditer(text)]
-    found = []
-    for one in IMPORT.finditer(text):
-        source, line = one[1], text.count("\n", 0, one.start()) + 1
-        assert not (source or "").startswith("."), f"{path}:{line}: imports are absolute"
-        names = re.findall(r"([\w.]+)(?: as \w+)?", re.sub("#.*", "", one[2] or one[3]))
-        if source:
-            names = [name if (name := f"{source}.{each}") in modules() else source for each in names]
-        found += [(name, line, any(start < one.start() < end for start, end in typed)) for name in names if name.startswith("bloompy")]
-    return tuple(found)
+    module: str
+    name: str
+    line: int
+    is_for_types: bool
+
+
+@cache
+def code_of(path: Path) -> str:
+    """The text of a file without its docstrings, whose examples have imports, too."""
+    return re.sub(r'""".*?"""', lambda quoted: "\n" * quoted[0].count("\n"), path.read_text(encoding="utf-8"), flags=re.DOTALL)
+
+
+@cache
+def imports_in(path: Path) -> list[Import]:
+    """What a file imports anywhere. Patterns find that in a tenth of the time that it takes to parse all files."""
+    text = code_of(path)
+    type_blocks = [block.span() for block in FOR_TYPES.finditer(text)]
+    imports = []
+    for statement in IMPORT.finditer(text):
+        source = statement[1] or ""
+        line = text.count("\n", 0, statement.start()) + 1
+        assert not source.startswith("."), f"{path}:{line}: imports are absolute"
+        is_for_types = any(start < statement.start() < end for start, end in type_blocks)
+        for name in re.findall(r"([\w.]+)(?: as \w+)?", re.sub("#.*", "", statement[2] or statement[3])):
+            if (whole_name := f"{source}.{name}".lstrip(".")) in modules():
+                imports.append(Import(whole_name, "", line, is_for_types))
+            elif source.startswith("bloompy"):
+                imports.append(Import(source, name, line, is_for_types))
+    return imports
+
+
+@cache
+def only_exports(module: str) -> bool:
+    """Whether a module has `__all__`, and defines no class or function but for Python's hooks."""
+    code = code_of(modules()[module])
+    return "__all__ =" in code and not re.search(r"^(class|def|async def) (?!__)", code, re.MULTILINE)
+
+
+def is_face(module: str) -> bool:
+    return module in FACES_WITH_CODE or only_exports(module)
+
+
+def origins(module: str, name: str) -> set[str]:
+    """The modules that an import really uses. It looks through faces, so that nobody can reach a higher layer by a public path."""
+    if not only_exports(module):
+        return {module}
+    exports = [export for export in imports_in(modules()[module]) if name in ("", export.name)]
+    return {origin for export in exports for origin in origins(export.module, export.name)}
+
+
+@cache
+def imported(path: Path) -> list[tuple[str, int, bool]]:
+    """The modules whose code a file imports, each with the line, and whether that is for their types only."""
+    return [(origin, line, is_for_types) for module, name, line, is_for_types in imports_in(path) for origin in origins(module, name)]
 
 
 def test_imports_go_only_downwards() -> None:
     upwards = [
         f"{path.relative_to(ROOT)}:{line} imports {name}"
         for module, path in modules().items()
+        if not is_face(module)
         for name, line, _ in imported(path)
         if layer(name) > layer(module)
     ]
     assert not upwards
 
 
-def test_an_upward_import_would_be_found(tmp_path: Path) -> None:
+@pytest.mark.parametrize("statement", ["from bloompy.search.campaign import campaign", "from bloompy.sim.search.campaign import campaign"])
+def test_an_upward_import_would_be_found(statement: str, tmp_path: Path) -> None:
     wrong = tmp_path / "wrong.py"
-    wrong.write_text("def f():\n    from bloompy.program import Bloom\n")
-    assert [layer(name) > layer("bloompy.ir.wrong") for name, _, _ in imported(wrong)] == [True]
+    wrong.write_text(f"def f():\n    {statement}\n")
+    assert [layer(name) > layer("bloompy.sim.wrong") for name, _, _ in imported(wrong)] == [True]
+
+
+def test_all_layers_are_folders() -> None:
+    assert [name for names in LAYERS for name in names if modules()[name].name != "__init__.py"] == []
 
 
 def test_what_runs_a_node_and_what_carries_its_messages_meet_in_three_files_only() -> None:
@@ -169,7 +212,27 @@ def reached(module: str, graph: dict[str, set[str]]) -> set[str]:
     return seen
 
 
-WORKBENCH = [f"bloompy.{name}" for name in ("sim", "pictures", "testing", "incidents", "ui", "notebook")]
+def part_of(module: str) -> str:
+    """The folder or file directly in a package that a module belongs to."""
+    return ".".join(module.split(".")[:2])
+
+
+def test_the_parts_of_a_package_import_each_other_only_for_a_reason() -> None:
+    graph: dict[str, set[str]] = {part_of(module): set() for module in modules()}
+    for module, path in modules().items():
+        if not is_face(module):
+            graph[part_of(module)] |= {part_of(name) for name, _, _ in imported(path)} - {part_of(module)}
+    reachable = {part: reached(part, graph) for part in graph}
+    circles = {tuple(sorted(other for other in reachable[part] if part in reachable[other])) for part in graph}
+    assert circles - {()} == set(CIRCLES)
+
+
+def test_the_modules_of_the_model_checker_form_no_circle() -> None:
+    graph = import_graph({module: path for module, path in modules().items() if within(module, "bloompy.checker")})
+    assert [module for module in graph if module in reached(module, graph)] == []
+
+
+WORKBENCH = [f"bloompy.{name}" for name in ("sim", "search", "checker", "histories", "failures", "pictures", "testing", "incidents", "ui", "notebook")]
 
 
 def test_no_circle_of_imports_leaves_a_folder_of_the_workbench() -> None:
@@ -243,7 +306,7 @@ def test_packages_have_a_py_typed_mark() -> None:
 
 
 def test_the_folders_of_the_model_checker_use_only_earlier_ones() -> None:
-    folders = [f"bloompy.sim.exploring.{name}" for name in ("semantics", "checks", "reductions", "search", "reports")]
+    folders = [f"bloompy.checker.{name}" for name in ("description", "semantics", "checks", "reductions", "search", "reports")]
     ranks = {module: rank for module in modules() for rank, folder in enumerate(folders) if within(module, folder)}
     assert set(ranks.values()) == set(range(len(folders)))
     assert not [(module, name) for module, rank in ranks.items() for name, _, _ in imported(modules()[module]) if ranks.get(name, 0) > rank]

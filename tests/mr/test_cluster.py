@@ -20,12 +20,12 @@ from attrs import evolve
 from bloompy import agg, interface, rule
 from bloompy.errors import CallTimeout
 from bloompy_mr import Client, Flow, Job, LocalCluster, TaskTracker, count, files
-from bloompy_mr.client import JobStatus, ListedTracker
 from bloompy_mr.data import map_output_files
 from bloompy_mr.errors import JobError, JobFailed, UnknownJob
 from bloompy_mr.examples import wordcount
 from bloompy_mr.io.temp_directories import own
 from bloompy_mr.jobs.rpc_client import AsyncJobTrackerRpc
+from bloompy_mr.jobs.status import JobStatus, ListedTracker
 from tests.mr.common import MR, SECRET, TEXT, counts_of, lines_of, until
 
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from bloompy.base.human_readable_text import counted, short_place
+from bloompy.checker.description.stimuli import ExternalInput
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
 from bloompy.checker.semantics.state import CRASHES, DUPLICATION, LOSS
 from bloompy.checker.semantics.state_space import StateSpace
-from bloompy.checker.semantics.stimuli import ExternalInput
 from bloompy.checker.semantics.timing import lifetimes_s
 from bloompy.engine.rows.rule_tally import is_listed
 

@@ -12,9 +12,9 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from typing import Generic, TypeAlias, TypeVar
 
+from bloompy.checker.description.stimuli import ExternalInput
 from bloompy.checker.semantics.state import Action, State
 from bloompy.checker.semantics.state_space import StateSpace
-from bloompy.checker.semantics.stimuli import ExternalInput
 
 S = TypeVar("S", bound=Hashable)
 

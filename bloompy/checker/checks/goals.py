@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from bloompy.checker.checks.state_reader import CachedPredicate
 from bloompy.checker.checks.unmodeled_features import stopped_timers
-from bloompy.checker.properties import Property, beginning
+from bloompy.checker.description.properties import Property, beginning
+from bloompy.checker.description.stimuli import ExternalInput
 from bloompy.checker.semantics.state import Failure, Run, State
 from bloompy.checker.semantics.state_space import StateSpace
-from bloompy.checker.semantics.stimuli import ExternalInput
 
 
 class Goal:

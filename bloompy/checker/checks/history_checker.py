@@ -10,11 +10,11 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from bloompy.base.memo_dict import Memo
-from bloompy.checker.properties import Property
+from bloompy.checker.description.properties import Property
+from bloompy.checker.description.view import is_true_answer
 from bloompy.checker.semantics.client_operations import BLOCK_BITS, BLOCK_MASK
 from bloompy.checker.semantics.state import State
 from bloompy.checker.semantics.state_space import StateSpace
-from bloompy.checker.view import is_true_answer
 from bloompy.errors import NothingChecked, UsageError
 from bloompy.sim.vacuity.evidence import Ledger, gathering
 

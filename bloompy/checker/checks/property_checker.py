@@ -14,8 +14,8 @@ from bloompy.checker.checks.goals import Goal
 from bloompy.checker.checks.history_checker import HistoryChecker
 from bloompy.checker.checks.state_reader import CachedPredicate, ReadSet
 from bloompy.checker.checks.unmodeled_features import stopped_timers
-from bloompy.checker.properties import LIVENESS_KINDS, Property, PropertyKind
-from bloompy.checker.semantics.message_numbering import Undeliverable
+from bloompy.checker.description.message_numbering import Undeliverable
+from bloompy.checker.description.properties import LIVENESS_KINDS, Property, PropertyKind
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
 from bloompy.checker.semantics.state import Failure, Run, State
 from bloompy.checker.semantics.state_space import StateSpace

@@ -15,13 +15,13 @@ from attrs import define, field
 
 from bloompy.base.human_readable_text import did_you_mean
 from bloompy.base.memo_dict import Memo
-from bloompy.checker.model import ATOMIC
+from bloompy.checker.description.message_numbering import ModelMessage
+from bloompy.checker.description.model import ATOMIC
+from bloompy.checker.description.network_models import Net
+from bloompy.checker.description.view import NodeView, ReadTrackingRows, View
 from bloompy.checker.semantics.local_state import LocalState
-from bloompy.checker.semantics.message_numbering import ModelMessage
-from bloompy.checker.semantics.network_models import Net
 from bloompy.checker.semantics.state import State
 from bloompy.checker.semantics.state_space import StateSpace
-from bloompy.checker.view import NodeView, ReadTrackingRows, View
 from bloompy.errors import UsageError
 
 T = TypeVar("T")

@@ -14,10 +14,10 @@ from attrs import frozen
 
 from bloompy.analysis.dependencies import references
 from bloompy.analysis.transient_collections import reads
+from bloompy.checker.description.stimuli import TimerFiring
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
 from bloompy.checker.semantics.state import State
 from bloompy.checker.semantics.state_space import StateSpace
-from bloompy.checker.semantics.stimuli import TimerFiring
 from bloompy.checker.semantics.timing import NUMBER_COLUMN, TIME_COLUMN, lifetimes_s, timer_columns
 
 TIME_FEATURES = ("no timers", "no expiry", "no clock")

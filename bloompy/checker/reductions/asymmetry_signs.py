@@ -12,10 +12,10 @@ from types import CodeType, FunctionType, MethodType
 from typing import Any
 
 from bloompy.analysis.dependencies import expressions
+from bloompy.checker.description.stimuli import ExternalInput
 from bloompy.checker.reductions.node_permutations import NodePermutation
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
 from bloompy.checker.semantics.state_space import StateSpace
-from bloompy.checker.semantics.stimuli import ExternalInput
 from bloompy.ir.nodes import Const, Global, Rule
 from bloompy.sim.vacuity.weak_tests import is_our_code
 

@@ -11,6 +11,7 @@ from collections.abc import Hashable, Iterator, Mapping
 from typing import Any
 
 from bloompy.base.memo_dict import Memo
+from bloompy.checker.description.stimuli import Stimuli
 from bloompy.checker.reductions.node_permutations import NodePermutation
 from bloompy.checker.reductions.state_facts import SCALAR_TYPES
 from bloompy.checker.semantics.local_state import LocalState, TickTransition
@@ -18,7 +19,6 @@ from bloompy.checker.semantics.message_delays import DelayedNetwork
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
 from bloompy.checker.semantics.state import State
 from bloompy.checker.semantics.state_space import StateSpace
-from bloompy.checker.semantics.stimuli import Stimuli
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.recording.trace_events import shown
 

@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from itertools import zip_longest
 from typing import Any
 
-from bloompy.checker.model import Model, ModelNode
-from bloompy.checker.semantics.stimuli import ClientOperation, ExternalInput, TimerFiring
+from bloompy.checker.description.model import ModelDescription, ModelNode
+from bloompy.checker.description.stimuli import ClientOperation, ExternalInput, TimerFiring
 from bloompy.errors import UsageError
 
 
@@ -34,7 +34,7 @@ class NodePermutation:
         new_addresses: the new address of each renamed node, by its old address.
     """
 
-    def __init__(self, model: Model, targets: Mapping[int, int]) -> None:
+    def __init__(self, model: ModelDescription, targets: Mapping[int, int]) -> None:
         self.targets = [targets.get(number, number) for number in range(len(model.members))]
         self.new_addresses = {model.members[node].address: model.members[target].address for node, target in targets.items()}
 
@@ -43,7 +43,7 @@ class NodePermutation:
         return renamed(value, self.new_addresses)
 
 
-def check_preserves_model(model: Model, permutation: NodePermutation) -> None:
+def check_preserves_model(model: ModelDescription, permutation: NodePermutation) -> None:
     """Raise UsageError if a permutation changes what may happen to the nodes: their inputs, timers, starts or crashes."""
     for node, target in enumerate(permutation.targets):
         if node == target:

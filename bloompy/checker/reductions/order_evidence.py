@@ -10,9 +10,9 @@ from collections.abc import Iterator, Mapping
 from typing import TypeAlias
 
 from bloompy.checker.checks.state_reader import ReadSet
+from bloompy.checker.description.message_numbering import ModelMessage, Undeliverable
 from bloompy.checker.reductions.commutativity import ArrivalEffect
 from bloompy.checker.semantics.local_state import TickTransition
-from bloompy.checker.semantics.message_numbering import ModelMessage, Undeliverable
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
 from bloompy.checker.semantics.state_space import StateSpace
 

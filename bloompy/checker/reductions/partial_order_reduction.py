@@ -20,13 +20,13 @@ from typing import Any, NamedTuple
 
 from bloompy.analysis.dependencies import reads_tick, references
 from bloompy.checker.checks.state_reader import ReadSet
-from bloompy.checker.model import Model
+from bloompy.checker.description.model import ModelDescription
+from bloompy.checker.description.stimuli import ExternalInput, Stimuli, TimerFiring
 from bloompy.checker.reductions.commutativity import ArrivalEffect, commuting_collections
 from bloompy.checker.reductions.order_evidence import OrderEvidence, Source
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
 from bloompy.checker.semantics.state import DUPLICATION, LOSS, State
 from bloompy.checker.semantics.state_space import StateSpace
-from bloompy.checker.semantics.stimuli import ExternalInput, Stimuli, TimerFiring
 from bloompy.ir.nodes import Program
 
 
@@ -119,7 +119,7 @@ class PartialOrderReduction:
         return wrong if wrong & self.used else frozenset()
 
 
-def reducible_collections(automaton: NodeAutomaton, model: Model) -> dict[str, ArrivalEffect]:
+def reducible_collections(automaton: NodeAutomaton, model: ModelDescription) -> dict[str, ArrivalEffect]:
     """Return the channels and inputs of a node whose order of arrival the search may ignore, each with its effect.
 
     Their rows commute with all other events of the node, and change nothing that a property reads.
@@ -137,7 +137,7 @@ def reducible_collections(automaton: NodeAutomaton, model: Model) -> dict[str, A
     return {name: effect for name, effect in commuting.items() if not (checked & {name, *effect.affects} or joined & effect.arrives_in)}
 
 
-def checked_collections(model: Model, program: Program) -> frozenset[str] | None:
+def checked_collections(model: ModelDescription, program: Program) -> frozenset[str] | None:
     """Return the collections that properties, limits and invariants read. Return None if a predicate may read any collection."""
     names: set[str] = set()
     for prop in model.properties:

@@ -10,11 +10,11 @@ from contextlib import suppress
 from itertools import islice
 
 from bloompy.checker.checks.cluster_invariants import cluster_time_s
-from bloompy.checker.properties import Property
+from bloompy.checker.description.message_numbering import ModelMessage
+from bloompy.checker.description.properties import Property
 from bloompy.checker.reports.counterexample_trace import AddressedRow, TracedRun
 from bloompy.checker.reports.predicate_witnesses import NodeRow, predicate_witnesses
 from bloompy.checker.reports.run_operations import failed_check, history_of_run
-from bloompy.checker.semantics.message_numbering import ModelMessage
 from bloompy.checker.semantics.state import Failure
 from bloompy.checker.semantics.state_space import StateSpace
 from bloompy.engine.provenance.answers import Fact, Message, Why, WhyNot

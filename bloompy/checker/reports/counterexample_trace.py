@@ -12,12 +12,12 @@ from typing import TypeAlias
 from attrs import define, field
 
 from bloompy.base.human_readable_text import StepNumber
+from bloompy.checker.description.message_numbering import Undeliverable
+from bloompy.checker.description.stimuli import ClientOperation, Stimuli
 from bloompy.checker.reports.run_operations import history_events
-from bloompy.checker.semantics.message_numbering import Undeliverable
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
 from bloompy.checker.semantics.state import Action, Failure, Run, State, Step
 from bloompy.checker.semantics.state_space import StateSpace
-from bloompy.checker.semantics.stimuli import ClientOperation, Stimuli
 from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import PlainRow, TickBatch
 from bloompy.errors import InvariantViolation, NotDeterministic

@@ -6,20 +6,20 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from bloompy.base.human_readable_text import counted
-from bloompy.checker.assumptions import relaxed, with_only_limits
 from bloompy.checker.checks.checked_run import CheckedRun
 from bloompy.checker.checks.fairness import Fairness
 from bloompy.checker.checks.property_checker import PropertyChecker, failure_by_error
-from bloompy.checker.counterexample import build_counterexample, describe_action
-from bloompy.checker.model import Model
+from bloompy.checker.description.model import ModelDescription
+from bloompy.checker.reports.counterexample import build_counterexample, describe_action
 from bloompy.checker.reports.replay_result import ModelReplay
 from bloompy.checker.reports.replay_token import RecordedRun, RecordedStep
+from bloompy.checker.semantics.assumptions import relaxed, with_only_limits
 from bloompy.checker.semantics.state import Failure, Run, State, Step
 from bloompy.checker.semantics.state_space import StateSpace
 from bloompy.errors import UsageError
 
 
-def replay_model(model: Model, token: str) -> ModelReplay:
+def replay_model(model: ModelDescription, token: str) -> ModelReplay:
     """Repeat the run of a token. `Model.replay` explains the arguments."""
     recorded = RecordedRun.decode(token)
     if not model.members:

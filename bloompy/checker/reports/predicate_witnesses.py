@@ -13,11 +13,11 @@ from typing import Any, NamedTuple
 from attrs import define, field
 
 from bloompy.checker.checks.state_reader import StateReader
-from bloompy.checker.properties import Property
-from bloompy.checker.semantics.message_numbering import ModelMessage
+from bloompy.checker.description.message_numbering import ModelMessage
+from bloompy.checker.description.properties import Property
+from bloompy.checker.description.view import CollectionView, NodeView
 from bloompy.checker.semantics.state import Run, State
 from bloompy.checker.semantics.state_space import StateSpace
-from bloompy.checker.view import CollectionView, NodeView
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.ir.nodes import Collection
 from bloompy.recording.trace_events import shown

@@ -5,7 +5,7 @@ from __future__ import annotations
 from attrs import frozen
 
 from bloompy.base.markup import result_cards
-from bloompy.checker.counterexample import Counterexample
+from bloompy.checker.reports.counterexample import Counterexample
 
 
 @frozen(repr=False)

@@ -22,11 +22,11 @@ import attrs
 from msgspec import Struct
 from msgspec.structs import astuple
 
-from bloompy.checker.assumptions import ASSUMPTIONS
-from bloompy.checker.model import REAL_TIMERS
+from bloompy.checker.description.model import REAL_TIMERS
+from bloompy.checker.description.stimuli import TimerFiring
+from bloompy.checker.semantics.assumptions import ASSUMPTIONS
 from bloompy.checker.semantics.state import Action, Failure
 from bloompy.checker.semantics.state_space import StateSpace
-from bloompy.checker.semantics.stimuli import TimerFiring
 from bloompy.errors import UsageError
 from bloompy.sim.schedule import decode_token, encode_token
 

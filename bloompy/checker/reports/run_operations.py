@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from bloompy.base.human_readable_text import StepNumber
-from bloompy.checker.properties import Property
+from bloompy.checker.description.properties import Property
 from bloompy.checker.semantics.client_operations import HistoryEvent
 from bloompy.checker.semantics.state import Action, Run, State
 from bloompy.checker.semantics.state_space import StateSpace

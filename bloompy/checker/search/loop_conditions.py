@@ -11,10 +11,10 @@ from functools import partial
 from typing import NamedTuple, TypeAlias
 
 from bloompy.base.memo_dict import Memo
+from bloompy.checker.description.stimuli import TimerFiring
 from bloompy.checker.search.state_packing import SPECIAL, StatePacking
 from bloompy.checker.semantics.local_state import LocalState, TickTransition
 from bloompy.checker.semantics.message_delays import DelayedNetwork
-from bloompy.checker.semantics.stimuli import TimerFiring
 
 ALWAYS = SPECIAL
 """In the masks of `NodeConditions`, this bit stands for a condition that applies whatever the other parts of the state are."""

@@ -22,7 +22,7 @@ from bloompy.base.human_readable_text import counted
 from bloompy.base.os_compat import own_memory_bytes
 from bloompy.checker.checks.property_checker import PropertyChecker
 from bloompy.checker.checks.state_reader import ReadSet
-from bloompy.checker.model import Model
+from bloompy.checker.description.model import ModelDescription
 from bloompy.checker.reductions.order_evidence import Source
 from bloompy.checker.reductions.partial_order_reduction import PartialOrderReduction
 from bloompy.checker.reductions.symmetry import Symmetry
@@ -129,7 +129,7 @@ class _MessagesRead(Exception):
     """A property has read the messages in flight, although the state space skips partial sends."""
 
 
-def search_model(model: Model, options: SearchOptions) -> ModelSearch:
+def search_model(model: ModelDescription, options: SearchOptions) -> ModelSearch:
     """Search a model, and return the finished search.
 
     Raises:

@@ -15,7 +15,7 @@ from attrs import evolve
 from bloompy.base.memo_dict import Memo
 from bloompy.checker.checks.checked_run import CheckedRun
 from bloompy.checker.checks.property_checker import PropertyChecker
-from bloompy.checker.model import BATCH, REAL_TIMERS
+from bloompy.checker.description.model import BATCH, REAL_TIMERS
 from bloompy.checker.semantics.intakes import Intake, without_batches
 from bloompy.checker.semantics.state import FAULTS, Action, Failure, State, Step
 from bloompy.checker.semantics.state_space import StateSpace

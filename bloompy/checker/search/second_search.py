@@ -17,10 +17,10 @@ import time
 from attrs import define, evolve, field, frozen
 
 from bloompy.base.human_readable_text import counted
-from bloompy.checker.assumptions import ASSUMPTIONS, relaxed, with_only_limits
 from bloompy.checker.checks.unmodeled_features import TIME_FEATURES, limited_timers, unmodeled_features
-from bloompy.checker.model import ATOMIC, BATCH, NO_GROUP_COMMIT, REAL_TIMERS, ROW_ORDER, WHOLE_STEPS, Model
+from bloompy.checker.description.model import ATOMIC, BATCH, NO_GROUP_COMMIT, REAL_TIMERS, ROW_ORDER, WHOLE_STEPS, ModelDescription
 from bloompy.checker.search.model_search import ModelSearch, SearchOptions, search_model
+from bloompy.checker.semantics.assumptions import ASSUMPTIONS, relaxed, with_only_limits
 from bloompy.checker.semantics.state import Failure
 from bloompy.checker.semantics.state_space import StateSpace
 from bloompy.errors import UsageError
@@ -248,7 +248,7 @@ def _has_events_between_steps(space: StateSpace) -> bool:
     return False
 
 
-def _search_without(model: Model, names: tuple[str, ...], options: SearchOptions) -> tuple[ModelSearch, Finding | None]:
+def _search_without(model: ModelDescription, names: tuple[str, ...], options: SearchOptions) -> tuple[ModelSearch, Finding | None]:
     """Search a model without some assumptions. Return the last search, and the run in which a property fails, if there is one.
 
     If a property fails, a further search without the properties looks for a broken invariant, which weighs more.

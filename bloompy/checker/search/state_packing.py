@@ -23,8 +23,8 @@ from typing import Any, TypeAlias
 
 from bloompy.base.memo_dict import Memo
 from bloompy.checker.checks.state_reader import ReadSet
+from bloompy.checker.description.network_models import BagNetwork, Net
 from bloompy.checker.semantics.message_delays import DelayedNetwork
-from bloompy.checker.semantics.network_models import BagNetwork, Net
 from bloompy.checker.semantics.state import State
 from bloompy.checker.semantics.state_space import StateSpace
 from bloompy.errors import UsageError

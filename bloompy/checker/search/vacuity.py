@@ -13,7 +13,7 @@ from attrs import frozen
 from bloompy.checker.checks.coverage_summary import count_invariants, count_properties, unused_inputs
 from bloompy.checker.checks.state_reader import StateReader
 from bloompy.checker.checks.unmodeled_features import unmodeled_features, used_timers
-from bloompy.checker.properties import LIVENESS_KINDS, Property, beginning
+from bloompy.checker.description.properties import LIVENESS_KINDS, Property, beginning
 from bloompy.checker.search.liveness import LivenessVerdict
 from bloompy.checker.semantics.state import State
 from bloompy.checker.semantics.state_space import StateSpace

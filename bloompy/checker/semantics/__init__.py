@@ -2,9 +2,10 @@
 
 Begin with `state.py`, and then read `state_space.py`.
 
-- One node: `node_automaton.py` runs and caches its ticks. `local_state.py`, `program_states.py` and `stimuli.py` hold their parts.
+- One node: `node_automaton.py` runs and caches its ticks. `local_state.py` and `program_states.py` hold their parts.
   `input_limits.py` and `intakes.py` say what a tick can take, and `step_ticks.py` which ticks form a step.
-- Messages: `message_routing.py` and `message_numbering.py` turn rows into messages. `network_models.py` keeps them in flight.
+- Messages: `message_routing.py` turns rows into messages.
 - Time: `timing.py`, `node_timers.py`, `dense_timers.py` and `message_delays.py`.
 - Clients: `client_operations.py`.
+- What a model leaves out of real runs: `assumptions.py`.
 """

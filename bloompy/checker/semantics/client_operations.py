@@ -12,7 +12,7 @@ from itertools import count, islice
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from bloompy.base.memo_dict import Memo
-from bloompy.checker.semantics.stimuli import ClientOperation
+from bloompy.checker.description.stimuli import ClientOperation
 from bloompy.engine.rows.tick_types import Tick
 from bloompy.ir.nodes import Program
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from bloompy.checker.semantics.stimuli import ExternalInput, Stimuli, TimerFiring
+from bloompy.checker.description.stimuli import ExternalInput, Stimuli, TimerFiring
 from bloompy.checker.semantics.timing import NUMBER_COLUMN, timer_columns
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.ir.nodes import Program

@@ -6,10 +6,10 @@ from collections.abc import Iterable, Iterator
 from itertools import permutations, product
 from typing import Any, NamedTuple
 
+from bloompy.checker.description.network_models import Net, NetworkModel
+from bloompy.checker.description.stimuli import ExternalInput, Stimuli
 from bloompy.checker.semantics.local_state import LocalState
-from bloompy.checker.semantics.network_models import Net, NetworkModel
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
-from bloompy.checker.semantics.stimuli import ExternalInput, Stimuli
 
 
 class Intake(NamedTuple):

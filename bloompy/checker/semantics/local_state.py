@@ -7,11 +7,11 @@ from typing import ClassVar
 
 from attrs import define, field, frozen
 
+from bloompy.checker.description.network_models import Sent
+from bloompy.checker.description.stimuli import Stimuli
 from bloompy.checker.semantics.client_operations import ClientProgress
-from bloompy.checker.semantics.network_models import Sent
 from bloompy.checker.semantics.node_timers import NodeTime
 from bloompy.checker.semantics.program_states import ProgramState
-from bloompy.checker.semantics.stimuli import Stimuli
 from bloompy.engine.rows.tick_types import PlainRow
 
 Event = tuple[str, PlainRow]

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
-from bloompy.checker.semantics.network_models import Arrival, Net, NetworkModel, Sent, SlotInfo
+from bloompy.checker.description.network_models import Arrival, Net, NetworkModel, Sent, SlotInfo
 
 
 class DelayedNetwork:

@@ -7,8 +7,8 @@ from typing import Any
 
 from attrs import field, frozen
 
+from bloompy.checker.description.message_numbering import MessageTable, ModelMessage
 from bloompy.checker.semantics.local_state import Event
-from bloompy.checker.semantics.message_numbering import MessageTable, ModelMessage
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import RowError, UsageError, WireError
 from bloompy.ir.nodes import Collection, Program

@@ -18,20 +18,20 @@ from itertools import compress
 from attrs import evolve
 
 from bloompy.analysis.transient_collections import reads
-from bloompy.checker.model import ATOMIC, BATCH, REAL_TIMERS, ROW_ORDER, WHOLE_STEPS, Model
+from bloompy.checker.description.message_numbering import Undeliverable
+from bloompy.checker.description.model import ATOMIC, BATCH, REAL_TIMERS, ROW_ORDER, WHOLE_STEPS, ModelDescription
+from bloompy.checker.description.network_models import NetworkModel
+from bloompy.checker.description.stimuli import ClientOperation, ExternalInput, Stimuli, TimerFiring
+from bloompy.checker.description.view import NodeView, ReadTrackingRows, is_true_answer
 from bloompy.checker.semantics.client_operations import ClientProgress, ClientScript
 from bloompy.checker.semantics.dense_timers import DenseTimers
 from bloompy.checker.semantics.input_limits import InputLimits
 from bloompy.checker.semantics.local_state import Event, LocalState, TickTransition
-from bloompy.checker.semantics.message_numbering import Undeliverable
 from bloompy.checker.semantics.message_routing import AddressBook, MessageRouter, Misuse
-from bloompy.checker.semantics.network_models import NetworkModel
 from bloompy.checker.semantics.node_timers import NodeTime, NodeTimers
 from bloompy.checker.semantics.program_states import ProgramState, ProgramStates
 from bloompy.checker.semantics.step_ticks import MAX_TICKS_PER_STEP, SplitChoices, StepTicks, TickRun
-from bloompy.checker.semantics.stimuli import ClientOperation, ExternalInput, Stimuli, TimerFiring
 from bloompy.checker.semantics.timing import Timing
-from bloompy.checker.view import NodeView, ReadTrackingRows, is_true_answer
 from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import PlainRow, TickBatch
 from bloompy.errors import InvariantViolation
@@ -86,7 +86,13 @@ class NodeAutomaton:
     """
 
     def __init__(
-        self, model: Model, number: int, address_book: AddressBook, network: NetworkModel, timing: Timing | None, is_hasty: bool = False
+        self,
+        model: ModelDescription,
+        number: int,
+        address_book: AddressBook,
+        network: NetworkModel,
+        timing: Timing | None,
+        is_hasty: bool = False,
     ) -> None:
         member = model.members[number]
         self.number = number

@@ -20,7 +20,7 @@ from typing import Any, cast
 from attrs import define, frozen
 
 from bloompy.analysis.transient_collections import reads, transient
-from bloompy.checker.view import sorted_rows
+from bloompy.checker.description.view import sorted_rows
 from bloompy.engine.evaluator_protocols import LookaheadEvaluator
 from bloompy.engine.incremental.evaluator import Codegen
 from bloompy.engine.machine import Machine

@@ -6,10 +6,10 @@ from typing import NamedTuple, TypeAlias
 
 from attrs import frozen
 
-from bloompy.checker.properties import Property
+from bloompy.checker.description.network_models import Net
+from bloompy.checker.description.properties import Property
+from bloompy.checker.description.stimuli import Stimuli
 from bloompy.checker.semantics.local_state import TickTransition
-from bloompy.checker.semantics.network_models import Net
-from bloompy.checker.semantics.stimuli import Stimuli
 
 
 class State(NamedTuple):

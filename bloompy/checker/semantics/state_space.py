@@ -15,18 +15,18 @@ from itertools import combinations
 
 from attrs import evolve
 
-from bloompy.checker.model import BATCH, NO_GROUP_COMMIT, Model
-from bloompy.checker.properties import LIVENESS_KINDS
+from bloompy.checker.description.message_numbering import MessageTable, Undeliverable
+from bloompy.checker.description.model import BATCH, NO_GROUP_COMMIT, ModelDescription
+from bloompy.checker.description.network_models import Net, NetworkModel, network_of
+from bloompy.checker.description.properties import LIVENESS_KINDS
+from bloompy.checker.description.stimuli import Stimuli
 from bloompy.checker.semantics.client_operations import HistoryEvent, HistoryTable
 from bloompy.checker.semantics.intakes import Intake, first_tick_intakes, further_intakes, in_all_orders, single_intakes
 from bloompy.checker.semantics.local_state import LocalState, TickTransition
 from bloompy.checker.semantics.message_delays import DelayedNetwork, DelayedSetNetwork
-from bloompy.checker.semantics.message_numbering import MessageTable, Undeliverable
 from bloompy.checker.semantics.message_routing import DISCARDED, AddressBook
-from bloompy.checker.semantics.network_models import Net, NetworkModel, network_of
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
 from bloompy.checker.semantics.state import CRASHES, DUPLICATION, LOSS, Action, NonTickStep, Run, State, Step
-from bloompy.checker.semantics.stimuli import Stimuli
 from bloompy.checker.semantics.timing import timing_of
 from bloompy.errors import UsageError
 
@@ -68,7 +68,7 @@ class StateSpace:
         UsageError: the model names a collection that no node has, or has an `until_s` that does not fit its nodes.
     """
 
-    def __init__(self, model: Model, hasty_nodes: Collection[int] = (), skips_partial_sends: bool = False) -> None:
+    def __init__(self, model: ModelDescription, hasty_nodes: Collection[int] = (), skips_partial_sends: bool = False) -> None:
         self.model = model
         self.timing = timing_of(model)
         self.messages = MessageTable()

@@ -13,7 +13,7 @@ from attrs import frozen
 
 from bloompy.analysis.dependencies import expressions
 from bloompy.analysis.transient_collections import reads
-from bloompy.checker.model import Model
+from bloompy.checker.description.model import ModelDescription
 from bloompy.engine.machine import Machine
 from bloompy.engine.soft_row_expiry import lifetime_of
 from bloompy.errors import UsageError
@@ -68,7 +68,7 @@ class Timing:
         return _exact(seconds) // self.step_s
 
 
-def timing_of(model: Model) -> Timing | None:
+def timing_of(model: ModelDescription) -> Timing | None:
     """Return the durations of a model in steps, or None if no time passes in the model.
 
     Raises:

@@ -24,7 +24,7 @@ from bloompy.base.throttled_failure_log import only_watches
 from bloompy.engine.rows.tick_types import Tick, TickBatch
 from bloompy.errors import UsageError
 from bloompy.explainer.child_process_proxy import Explainer
-from bloompy.explainer.introspection_rpc import as_json, recent_activity
+from bloompy.explainer.introspection_rpc import as_json
 from bloompy.explainer.page_data import (
     busy_rules,
     describe_instance,
@@ -42,6 +42,7 @@ from bloompy.explainer.recent_changes import RecentChanges
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.recorder import Recorder
 from bloompy.runtime.counters import Counters
+from bloompy.runtime.observing.activity import recent_activity
 from bloompy.runtime.observing.self_monitor import SelfMonitor
 
 if TYPE_CHECKING:

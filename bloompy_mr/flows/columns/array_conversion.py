@@ -17,8 +17,8 @@ import numpy as np
 import pyarrow as pa
 
 from bloompy.errors import BloomError
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns import decimals, epochs
+from bloompy_mr.flows.formats import arrow_compute as pc
 
 Array: TypeAlias = Any
 """A pyarrow array of one of the `ARROW_TYPES`. It may be dictionary-encoded."""

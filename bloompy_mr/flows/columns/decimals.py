@@ -14,7 +14,7 @@ from typing import Any, TypeAlias
 import numpy as np
 import pyarrow as pa
 
-from bloompy_mr.flows.columns import arrow_compute as pc
+from bloompy_mr.flows.formats import arrow_compute as pc
 
 MAX_DIGITS = 18
 """A decimal may have up to this many digits, because every such number fits into 64 bits."""

@@ -18,7 +18,7 @@ import numpy as np
 import pyarrow as pa
 
 from bloompy_mr.data.named_zones import ZoneAtOffset, in_zone, zone_at
-from bloompy_mr.flows.columns import arrow_compute as pc
+from bloompy_mr.flows.formats import arrow_compute as pc
 
 NUMPY_DTYPES = {pa.date32().id: "datetime64[D]", pa.timestamp("us").id: "datetime64[us]"}
 """The numpy dtype for the numbers of a date or timestamp array, by the id of the array's pyarrow type."""

@@ -28,7 +28,6 @@ from bloompy.ir.nodes import Const, Exists, Expression, Field, Get, Global, Look
 from bloompy.ir.rewrite import STAGE
 from bloompy.ir.walk import walk
 from bloompy_mr.data.named_zones import as_instant
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns import python_operators
 from bloompy_mr.flows.columns.array_conversion import (
     ARROW_TYPES,
@@ -47,6 +46,7 @@ from bloompy_mr.flows.columns.return_types import declared_return_type, is_pytho
 from bloompy_mr.flows.columns.string_methods import WHITESPACE, in_lower_case, in_upper_case
 from bloompy_mr.flows.columns.tables import ColumnBindings, ColumnTable
 from bloompy_mr.flows.columns.user_functions import call_per_distinct_value
+from bloompy_mr.flows.formats import arrow_compute as pc
 
 _NUMBERS = (int, float)
 _LONGEST_TEXT = 2**31

@@ -10,7 +10,6 @@ import numpy as np
 import pyarrow as pa
 from attrs import field, frozen
 
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns.array_conversion import (
     ARROW_TYPES,
     Array,
@@ -23,6 +22,7 @@ from bloompy_mr.flows.columns.array_conversion import (
 )
 from bloompy_mr.flows.columns.python_operators import is_array, require_no_nulls
 from bloompy_mr.flows.columns.tables import ColumnBindings
+from bloompy_mr.flows.formats import arrow_compute as pc
 
 _INT64_LIMIT = 2**63
 _SURROGATE = re.compile(r"[\ud800-\udfff]")

@@ -14,7 +14,6 @@ import numpy as np
 import pyarrow as pa
 from attrs import frozen
 
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns import top_and_sample
 from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, RowFallback, as_numpy, concatenated, dictionary_encoded, from_numpy
 from bloompy_mr.flows.columns.decimal_operators import NegativeZero
@@ -24,6 +23,7 @@ from bloompy_mr.flows.columns.partial_aggregates import PartialAggregate, concat
 from bloompy_mr.flows.columns.rule_plans import ColumnPlan
 from bloompy_mr.flows.columns.supported_aggregates import REDUCTIONS, SUM_OF_BRANCHES, reductions_for
 from bloompy_mr.flows.columns.tables import ColumnBindings
+from bloompy_mr.flows.formats import arrow_compute as pc
 
 
 @frozen

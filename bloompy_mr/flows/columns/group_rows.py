@@ -14,13 +14,13 @@ import pyarrow as pa
 
 from bloompy.base.gc_pause import gc_paused
 from bloompy.values.partial_aggregates import partial_of
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns import exact_sums, top_and_sample
 from bloompy_mr.flows.columns.array_conversion import MAX_EXACT_INTEGER, Array, NumpyArray, as_numpy, from_numpy, to_python
 from bloompy_mr.flows.columns.group_by import GroupArrays
 from bloompy_mr.flows.columns.partial_aggregates import PartialAggregate, sort_keys
 from bloompy_mr.flows.columns.rule_plans import ColumnPlan
 from bloompy_mr.flows.columns.supported_aggregates import SUM_OF_BRANCHES, reductions_for
+from bloompy_mr.flows.formats import arrow_compute as pc
 
 
 def rows_of(plan: ColumnPlan, groups: GroupArrays) -> list[tuple[Any, ...]]:

@@ -12,9 +12,9 @@ from typing import NamedTuple
 import numpy as np
 import pyarrow as pa
 
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, as_numpy, concatenated, from_numpy, python_type_of, to_scalar
 from bloompy_mr.flows.columns.files.block_codec import block_of, columns_in
+from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.intermediate_rows import read_blocks
 
 HELD_BYTES = 96 << 20

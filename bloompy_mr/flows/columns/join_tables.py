@@ -12,7 +12,6 @@ from typing import Any
 import numpy as np
 from attrs import frozen
 
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns.array_conversion import (
     Array,
     NumpyArray,
@@ -24,6 +23,7 @@ from bloompy_mr.flows.columns.array_conversion import (
 from bloompy_mr.flows.columns.expressions import NotColumnar
 from bloompy_mr.flows.columns.tables import ColumnTable
 from bloompy_mr.flows.columns.value_indexes import Find, index_of
+from bloompy_mr.flows.formats import arrow_compute as pc
 
 
 @frozen

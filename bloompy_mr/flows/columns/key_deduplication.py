@@ -11,7 +11,6 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns.array_conversion import (
     KEY_TYPES,
     Array,
@@ -25,6 +24,7 @@ from bloompy_mr.flows.columns.key_numbering import encode_keys, has_nan_or_negat
 from bloompy_mr.flows.columns.partitioned_joins import PartitioningOutput
 from bloompy_mr.flows.columns.rule_plans import ColumnPlan
 from bloompy_mr.flows.columns.tables import ColumnTable
+from bloompy_mr.flows.formats import arrow_compute as pc
 
 _MAX_CHECKED_KEYS = 1 << 25
 """The hashes of so many keys take 256 MB."""

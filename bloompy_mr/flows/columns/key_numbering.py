@@ -6,8 +6,8 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, as_numpy, dictionary_decoded, dictionary_encoded, from_numpy
+from bloompy_mr.flows.formats import arrow_compute as pc
 
 
 def encode_keys(columns: Sequence[Array], count: int) -> tuple[tuple[Array, ...], NumpyArray, int]:

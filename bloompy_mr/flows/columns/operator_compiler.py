@@ -9,7 +9,6 @@ from decimal import Decimal
 from functools import partial
 from typing import Any
 
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns import decimal_operators, python_operators
 from bloompy_mr.flows.columns.array_conversion import (
     KEY_TYPES,
@@ -20,6 +19,7 @@ from bloompy_mr.flows.columns.array_conversion import (
 from bloompy_mr.flows.columns.expressions import ColumnExpression, NotColumnar, conditional, constant
 from bloompy_mr.flows.columns.python_operators import is_array, require_no_nulls
 from bloompy_mr.flows.columns.tables import ColumnBindings
+from bloompy_mr.flows.formats import arrow_compute as pc
 
 
 def arithmetic(op: type[ast.AST], left: ColumnExpression, right: ColumnExpression) -> ColumnExpression:

@@ -14,7 +14,6 @@ import numpy as np
 import pyarrow as pa
 from attrs import frozen
 
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns import decimals, epochs, exact_sums
 from bloompy_mr.flows.columns.array_conversion import (
     Array,
@@ -27,6 +26,7 @@ from bloompy_mr.flows.columns.array_conversion import (
     is_dictionary,
 )
 from bloompy_mr.flows.columns.key_numbering import compact_codes, has_nan_or_negative_zero
+from bloompy_mr.flows.formats import arrow_compute as pc
 
 
 @frozen

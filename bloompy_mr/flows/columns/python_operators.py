@@ -20,8 +20,8 @@ import numpy as np
 import pyarrow as pa
 
 from bloompy_mr.data.named_zones import depends_on_fold
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns.array_conversion import MAX_EXACT_INTEGER, Array, RowFallback, as_numpy, from_numpy, from_python, to_scalar
+from bloompy_mr.flows.formats import arrow_compute as pc
 
 PYTHON_OPERATORS: dict[type[ast.AST], Callable[[Any, Any], Any]] = {
     ast.Add: operator.add,

@@ -11,8 +11,8 @@ import re
 import numpy as np
 import pyarrow as pa
 
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, from_python
+from bloompy_mr.flows.formats import arrow_compute as pc
 
 EXTRA_SPACES = (
     "\x1c\x1d\x1e\x1f\x85\xa0\u1680\u2000\u2001\u2002\u2003\u2004\u2005\u2006\u2007\u2008\u2009\u200a\u2028\u2029\u202f\u205f\u3000"

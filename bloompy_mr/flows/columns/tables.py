@@ -8,7 +8,6 @@ from typing import Any
 
 import numpy as np
 
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns.array_conversion import (
     Array,
     NumpyArray,
@@ -20,6 +19,7 @@ from bloompy_mr.flows.columns.array_conversion import (
     is_dictionary,
     to_python,
 )
+from bloompy_mr.flows.formats import arrow_compute as pc
 
 
 class ColumnTable:

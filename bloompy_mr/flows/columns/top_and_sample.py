@@ -16,7 +16,6 @@ import numpy as np
 import pyarrow as pa
 
 from bloompy.values.hashing import digests, digests_of
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns.array_conversion import (
     Array,
     NumpyArray,
@@ -31,6 +30,7 @@ from bloompy_mr.flows.columns.expressions import ColumnExpression
 from bloompy_mr.flows.columns.key_numbering import has_nan_or_negative_zero
 from bloompy_mr.flows.columns.partial_aggregates import PartialAggregate, sort_keys
 from bloompy_mr.flows.columns.tables import ColumnBindings
+from bloompy_mr.flows.formats import arrow_compute as pc
 
 
 def candidates(function: str, groups: NumpyArray, arguments: tuple[ColumnExpression, ...], bindings: ColumnBindings) -> PartialAggregate:

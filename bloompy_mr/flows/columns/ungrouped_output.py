@@ -7,11 +7,11 @@ from typing import Any
 
 import numpy as np
 
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, as_numpy, concatenated, from_numpy
 from bloompy_mr.flows.columns.files.line_reader import holds_texts
 from bloompy_mr.flows.columns.rule_plans import ColumnPlan
 from bloompy_mr.flows.columns.tables import ColumnBindings, ColumnTable
+from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.csv_reader import CsvReader
 from bloompy_mr.flows.formats.reader import Reader
 from bloompy_mr.flows.formats.text_pieces import LineReader

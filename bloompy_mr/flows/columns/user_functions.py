@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import pyarrow as pa
 
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns.array_conversion import (
     Array,
     RowFallback,
@@ -23,6 +22,7 @@ from bloompy_mr.flows.columns.array_conversion import (
 )
 from bloompy_mr.flows.columns.key_numbering import encode_keys, has_nan_or_negative_zero
 from bloompy_mr.flows.columns.tables import ColumnBindings
+from bloompy_mr.flows.formats import arrow_compute as pc
 
 if TYPE_CHECKING:
     from bloompy_mr.flows.columns.expressions import ColumnExpression

@@ -13,9 +13,9 @@ from typing import TypeAlias
 import numpy as np
 import pyarrow as pa
 
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, as_numpy, from_numpy, is_dictionary
 from bloompy_mr.flows.columns.hash_partitions import MULTIPLIER, wide_hashes_of
+from bloompy_mr.flows.formats import arrow_compute as pc
 
 Find: TypeAlias = Callable[[Array], NumpyArray]
 """Returns the number of a row for each value, or -1. Equal values get the same row. As in Python, None equals None."""

@@ -231,7 +231,7 @@ def row_groups(path: str, columns: Sequence[Column], secret: FsSecret, split_byt
 
 def _has_nanoseconds(files: TaskFileSystem, path: str, exact_file: Any, name: str) -> bool:
     """Return whether the reader cuts something off any time in a column. `exact_file` reads INT96 in nanoseconds."""
-    from bloompy_mr.flows.columns import arrow_compute as pc
+    from bloompy_mr.flows.formats import arrow_compute as pc
 
     with _open_parquet(files, path) as file:
         for exact, read in zip(*(source.iter_batches(columns=[name], use_threads=False) for source in (exact_file, file)), strict=True):

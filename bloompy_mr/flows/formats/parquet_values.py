@@ -48,7 +48,7 @@ def counts_nanoseconds(arrow_type: Any) -> bool:
 
 def in_microseconds(array: Any) -> Any:
     """Return an array without its nanoseconds, because Python's times have only microseconds."""
-    from bloompy_mr.flows.columns import arrow_compute as pc
+    from bloompy_mr.flows.formats import arrow_compute as pc
 
     return pc.cast_unsafe(array, with_leaf_types(array.type, _without_nanoseconds)) if counts_nanoseconds(array.type) else array
 
@@ -57,7 +57,7 @@ def with_places(array: Any, places: int) -> Any:
     """Return an array whose decimals have so many places. If a value needs more, another program has changed it, and the array stays."""
     import pyarrow as pa
 
-    from bloompy_mr.flows.columns import arrow_compute as pc
+    from bloompy_mr.flows.formats import arrow_compute as pc
 
     try:
         return pc.cast(array, with_leaf_types(array.type, lambda leaf: pa.decimal128(38, places) if pa.types.is_decimal(leaf) else leaf))

@@ -15,8 +15,8 @@ from typing import NamedTuple
 from attrs import evolve
 
 from bloompy.checker.checks.state_reader import StateReader
+from bloompy.checker.description.stimuli import TimerFiring
 from bloompy.checker.semantics.state_space import StateSpace
-from bloompy.checker.semantics.stimuli import TimerFiring
 from tests.checker.judge.counterexamples import check_replay
 from tests.checker.judge.scenarios import Requirement, Scenario, random_condition
 from tests.checker.judge.soundness import Disagreement, passes, search_once

@@ -12,6 +12,7 @@ from attrs import evolve
 from bloompy.checker.checks.cluster_invariants import ClusterInvariantChecker
 from bloompy.checker.checks.fairness import Fairness
 from bloompy.checker.checks.state_reader import ReadSet
+from bloompy.checker.description.network_models import FifoNetwork
 from bloompy.checker.reductions import commutativity
 from bloompy.checker.reductions.order_evidence import OrderEvidence
 from bloompy.checker.reports.replay_token import RecordedRun
@@ -20,7 +21,6 @@ from bloompy.checker.search.breadth_first import BreadthFirstSearch
 from bloompy.checker.search.loop_conditions import LoopConditions
 from bloompy.checker.search.mirror_check import MirrorCheck
 from bloompy.checker.semantics import node_automaton, program_states, state_space
-from bloompy.checker.semantics.network_models import FifoNetwork
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
 from bloompy.checker.semantics.node_timers import NodeTimers
 from bloompy.checker.semantics.program_states import ProgramStates

@@ -15,8 +15,8 @@ from typing import NamedTuple
 
 from attrs import evolve
 
-from bloompy.checker.assumptions import relaxed
-from bloompy.checker.model import MODEL_ALLOWS
+from bloompy.checker.description.model import MODEL_ALLOWS
+from bloompy.checker.semantics.assumptions import relaxed
 from bloompy.checker.semantics.state_space import StateSpace
 from bloompy.errors import DoubtfulTest, UsageError
 from bloompy.sim import EvaluatorPool

@@ -40,11 +40,10 @@ from bloompy_mr.examples import wordcount
 from bloompy_mr.flows.formats.intermediate_rows import read_rows, write_rows
 from bloompy_mr.io.file_systems import LocalFiles
 from bloompy_mr.io.splits import Split
+from bloompy_mr.jobs.fetched_runs import FetchedRuns
 from bloompy_mr.jobs.job import Job
 from bloompy_mr.jobs.task_progress import TaskProgress
-from bloompy_mr.worker import reduce_task
 from bloompy_mr.worker.map_task import MapOutputBuffer, run_map
-from bloompy_mr.worker.reduce_task import FetchedRuns
 from tests.campaigns.seeds import Seeds
 
 
@@ -452,7 +451,7 @@ def test_the_values_of_a_key_pass_as_they_are_read(tmp_path: Path, monkeypatch: 
 
 
 def test_a_map_without_output_gives_nothing_however_much_others_gave(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
-    monkeypatch.setattr(reduce_task, "IN_MEMORY_BYTES", 1)
+    monkeypatch.setattr("bloompy_mr.jobs.fetched_runs.IN_MEMORY_BYTES", 1)
     shuffled = FetchedRuns(tmp_path)
     for task, held in enumerate([[], [1, 2], [], [3]]):
         output = MapOutputBuffer(Job(map=len, reduce=len), 1, tmp_path / f"map{task}")
@@ -525,7 +524,7 @@ def test_damage_is_a_failure_to_fetch(output: Path, tmp_path: Path, port: Any, m
     FetchedRuns(tmp_path).add_local(output, 0)
     DAMAGES[damage](output)
     for in_memory in (1 << 20, 1):
-        monkeypatch.setattr(reduce_task, "IN_MEMORY_BYTES", in_memory)
+        monkeypatch.setattr("bloompy_mr.jobs.fetched_runs.IN_MEMORY_BYTES", in_memory)
         with pytest.raises(FetchFailed):
             FetchedRuns(tmp_path).add_local(output, 0)
     with pytest.raises(FetchFailed):

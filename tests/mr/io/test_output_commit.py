@@ -15,9 +15,9 @@ from typing import Any
 import pytest
 
 import bloompy_mr.io.output_commit
-from bloompy_mr.client import _check_output
 from bloompy_mr.errors import JobError
 from bloompy_mr.io.file_systems import files_of, join
+from bloompy_mr.io.output_checks import check_output
 from bloompy_mr.io.output_commit import SUCCESS, JobOutput, complete, leftovers, part_name, workplace_of
 from tests.campaigns.seeds import Seeds
 from tests.mr.common import MR, SECRET, TEXT, counts_of
@@ -234,13 +234,13 @@ def test_where_output_cannot_be_is_told_before_the_work(tmp_path: Path, monkeypa
     (tmp_path / "file").touch()
     (tmp_path / "old").mkdir()
     (tmp_path / "old" / "part-00003").touch()
-    monkeypatch.setattr("bloompy_mr.client.os.access", lambda path, mode: path != tmp_path)  # root may write anywhere
+    monkeypatch.setattr("os.access", lambda path, mode: path != tmp_path)  # root may write anywhere
     for name, why in {
         "file/out": f"{tmp_path}/file/out cannot be a directory: {tmp_path}/file is a file", "deep/out": f"you have no permission to write to {tmp_path}",
         "old": "perhaps incomplete: it has part-00003, but no _SUCCESS",
     }.items():  # fmt: skip
         with pytest.raises(JobError, match=why):
-            _check_output(str(tmp_path / name), b"")
+            check_output(str(tmp_path / name), b"")
 
 
 def test_where_a_job_works(tmp_path: Path) -> None:

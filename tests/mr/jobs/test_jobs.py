@@ -26,16 +26,17 @@ from bloompy_mr.io.file_systems import LocalFiles
 from bloompy_mr.io.output_commit import JobOutput, NamedOutputs
 from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs import jobfile
+from bloompy_mr.jobs.failure_messages import reason, with_source
+from bloompy_mr.jobs.fetched_runs import FetchedRuns
 from bloompy_mr.jobs.job import job_of
 from bloompy_mr.jobs.job_signing import refusal
 from bloompy_mr.jobs.sidefiles import SideFileCache, sent
 from bloompy_mr.jobs.task_progress import TaskProgress
 from bloompy_mr.tracker.tasklogs import KEPT_BYTES, MOST_BYTES, TaskLogStore
 from bloompy_mr.worker import map_task
-from bloompy_mr.worker.failure_messages import reason, with_source
 from bloompy_mr.worker.map_task import pairs_of, run_map
 from bloompy_mr.worker.output_pairs import CHECKED_PAIRS, LINES_AT_ONCE, SideOutputs, checked_pairs, write_pairs
-from bloompy_mr.worker.reduce_task import FetchedRuns, reduced
+from bloompy_mr.worker.reduce_task import reduced
 from tests.flows.harness import imported
 from tests.mr.common import TEXT
 
@@ -70,7 +71,7 @@ def test_wordcount_counts_words_whatever_is_spilled(tmp_path: Path, monkeypatch:
     monkeypatch.setattr(map_task, "BUFFERED_VALUES", buffered)
     monkeypatch.setattr(map_task, "CHUNK_BYTES", 64)
     monkeypatch.setattr(line_reader, "CHUNK_BYTES", 64)
-    monkeypatch.setattr("bloompy_mr.worker.reduce_task.IN_MEMORY_BYTES", in_memory)
+    monkeypatch.setattr("bloompy_mr.jobs.fetched_runs.IN_MEMORY_BYTES", in_memory)
     job = wordcount.make() if combine else evolve(wordcount.make(), combine=None)
     parts = mapreduce(job, tmp_path, [TEXT[:1800], TEXT[:1800].upper()])
     assert counts(parts) == Counter((TEXT[:1800] + TEXT[:1800].upper()).split())

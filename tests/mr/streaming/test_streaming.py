@@ -23,13 +23,13 @@ from bloompy_mr.commands import mr
 from bloompy_mr.errors import CommandFailed, JobError
 from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs import task_context
+from bloompy_mr.jobs.fetched_runs import FetchedRuns
 from bloompy_mr.jobs.task_progress import TaskProgress
 from bloompy_mr.jobs.work_interface import TaskContext
 from bloompy_mr.streaming.external_command import command_of
 from bloompy_mr.streaming.key_fields import KeyFields, StreamingKeys, parts_of
 from bloompy_mr.streaming.map_reduce_tasks import StreamingWork
 from bloompy_mr.worker import map_task
-from bloompy_mr.worker.reduce_task import FetchedRuns
 from tests.campaigns.seeds import Seeds
 from tests.mr.common import MR, SECRET, TEXT, counts_of, lines_of, until
 

@@ -22,7 +22,6 @@ from attrs import define, field, frozen
 from pyarrow import csv
 
 from bloompy.schema import Column
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns.array_conversion import (
     ARROW_TYPES,
     Array,
@@ -38,6 +37,7 @@ from bloompy_mr.flows.columns.array_conversion import (
 from bloompy_mr.flows.columns.files.value_parsers import TYPES_WITH_MANY_NOTATIONS, parse_column
 from bloompy_mr.flows.columns.python_operators import is_plain_number
 from bloompy_mr.flows.columns.tables import ColumnTable, table_of
+from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.csv_layout import CsvLayout
 from bloompy_mr.flows.formats.csv_quotes import has_escaped_quotes
 from bloompy_mr.flows.formats.reader import Bad, RowBatch, RowShape

@@ -16,7 +16,6 @@ import numpy as np
 import pyarrow as pa
 
 from bloompy.schema import Column
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns.array_conversion import (
     Array,
     NumpyArray,
@@ -30,6 +29,7 @@ from bloompy_mr.flows.columns.array_conversion import (
 )
 from bloompy_mr.flows.columns.epochs import to_local_time
 from bloompy_mr.flows.columns.files.block_codec import columns_in
+from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.formula_escaping import FORMULA_START, TEXT_MARK
 from bloompy_mr.flows.formats.type_conversion import without_none
 from bloompy_mr.text.encodings import MARK

@@ -18,7 +18,6 @@ from attrs import evolve, frozen
 from pyarrow import json
 
 from bloompy.schema import Column, PlainRow
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns.array_conversion import (
     ARROW_TYPES,
     Array,
@@ -35,6 +34,7 @@ from bloompy_mr.flows.columns.files.csv_parser import check_characters, line_sta
 from bloompy_mr.flows.columns.files.datetime_parser import ISO_IN_JSON, parse_datetimes
 from bloompy_mr.flows.columns.files.rows_reader import UNTYPED, declared_or_sampled_types
 from bloompy_mr.flows.columns.tables import ColumnTable, table_of
+from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.jsonl import JsonLinesReader
 from bloompy_mr.flows.formats.reader import Bad, RowBatch
 from bloompy_mr.flows.formats.text_pieces import ESCAPED, TextPiece

@@ -13,11 +13,11 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns.array_conversion import RowFallback, from_numpy
 from bloompy_mr.flows.columns.files.csv_parser import TextTableParser, kinds_in, tables_of
 from bloompy_mr.flows.columns.string_methods import string_array_of
 from bloompy_mr.flows.columns.tables import ColumnTable
+from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.csv_layout import CsvLayout
 from bloompy_mr.flows.formats.reader import Bad, RowBatch
 from bloompy_mr.flows.formats.text_pieces import LineReader, TextPiece

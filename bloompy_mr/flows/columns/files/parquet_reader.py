@@ -11,7 +11,6 @@ import numpy as np
 import pyarrow as pa
 
 from bloompy.schema import Column, PlainRow
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns.array_conversion import (
     ARROW_TYPES,
     MAX_EXACT_INTEGER,
@@ -27,6 +26,7 @@ from bloompy_mr.flows.columns.decimals import MAX_DIGITS, decimal_type
 from bloompy_mr.flows.columns.epochs import check_years
 from bloompy_mr.flows.columns.files.rows_reader import UNTYPED, declared_or_sampled_types
 from bloompy_mr.flows.columns.tables import ColumnTable, table_of
+from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.parquet import ParquetBatch, ParquetReader
 from bloompy_mr.flows.formats.reader import Bad
 from bloompy_mr.flows.formats.type_conversion import without_none

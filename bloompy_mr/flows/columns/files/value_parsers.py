@@ -13,11 +13,11 @@ import numpy as np
 import pyarrow as pa
 
 from bloompy.schema import Column
-from bloompy_mr.flows.columns import arrow_compute as pc
 from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, as_numpy, dictionary_encoded, from_python, null_scalar
 from bloompy_mr.flows.columns.decimals import parse_decimals
 from bloompy_mr.flows.columns.epochs import check_years
 from bloompy_mr.flows.columns.files.datetime_parser import parse_datetimes
+from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.type_conversion import RecordProblem, from_texts, parse_values, without_none
 from bloompy_mr.flows.formats.value_notation import ValueNotation
 

@@ -10,7 +10,7 @@ from typing import Any, Literal, TypeAlias
 
 from attrs import frozen
 
-from bloompy.checker.view import View, is_true_answer
+from bloompy.checker.description.view import View, is_true_answer
 
 Predicate: TypeAlias = Callable[[View], Any]
 """A function that gets the view of a state, and returns whether something is true in this state."""

@@ -12,10 +12,10 @@ from bloompy.base.human_readable_text import counted
 from bloompy.base.markup import html_markup, result_cards
 from bloompy.base.notebook_cells import print_as_text, shows_html
 from bloompy.checker.checks.state_reader import StateReader
-from bloompy.checker.properties import Property
+from bloompy.checker.description.properties import Property
+from bloompy.checker.description.view import View
 from bloompy.checker.semantics.state import FAULTS, Action, Failure, Run, State
 from bloompy.checker.semantics.state_space import StateSpace
-from bloompy.checker.view import View
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import CounterexampleFound
 from bloompy.errors.cell_tracebacks import show_below

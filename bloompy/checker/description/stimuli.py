@@ -11,7 +11,7 @@ from typing import Any, TypeAlias
 
 from attrs import frozen
 
-from bloompy.checker.view import NodeView
+from bloompy.checker.description.view import NodeView
 from bloompy.recording.trace_events import shown
 
 Stimuli: TypeAlias = tuple[int, ...]

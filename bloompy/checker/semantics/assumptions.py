@@ -5,12 +5,12 @@ A model is small because it assumes things that real nodes do not guarantee. Eac
 - "no timers": without `until_s`, no time passes.
 - "batch": a tick takes at most `batch` messages and inputs. A real node takes all that wait, even in its first tick.
 - "atomic": with `atomic=True`, nothing arrives while a node has pending work.
-- "whole steps": events happen only at whole steps of time. `semantics/dense_timers.py` does without this.
+- "whole steps": events happen only at whole steps of time. `checker/semantics/dense_timers.py` does without this.
 - "row order": two states with the same rows send a tick's rows over a "fifo" link in the same order.
 - "no group commit": the messages of a tick leave before the next tick. On a real node, several ticks may share an fsync, so one crash
   can lose the messages of all of them.
 
-`relaxed` returns a model without some of them. `search/second_search.py` explores such copies.
+`relaxed` returns a model without some of them. `checker/search/second_search.py` explores such copies.
 """
 
 from __future__ import annotations
@@ -21,8 +21,8 @@ from collections.abc import Iterable
 
 from attrs import evolve
 
-from bloompy.checker.model import ATOMIC, BATCH, NO_GROUP_COMMIT, REAL_TIMERS, ROW_ORDER, WHOLE_STEPS, Model
-from bloompy.checker.semantics.stimuli import TimerFiring
+from bloompy.checker.description.model import ATOMIC, BATCH, NO_GROUP_COMMIT, REAL_TIMERS, ROW_ORDER, WHOLE_STEPS, ModelDescription
+from bloompy.checker.description.stimuli import TimerFiring
 from bloompy.checker.semantics.timing import lifetimes_s, reads_clock, timing_of
 from bloompy.program import machine_of
 
@@ -32,7 +32,7 @@ MIN_RELAXED_BATCH = 3
 """Without the assumption "batch", a tick takes up to this many stimuli, and at least one more than in the model."""
 
 
-def relaxed(model: Model, names: Iterable[str]) -> Model:
+def relaxed(model: ModelDescription, names: Iterable[str]) -> ModelDescription:
     """Return a copy of a model that does without the named assumptions. It keeps those properties that still have a meaning.
 
     Raises:
@@ -59,7 +59,7 @@ def relaxed(model: Model, names: Iterable[str]) -> Model:
     return wider
 
 
-def _let_time_pass(model: Model) -> None:
+def _let_time_pass(model: ModelDescription) -> None:
     """Change a copy of an untimed model, so that time passes in it without end, and all timers fire by their periods."""
     model.until_s = math.inf
     instances = [machine_of(member.make()) for member in model.members]
@@ -74,7 +74,7 @@ def _let_time_pass(model: Model) -> None:
     model.properties = [prop for prop in model.properties if prop.kind in ("within", "always", "sometimes", "every_step", "every_history")]
 
 
-def with_only_limits(model: Model) -> Model:
+def with_only_limits(model: ModelDescription) -> ModelDescription:
     """Return a copy of a model without its properties, in which only an invariant or a tick can fail."""
     bare = copy.copy(model)
     bare.properties = [prop for prop in model.properties if prop.kind == "within"]

@@ -16,8 +16,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Literal, NamedTuple, Protocol, TypeAlias
 
-from bloompy.checker.semantics.message_numbering import MessageTable
-from bloompy.checker.semantics.stimuli import Stimuli
+from bloompy.checker.description.message_numbering import MessageTable
+from bloompy.checker.description.stimuli import Stimuli
 from bloompy.errors import UsageError
 
 NetworkKind: TypeAlias = Literal["set", "bag", "fifo"]

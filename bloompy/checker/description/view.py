@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Protocol
 
 from bloompy.base.human_readable_text import did_you_mean
-from bloompy.checker.semantics.message_numbering import ModelMessage
+from bloompy.checker.description.message_numbering import ModelMessage
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import UnorderableValues, UsageError
 from bloompy.ir.nodes import Collection as Declared

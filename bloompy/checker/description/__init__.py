@@ -1,0 +1,6 @@
+"""What a test says about a cluster: its nodes, its network, what may happen, and what must be true.
+
+- `model.py` has the methods with which a test says it. Begin here.
+- `stimuli.py` has the inputs, timers and operations of clients. `network_models.py` has the kinds of networks.
+- `properties.py` stores the properties, and `view.py` is what their predicates read.
+"""
