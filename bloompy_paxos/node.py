@@ -8,15 +8,18 @@ from bloompy.base.limits import Limits
 from bloompy.ir.nodes import Rule
 from bloompy.program import machine_of
 from bloompy.runtime.node import Node
+from bloompy.transports.certificate_subjects import Subject
 from bloompy.transports.tcp import TcpTransport
 from bloompy_paxos.feature_handshake import FeatureHandshake
 from bloompy_paxos.replica_health_check import ReplicaHealth
 from bloompy_paxos.restore_fencing import GroupFence
 from bloompy_paxos.rules.state import ReplicatedState
 from bloompy_paxos.timeouts_and_size_limits import IDLE_LINGER_S, LINGER_S
-from bloompy_paxos.user_access import user_may_send
 
 P = TypeVar("P", bound=ReplicatedState)
+
+KINDS_FOR_USERS = frozenset({"write", "read", "stale"})
+"""The kinds of request that users may send. Changing the members needs a server's certificate."""
 
 
 def replica_node(program: P, **options: Any) -> Node[P]:
@@ -53,3 +56,13 @@ def _belongs_to_replication(rule: Rule) -> bool:
     The program's other rules apply commands. Followers do that too, so they have compiled these rules before they lead.
     """
     return not rule.scope or f"@{__package__}." in rule.scope
+
+
+def user_may_send(user: Subject, channel: str, row: Any) -> bool:
+    """Return whether a replica accepts this row from a user. Only with TLS do certificates tell users from servers.
+
+    The reply address must belong to the user. Otherwise a user could make the replica send messages to others.
+    """
+    if channel == "request":
+        return row.kind in KINDS_FOR_USERS and user.owns(row.client)
+    return channel == "status_request" and user.owns(row.client)

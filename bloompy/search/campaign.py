@@ -13,11 +13,12 @@ A long campaign uses all cores. `parallel/runs.py` explains why its result is st
 
 from __future__ import annotations
 
+import logging
 import math
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import closing
+from contextlib import closing, contextmanager
 from os import PathLike
 from typing import Any
 
@@ -32,7 +33,6 @@ from bloompy.errors.cell_tracebacks import show_below
 from bloompy.search.continuation import Continuation
 from bloompy.search.coverage_summary import coverage_sentence
 from bloompy.search.gc_tuning import with_batched_gc
-from bloompy.search.log_suppression import suppress_node_logs
 from bloompy.search.nemesis.campaign_statistics import CampaignStatistics
 from bloompy.search.parallel.process_limits import configured_limit
 from bloompy.search.parallel.runs import ParallelRuns
@@ -53,6 +53,21 @@ FEW_FAULTS = 3
 
 _MAX_EXTRA_FAILURES = 2
 """The campaign shrinks at most this many further failures, in search of one with fewer faults."""
+
+
+@contextmanager
+def suppress_node_logs() -> Iterator[None]:
+    """Discard all log records of nodes inside the block. The records of hundreds of runs would hide the report of the failing run."""
+    log = logging.getLogger("bloompy.node")
+    log.addFilter(_reject_record)
+    try:
+        yield
+    finally:
+        log.removeFilter(_reject_record)
+
+
+def _reject_record(record: logging.LogRecord) -> bool:
+    return False
 
 
 @define(kw_only=True, eq=False)

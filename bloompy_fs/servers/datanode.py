@@ -49,7 +49,6 @@ from bloompy_fs.hdfs.user_authentication import WebHdfsTickets
 from bloompy_fs.placement import DEFAULT_RACK
 from bloompy_fs.rules.datanode import DataNode
 from bloompy_fs.rules.wings.datanode_key import DataNodeWithKey
-from bloompy_fs.servers.disk_identity import disk_of
 from bloompy_fs.servers.errors import ClusterMismatch
 from bloompy_fs.servers.metrics import datanode_health, datanode_metrics
 from bloompy_fs.servers.open_replica_service import ReplicaService
@@ -64,6 +63,9 @@ _USAGE_S = 10.0
 _OTHER_RESTORE = "DataNode %s of %s ignores the NameNode at %s, which has the id %s; if that is the new one, run `bloompy fs attach` again"
 _GRACE_HEARTBEATS = 2
 """After one NameNode has rejected a DataNode, the other NameNodes have this many heartbeats in which to accept it."""
+
+_BOOT_ID_FILE = Path("/proc/sys/kernel/random/boot_id")
+"""The Linux boot id. Unlike a host name, it is the same in all containers of a machine, and differs between any two machines."""
 
 
 class DataNodeServer:
@@ -418,3 +420,12 @@ class DataNodeServer:
             await task.do(measure)
 
     _group: anyio.abc.TaskGroup
+
+
+def disk_of(directory: str | os.PathLike[str]) -> str:
+    """Return an id for the disk that holds a directory. The id is unique across machines, and is valid until this machine reboots."""
+    try:
+        machine = _BOOT_ID_FILE.read_text().strip()
+    except OSError:
+        machine = socket.gethostname()
+    return f"{machine}:{os.stat(directory).st_dev:x}"

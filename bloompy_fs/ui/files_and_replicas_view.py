@@ -16,12 +16,13 @@ from typing import Any
 from attrs import frozen
 
 from bloompy.explainer.page_data import Read
+from bloompy.ui.derivation_builder import DerivationBuilder
 from bloompy.ui.query_params import number
 from bloompy_fs.common.paths import ROOT, name_of, parent_of
-from bloompy_fs.ui.active_clients import clients, writers
+from bloompy_fs.common.session_names import user_of
+from bloompy_fs.rules.replication import Replication
 from bloompy_fs.ui.directory_sizes import sizes
 from bloompy_fs.ui.namespace_tree import NamespaceTree
-from bloompy_fs.ui.why_under_replicated import why_short
 
 WINDOW = 40
 """The maximum number of rows in one answer, and of chunks shown for one file."""
@@ -34,6 +35,9 @@ If there are more, the listing instead begins with the directory entries that co
 """
 MAX_SHORT_CHUNKS = 500
 """The view looks up the files of at most this many short chunks. The loss of one DataNode can make a million chunks short."""
+
+MAX_LISTED = 40
+"""The maximum number of writers, and of users, that the view lists."""
 
 
 def files(read: Read, given: Mapping[str, str]) -> dict[str, Any]:
@@ -301,3 +305,57 @@ class _FileDescriber:
         in_flight = self.read("inflight")
         reported = self.read("hb_chunk")
         return (i for node, i in self.node_indexes.items() if (chunk, node) in in_flight and (node, chunk) not in reported)
+
+
+def writers(read: Read, tree: NamespaceTree) -> list[dict[str, Any]]:
+    """Return up to `MAX_LISTED` open files, sorted by path, each as {path, by, absent}.
+
+    "by" is the user who holds the lease; "" is the superuser. "absent" says that the writer has not responded for so long that another
+    client may take over the file.
+    """
+    leases = read("lease")  # rows are (fid, number, holder), where the holder is a session
+    recoverable = read("recoverable")
+
+    def describe(path: str, fid: int) -> dict[str, Any]:
+        return {"path": path, "by": user_of(leases[fid][2]) if fid in leases else "", "absent": fid in recoverable}
+
+    open_files = ((path, int(fid)) for fid in read("open_file") if (path := tree.path(int(fid))))
+    return [describe(path, fid) for path, fid in nsmallest(MAX_LISTED, open_files)]
+
+
+def clients(read: Read, now: float) -> list[dict[str, Any]]:
+    """Return the users who have recently changed something, most recent first, each as {by, clients, ago_s}.
+
+    "by" is the user; "" is the superuser. "clients" counts the user's sessions, and "ago_s" is the time since the latest change.
+    """
+    by_user: dict[str, dict[str, Any]] = {}
+    for session, _, seen in read("session").values():
+        activity = by_user.setdefault(user_of(session), {"by": user_of(session), "clients": 0, "ago_s": now - seen})
+        activity["clients"] += 1
+        activity["ago_s"] = max(0.0, min(activity["ago_s"], now - seen))
+    return nsmallest(MAX_LISTED, by_user.values(), key=lambda activity: (activity["ago_s"], activity["by"]))
+
+
+def why_short(read: Read, chunk: int) -> dict[str, Any] | None:
+    """Return the derivation of a chunk's row in `short`, or None if the chunk has enough replicas.
+
+    The derivation is rebuilt from the NameNode's current rows, so it needs no recorded provenance.
+    """
+    short = read("short").get(chunk)
+    if short is None:
+        return None
+    derivation = DerivationBuilder(Replication)
+    # Each `add` takes a collection, one of its rows, and the rows from which a rule derived that row.
+    owner = read("owner")[chunk]
+    fid = owner[1]
+    wanted_inputs = [derivation.add("owner", owner), derivation.add("by_id", read("by_id")[fid])]
+    inputs = [derivation.add("wanted", read("wanted")[chunk], wanted_inputs)]
+    holders = read("holders").get(chunk)  # (chunk, holders), where each holder begins with the name of its DataNode
+    holds = [derivation.add("hold", (chunk, *holder)) for holder in holders[1]] if holders else []
+    if holds:
+        inputs.append(derivation.add("copies", read("copies")[chunk], holds))
+    if holders and (leaving_replicas := read("leaving_replicas").get(chunk)):
+        draining = [derivation.add(cause, (node,)) for cause in ("retiring", "failing") for node, *_ in holders[1] if node in read(cause)]
+        inputs.append(derivation.add("leaving_replicas", leaving_replicas, draining))
+    absent_rows = () if holds else (f"no copies({chunk})",)
+    return derivation.told(derivation.add("short", short, inputs, absent_rows))

@@ -5,14 +5,13 @@ from __future__ import annotations
 import linecache
 import os
 import re
+import sys
 import traceback
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from traceback import FrameSummary, StackSummary, TracebackException
 from typing import Any
 
-import bloompy
-import bloompy_mr
 from bloompy.errors import BloomError
 from bloompy_mr.io.file_systems import TaskFileSystem
 from bloompy_mr.io.line_reader import line_number
@@ -23,7 +22,7 @@ MAX_CHARACTERS = 20_000
 
 The limit is needed because the message is sent to the JobTracker, and from there to clients.
 """
-_BLOOMPY_DIRECTORIES = tuple(os.path.dirname(os.path.abspath(str(package.__file__))) + os.sep for package in (bloompy, bloompy_mr))
+_BLOOMPY_DIRECTORIES = tuple(os.path.abspath(sys.modules[package].__path__[0]) + os.sep for package in ("bloompy", "bloompy_mr"))
 _STDLIB_PREFIXES = (os.path.dirname(os.__file__) + os.sep, "<frozen ")
 
 

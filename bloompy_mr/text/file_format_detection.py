@@ -8,13 +8,12 @@ from __future__ import annotations
 import codecs
 import io
 from logging import WARNING
-from typing import BinaryIO, cast
+from typing import Any, BinaryIO, cast
 
 import msgspec
 
 from bloompy_mr.errors import InputError
 from bloompy_mr.text.compression import DecompressedStream, binary_format_of, compression_of
-from bloompy_mr.text.cr_to_lf_reader import CrToLfReader
 from bloompy_mr.text.decode_errors import undecodable
 from bloompy_mr.text.encodings import UNICODE, Encoding, decoded, encoding_from_bom, guess_encoding
 from bloompy_mr.text.input_warnings import InputWarnings
@@ -22,6 +21,8 @@ from bloompy_mr.text.input_warnings import InputWarnings
 _WITHOUT_BYTE_ORDER = ("utf-16", "utf-32")
 HEAD_BYTES = 1 << 16
 """The format of a file is detected from this many bytes at its beginning."""
+
+_WIDEST_CHARACTER = 4
 
 
 class TextFormat(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -187,3 +188,48 @@ def _contains_character(data: bytes, character: bytes) -> bool:
     while at >= 0 and at % len(character):
         at = data.find(character, at + 1)
     return at >= 0
+
+
+class CrToLfReader(io.RawIOBase):
+    """A raw stream that replaces each CR with LF. Byte offsets stay the same, so seeking works.
+
+    Args:
+        source: the encoded text, which contains no LF.
+    """
+
+    def __init__(self, source: BinaryIO, encoding: str) -> None:
+        self._source = source
+        self._encoding = encoding
+        self._is_wide = len("\r".encode(encoding)) > 1
+
+    def readable(self) -> bool:
+        return True
+
+    def seekable(self) -> bool:
+        return self._source.seekable()
+
+    def seek(self, offset: int, whence: int = io.SEEK_SET) -> int:
+        return self._source.seek(offset, whence)
+
+    def tell(self) -> int:
+        return self._source.tell()
+
+    def readinto(self, buffer: Any) -> int:
+        # Reading a multiple of 4 bytes never splits a code unit of UTF-16 or UTF-32.
+        data = self._source.read(len(buffer) // _WIDEST_CHARACTER * _WIDEST_CHARACTER)
+        buffer[: len(data)] = self._replace_in_wide_encoding(data) if self._is_wide else data.replace(b"\r", b"\n")
+        return len(data)
+
+    def close(self) -> None:
+        """Close the stream and the underlying file."""
+        self._source.close()
+        super().close()
+
+    def _replace_in_wide_encoding(self, data: bytes) -> bytes:
+        """Replace CR with LF in UTF-16 or UTF-32, where the byte 0x0D can also be part of another character."""
+        aligned = len(data) // _WIDEST_CHARACTER * _WIDEST_CHARACTER
+        if self._encoding.startswith("utf-16"):
+            aligned = len(data) // 2 * 2
+        # "surrogatepass" is needed because the data may begin or end in the middle of a surrogate pair.
+        text = data[:aligned].decode(self._encoding, "surrogatepass")
+        return text.replace("\r", "\n").encode(self._encoding, "surrogatepass") + data[aligned:]

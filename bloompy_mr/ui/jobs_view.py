@@ -7,18 +7,21 @@ and rows are plain tuples.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from functools import cache
+from functools import cache, lru_cache
 from itertools import chain, count, islice
 from math import inf, isfinite
+from os.path import commonprefix
 from statistics import median
 from typing import Any
+
+import msgspec
 
 from bloompy.explainer.page_data import Read
 from bloompy.ui.derivation_builder import rules_of
 from bloompy.ui.query_params import number
+from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs.client_protocol import ANSWERED, WAITING
 from bloompy_mr.rules.short_jobs import LateForShortJobs
-from bloompy_mr.ui.input_summary import input_of
 from bloompy_mr.ui.speculation_savings import saved_s
 
 # Positions of columns. The first three columns of `attempt`, `ended` and `progress` are the key: (job, task, attempt number).
@@ -255,3 +258,34 @@ def _slow_trackers(attempts: list[dict[str, Any]], jobid: int) -> list[tuple[str
             usual_s = max(median(durations_by_kind[attempt["kind"]]), 1e-9)
             slowdowns_by_tracker.setdefault(slow["tracker"], []).append(projected_s / usual_s)
     return [(tracker, median(slowdowns)) for tracker, slowdowns in sorted(slowdowns_by_tracker.items())]
+
+
+class _InputSettings(msgspec.Struct):
+    """The part of `jobfile.JobSettings` that names the input files."""
+
+    splits: tuple[Split, ...] = ()
+
+
+# The result is cached because the web page requests it twice a second, and a job may have 100,000 splits.
+@lru_cache(maxsize=4)
+def input_of(settings: bytes) -> dict[str, Any] | None:
+    """Return the input of a job as {path, files, bytes}, or None if the job's settings name no files.
+
+    "path" is the only input file, or the directory that contains all input files. It is "" if the files are in several file systems.
+    """
+    try:
+        splits = msgspec.json.decode(settings, type=_InputSettings).splits
+    except msgspec.MsgspecError:  # Simulated jobs have no splits, and newer clients may encode them differently.
+        return None
+    pieces = [piece for split in splits for piece in split.pieces if piece.path]
+    paths = list({piece.path for piece in pieces})
+    return {"path": _common(paths), "files": len(paths), "bytes": sum(piece.length for piece in pieces)} if paths else None
+
+
+def _common(paths: list[str]) -> str:
+    """Return the only path, or else the deepest directory that contains all paths, or "" if there is none."""
+    if len(paths) == 1:
+        return paths[0]
+    start = commonprefix(paths)
+    directory = start[: start.rfind("/") + 1]
+    return "" if directory.endswith("://") else directory

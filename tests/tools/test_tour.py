@@ -14,7 +14,7 @@ from bloompy.sim import Simulation
 from bloompy.tools.commands import main
 from bloompy.tools.program_loader import load
 from bloompy.tools.tour import routing_tour
-from bloompy.tools.tour.editable_protocol_copier import own_copy
+from bloompy.tools.tour.command import own_copy
 from bloompy.tools.tour.tour_topics import PAGES
 from bloompy.ui import browser_launcher
 

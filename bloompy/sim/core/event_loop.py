@@ -6,7 +6,9 @@ The clock jumps from one event to the next.
 
 from __future__ import annotations
 
+import math
 import sys
+from collections import Counter
 from collections.abc import Callable
 from inspect import iscoroutine
 from typing import Any
@@ -15,7 +17,7 @@ from bloompy.base.human_readable_text import counted, time_text
 from bloompy.errors import SimulationError, UsageError
 from bloompy.sim.clock import Call, ClientClock
 from bloompy.sim.core.cluster_state import VirtualCluster
-from bloompy.sim.core.frames_in_flight import describe_frames, frames_in_flight
+from bloompy.sim.network import ArrivalCallback, SimFrame
 from bloompy.sim.node_host import Crashed, SimHost
 from bloompy.sim.tasks import Answer, Task
 from bloompy.sim.vacuity.check_finder import function_of
@@ -26,6 +28,9 @@ from bloompy.sim.vacuity.weak_tests import is_our_frame
 _MAX_EVENTS_AT_ONE_TIME = 50_000
 """After this many events at the same virtual time, the run fails as an endless loop."""
 _EVENTS_TO_SEE_A_FRAME = 20
+
+_MAX_CHANNELS = 3
+_MAX_RULES = 2
 
 
 class EventLoop(VirtualCluster):
@@ -263,3 +268,25 @@ def _call_back(callback: Callable[[], object], progress: CodeProgress | None) ->
     if progress is not None:
         progress.end()
     check_has_run("the callback of sim.at", callback(), hint="write a plain function, and start a client in it with sim.spawn(…)")
+
+
+def frames_in_flight(sim: VirtualCluster, until_s: float = math.inf) -> list[SimFrame]:
+    """Return the frames that are on their way, and arrive by the time `until_s`. The first to arrive comes first."""
+    return [call.callback.frame for due_s, call in sim.agenda.waiting() if due_s <= until_s and isinstance(call.callback, ArrivalCallback)]
+
+
+def describe_frames(sim: VirtualCluster, frames: list[SimFrame]) -> str:
+    """Return a text such as "2 frames in flight with ping (sent by Gossip.beat at gossip.py:12)". It names the most frequent channels."""
+    frame_counts = Counter(channel for frame in frames for channel in sorted(frame.channels))
+    channels = [channel + _senders_text(sim, frames, channel) for channel, _ in frame_counts.most_common(_MAX_CHANNELS)]
+    return f"{counted(len(frames), 'frame')} in flight" + (f" with {' and '.join(channels)}" if channels else "")
+
+
+def _senders_text(sim: VirtualCluster, frames: list[SimFrame], channel: str) -> str:
+    """Name the rules that send on a channel at the sources of these frames. Return "" if only Python code sends on it."""
+    sources = dict.fromkeys(frame.source for frame in frames if channel in frame.channels)
+    programs = [sim.hosts[source].machine.program for source in sources if source in sim.hosts]
+    rules = dict.fromkeys(rule.place for program in programs for rule in program.rules if rule.head == channel)
+    if not rules:
+        return ""
+    return f" (sent by {' or '.join(list(rules)[:_MAX_RULES])}{' or others' if len(rules) > _MAX_RULES else ''})"

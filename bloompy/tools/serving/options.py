@@ -17,7 +17,6 @@ from typing import TYPE_CHECKING, Any
 import click
 from attrs import frozen
 
-from bloompy.base.os_compat import raise_open_files_limit
 from bloompy.tools.credential_options import read_secret
 from bloompy.tools.options import typed
 from bloompy.tools.serving.log_setup import FORMS, LEVELS, Form, ServerLog
@@ -48,6 +47,8 @@ def serving_options(command: Callable[..., Any]) -> Callable[..., Any]:
     def run(
         *arguments: Any, name: str, web: str | None, web_secret_file: Path | None, log_format: Form, log_level: str, **options: Any
     ) -> Any:
+        from bloompy.base.os_compat import raise_open_files_limit  # `--help` and the completion of a shell do not need it.
+
         raise_open_files_limit()
         log = ServerLog(log_format, log_level)
         with log.ending():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+from importlib.resources import files
 from importlib.util import find_spec
 from pathlib import Path
 
@@ -11,7 +12,6 @@ import click
 from bloompy.notebook.example_notebooks import copy_notebooks
 from bloompy.tools.command_base import ConfigurableCommand
 from bloompy.tools.output import write_table
-from bloompy.tools.tour.editable_protocol_copier import own_copy
 from bloompy.tools.tour.tour_topics import BUGS, FIRST, LISTED, NETWORK, PAGES, bugs, page_of
 from bloompy.ui.browser_launcher import has_screen, open_in_browser
 
@@ -22,6 +22,9 @@ A shop sells a lamp. The bank must charge for it, and the depot must send it:
 both, or neither. Does that hold if messages are lost, late, or arrive twice?
 bloompy runs {path} to find out:
 """
+
+FOLDER = "bloompy-tour"
+"""The folder for the copies, relative to the working directory."""
 
 
 @click.command(cls=ConfigurableCommand)
@@ -103,3 +106,25 @@ def _test_protocol(path: Path, browser: bool, picture: Path | None) -> None:
     invitation = "Your browser shows this run. Click a row" if browser and open_in_browser(page) else "Open this page and click a row"
     click.echo(f"\n{invitation} to see why it is there: {page}\n")
     click.echo(f"{narration.repair_text(result, path)}\nThen run `bloompy tour` again.")
+
+
+def own_copy(name: str, text: str | None = None) -> Path:
+    """Return the path of the user's copy of a file, and create the copy if it does not exist.
+
+    Args:
+        name: the file's path within the folder.
+        text: the content of a new copy. By default, it is the tour's protocol of this name.
+
+    Raises:
+        OSError: if the copy cannot be written.
+    """
+    path = Path(FOLDER, name)
+    path.parent.mkdir(exist_ok=True, parents=True)
+    if text is None:
+        text = files("bloompy.tools.tour").joinpath("protocols", name).read_text(encoding="utf-8")
+    try:
+        with path.open("x", encoding="utf-8") as file:
+            file.write(text)
+    except FileExistsError:
+        pass
+    return path

@@ -10,12 +10,12 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 
 from bloompy.engine.provenance.page_json import FactNumbering, cells
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.pictures.event_selection import OmittedMoments, choose
 from bloompy.pictures.spacetime_model import DiagramModel, DiagramMoment, MessageArrow, build_model
 from bloompy.pictures.spacetime_row_assignment import UNDER_WAY_SHOWN, long_s
 from bloompy.pictures.tables import of_interest
-from bloompy.ui.run.leader_detection import leadership_changes
-from bloompy.ui.run.page_json_structs import Arrow, CollectionRow, Moment, RunHeadline, RunStory
+from bloompy.ui.run.page_json_structs import Arrow, CollectionRow, Leadership, Moment, RunHeadline, RunStory
 from bloompy.ui.run.run_history import RunHistory
 from bloompy.ui.run.table_changes import TableChangeTracker
 
@@ -161,3 +161,22 @@ def _arrow(arrow: MessageArrow, begin: int, end: int) -> Arrow:
         approximate=arrow.about,
         reason="" if arrow.why == "lost" else arrow.why,
     )
+
+
+def leadership_changes(past: RunHistory) -> list[Leadership]:
+    """Return each change in the set of leaders. A node leads if it is up, and its leader collection has a row with its own address."""
+    leader_rows: dict[str, dict[PlainRow, None]] = {}
+    changes: list[Leadership] = []
+    for event in past.events if past.leaders else ():
+        name = past.leaders.get(event.node)
+        if event.kind in ("crash", "stop"):
+            leader_rows.pop(event.node, None)
+        elif name is not None and event.tick is not None:
+            rows = leader_rows.setdefault(event.node, {})
+            for row in event.tick.deleted.get(name, ()):
+                rows.pop(row, None)
+            rows.update((row, None) for row in event.tick.inserted.get(name, ()))
+        leaders = [node for node, rows in leader_rows.items() if any(node in row for row in rows)]
+        if leaders != (changes[-1].nodes if changes else []):
+            changes.append(Leadership(event.time, leaders))
+    return changes

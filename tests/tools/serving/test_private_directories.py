@@ -29,7 +29,7 @@ ELSEWHERE = {
     "bloompy/recording/file_ring.py": "below the commands; tests/recording/test_files.py checks its mode",
     "bloompy/recording/crash_copies.py": "below the commands; tests/recording/test_crash_copies.py checks its mode",
     "bloompy/search/archive_file.py": "the plans of simulated runs, without any row",
-    "bloompy/tools/tour/editable_protocol_copier.py": "files to edit",
+    "bloompy/tools/tour/command.py": "files to edit",
     "bloompy/notebook/example_notebooks.py": "files to edit",
     "bloompy_mr/io/temp_directories.py": "beside the output of a job",
     "bloompy_mr/io/file_systems.py": "the output of a job",
