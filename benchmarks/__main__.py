@@ -56,17 +56,28 @@ def main() -> int:
     if given.save and given.small:
         parser.error("figures of small inputs are not worth saving")
     saved = results.newest()
-    ran = {name: run(name, given.small) for name in given.names or NAMES}
-    found = {name: figures for name, figures in ran.items() if figures is not None}
-    everything = [figure for figures in found.values() for figure in figures]
+    if not results.is_optimised():
+        print("This Python may be built without optimisations, which slows bloompy but not its peers. Use conda-forge's.", file=sys.stderr)
+    names = given.names or NAMES
+    setting = results.setting()
+    measured: dict[str, list[Figure]] = {}
+    for name in names:
+        figures = run(name, given.small)
+        if figures is None:
+            continue
+        # A whole run takes more than an hour, so each benchmark is saved at once. The first one replaces all earlier figures.
+        if given.save:
+            if not given.names and not measured:
+                results.RESULTS.unlink(missing_ok=True)
+            results.save({name: figures}, measured_on=setting)
+        measured[name] = figures
+    everything = [figure for figures in measured.values() for figure in figures]
     print("\n== all figures with goals")
     show([figure for figure in everything if figure.goal is not None])
     if given.compare:
         print("\n== beside the saved")
         results.compare(everything, saved)
-    if given.save:
-        results.save(found)
-    return 0 if len(found) == len(ran) else 1
+    return 0 if set(measured) == set(names) else 1
 
 
 if __name__ == "__main__":

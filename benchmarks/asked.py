@@ -1,4 +1,4 @@
-"""What users ask first: ten answers, each with the figures of a tool that they know."""
+"""What users ask first. Each answer has the figures of a tool that they know."""
 
 from __future__ import annotations
 
@@ -8,12 +8,15 @@ from contextlib import suppress
 
 from benchmarks.measure import number
 
-TEN = {
+QUESTIONS = {
     "How many single writes a second does a replicated store commit, on three disks?":
         ("{disk, 1 outstanding: bloompy / etcd|times} times as many as etcd", "replicated_log"),
     "And with 128 writers at once?": ("{disk, 128 outstanding: bloompy / etcd|times} times as many as etcd", "replicated_log"),
     "How long does it stand still when its leader is killed?":
         ("{leader killed to next commit, bloompy, median|s} s; etcd: {leader killed to next commit, etcd, median|s} s", "replicated_log"),
+    "How fast is a store for one node after `replicated`, beside the hand-written replicated store?":
+        ("{1 writing: replicated(PlainStore) / bloompy paxos serve|times} times as fast with one writer, "
+         "{128 writing: replicated(PlainStore) / bloompy paxos serve|times} with 128", "groups"),
     "How many operations on names a second does the file system answer?":
         ("{mkdir over hdfs://: bloompy / HDFS|times} times as many as HDFS for mkdir, {stat over hdfs://: bloompy / HDFS|times} for stat, "
          "{list 100 over hdfs://: bloompy / HDFS|times} for a listing", "hdfs_names"),
@@ -24,12 +27,16 @@ TEN = {
     "How much processor time do rules over files take?":
         ("{ten tasks on 32 MB each, CPU ÷ dask's|} times that of dask, "
          "{ten tasks on 32 MB each, CPU ÷ DuckDB's|} times that of DuckDB", "flows"),
+    "And a join of two large files?": ("{join of 184 MB ÷ DuckDB's|} times that of DuckDB, for 184 MB", "joins"),
     "How long does a recursive query over a graph take?": ("{closure of 4,000 nodes / DuckDB|times} times as long as in DuckDB", "tc"),
     "How many requests a second does a node answer, one at a time?":
         ("{one at a time, bloompy|requests/s}; by hand with asyncio: "
          "{one at a time, asyncio streams and msgspec by hand|requests/s}", "requests"),
     "How much longer does it take to explore a protocol than a search written for it alone?":
         ("{two-phase commit, 5 managers / by hand in Python|times} times as long", "exploration"),
+    "And than Spin, including its compiler?":
+        ("{two-phase commit, 9 managers: time with numpy / Spin|times} times as long for two-phase commit, "
+         "{Paxos, 3 ballots: time with numpy / Spin|times} for Paxos", "model_checkers"),
 }  # fmt: skip
 """Question: its answer, with figures as {what|unit}, and the benchmark that measures them."""
 
@@ -44,7 +51,7 @@ def answers(saved: Mapping[tuple[str, str], float]) -> str:
         return number(saved[found[1], found[2]])
 
     lines = ["| question | answer | measured by |", "|---|---|---|"]
-    for question, (answer, benchmark) in TEN.items():
+    for question, (answer, benchmark) in QUESTIONS.items():
         with suppress(KeyError):
             lines.append(f"| {question} | {re.sub(_FIGURE, figure, answer)} | `python -m benchmarks.{benchmark}` |")
     return "\n".join(lines)

@@ -12,7 +12,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from benchmarks.campaign_speed import EARLIER_COMMIT, ROOT, extract_earlier_sources, has_earlier_commit
+from benchmarks.campaign_speed import ROOT, extract_earlier_sources, has_earlier_commit
 from benchmarks.measure import Figure, WrongResult, command
 
 GOAL = 0.7
@@ -36,7 +36,7 @@ def figures(small: bool = False) -> list[Figure]:
         contestants = {"asyncio": (ROOT, "asyncio"), "clients": (ROOT, "clients")}
         if not small and has_earlier_commit():
             extract_earlier_sources(Path(directory))
-            contestants[f"clients at {EARLIER_COMMIT}"] = Path(directory), "clients"
+            contestants["clients of the baseline"] = Path(directory), "clients"
         rounds = [{name: runs_a_second(*contestant, runs) for name, contestant in contestants.items()} for _ in range(turns)]
     rates = {name: max(measured[name] for measured in rounds) for name in contestants}
     ratios = {name: rates["asyncio"] / rate for name, rate in rates.items() if name != "asyncio"}

@@ -115,8 +115,8 @@ def compare_versions(protocol: str, runs: int, rounds: int, earlier_sources: Pat
     ratio = statistics.median(rate / earlier_rate for rate, earlier_rate in zip(rates, earlier_rates, strict=True))
     return [
         Figure(f"{protocol}: {runs} runs, {today.ticks:,} ticks", statistics.median(rates), "ticks/s"),
-        Figure(f"{protocol} at {EARLIER_COMMIT}: {earlier.ticks:,} ticks", statistics.median(earlier_rates), "ticks/s"),
-        Figure(f"{protocol}: today ÷ {EARLIER_COMMIT}", ratio, "times", GOAL, rate=True),
+        Figure(f"{protocol} at the baseline: {earlier.ticks:,} ticks", statistics.median(earlier_rates), "ticks/s"),
+        Figure(f"{protocol}: today ÷ the baseline", ratio, "times", GOAL, rate=True),
     ]
 
 

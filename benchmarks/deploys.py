@@ -52,8 +52,8 @@ def put_cpu(earlier: Path, rounds: int, puts: int) -> list[Figure]:
             with_client = (members_s + client_s) / (earlier_members_s + earlier_client_s)
             figures += [
                 Figure(f"{what}: the three members", members_s * 1e6, "µs"),
-                Figure(f"{what}: the three members / {EARLIER_COMMIT}", members_s / earlier_members_s, "times", goal),
-                Figure(f"{what}: with the client / {EARLIER_COMMIT}", with_client, "times"),
+                Figure(f"{what}: the three members / the baseline", members_s / earlier_members_s, "times", goal),
+                Figure(f"{what}: with the client / the baseline", with_client, "times"),
             ]
         for process in (ours, theirs):
             process.communicate()
@@ -77,7 +77,7 @@ def large_request(earlier: Path, rows: int) -> list[Figure]:
     return [
         Figure(f"{what}: changes of leader", ours["elections"], "elections", 0),
         Figure(f"{what}: time to the next answer", ours["seconds"], "s"),
-        Figure(f"{what}: time to the next answer / {EARLIER_COMMIT}", ours["seconds"] / theirs["seconds"], "times", 1.0),
+        Figure(f"{what}: time to the next answer / the baseline", ours["seconds"] / theirs["seconds"], "times", 1.0),
     ]
 
 

@@ -1,4 +1,4 @@
-"""The exhaustive search on large models, beside the search of commit 681e0285, Spin and TLC.
+"""The exhaustive search on large models, beside Spin, TLC and an earlier bloompy.
 
 Each contestant runs as a whole process, one after the other. All must count the same states. Times are CPU times.
 
@@ -149,9 +149,9 @@ def against_earlier_commit(small: bool, rounds: int) -> list[Figure]:
         for problem in SMALL if small else [COMMIT_7, PAXOS_3]:
             today, earlier = contest(problem, checkers, rounds)
             measured += [
-                Figure(f"{problem.title}: search in plain Python / {EARLIER_COMMIT}", today.search_s / earlier.search_s, "times", 0.15),
+                Figure(f"{problem.title}: search in plain Python / the baseline", today.search_s / earlier.search_s, "times", 0.15),
                 Figure(f"{problem.title}: search in plain Python", today.search_s, "s of CPU"),
-                Figure(f"{problem.title}: search of {EARLIER_COMMIT}", earlier.search_s, "s of CPU"),
+                Figure(f"{problem.title}: search of the baseline", earlier.search_s, "s of CPU"),
             ]
     return measured
 

@@ -1,4 +1,4 @@
-"""Saved figures: `results.md` has those of today, each benchmark with its command, its date and the machine."""
+"""Saved figures: `results.md` has those of today, with their commit and machine."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import os
 import platform
 import re
 import subprocess
+import sysconfig
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from importlib.metadata import PackageNotFoundError, version
@@ -16,44 +17,61 @@ from benchmarks.measure import Figure, number
 
 RESULTS = Path(__file__).with_name("results.md")
 
-HEADER = """# Results
+HEADER = """# Results: how fast is it?
 
-What `python -m benchmarks --save` measured last; `python -m benchmarks --compare` shows new figures beside these. Seconds are CPU seconds
-of one core; figures of contestants are medians of interleaved rounds in one run. Whether a goal in seconds is reached depends on the
-machine; a goal in ratios holds on any.
+<!-- setting -->
+Measured on {setting}.
 
-<!-- answers -->
+A ratio compares contestants that did the same work in turns, in one run. Trust the ratios more than the seconds, which depend on the
+machine. A Python that was built without optimisations, as pyenv builds it by default, slows bloompy down, but not etcd, HDFS or DuckDB.
+So the build changes these comparisons, and not the product.
 
 {answers}
 
-<!-- all figures -->
+All figures follow, also those that miss their goal. A *baseline* is an earlier bloompy, which the benchmark takes from git.
+The `--help` of each command describes its method. To measure on your machine, run `pip install -e '.[bench,fast]'` in a clone, and then
+`python -m benchmarks --compare`.
 """
 
 _SECTION = re.compile(r"^## (\S+)\n.*?(?=^## |\Z)", re.MULTILINE | re.DOTALL)
+_SETTING = re.compile(r"^<!-- setting -->\nMeasured on (.*)\.$", re.MULTILINE)
 
 
-def machine() -> str:
-    """What the figures were measured on."""
-    parts = [f"{_processor()}, {os.cpu_count()} cores, {_memory_gb()}", f"Python {platform.python_version()}"]
-    for package in ("numpy", "duckdb"):
+def setting() -> str:
+    """Return the date, the machine, the versions and the commit of a measurement that begins now."""
+    parts = [f"{_processor()}, {os.cpu_count()} cores, {_memory_gb()}", platform.system()]
+    parts.append(f"Python {platform.python_version()} {'with' if is_optimised() else 'without'} `--enable-optimizations`")
+    for package in ("uvloop", "numpy", "pyarrow", "duckdb"):
         try:
             parts.append(f"{package} {version(package)}")
         except PackageNotFoundError:
             parts.append(f"no {package}")
-    return ", ".join([*parts, platform.system(), f"bloompy at {_commit()}"])
+    return f"{datetime.now(UTC):%Y-%m-%d} with bloompy at {_commit()}: {', '.join(parts)}"
 
 
-def save(found: Mapping[str, Sequence[Figure]], path: Path = RESULTS) -> None:
-    """Put figures, by benchmark, in the place of those that the file has of the same benchmarks."""
+def is_optimised() -> bool:
+    """Return whether this Python says that it was built with profile-guided optimisation. Debian's has it, but does not say so."""
+    return "--enable-optimizations" in (sysconfig.get_config_var("CONFIG_ARGS") or "")
+
+
+def save(measured: Mapping[str, Sequence[Figure]], path: Path = RESULTS, measured_on: str = "") -> None:
+    """Put figures, by benchmark, in the place of those that the file has of the same benchmarks.
+
+    The file names its setting once, at the top. A section from another setting names its own.
+    """
+    measured_on = measured_on or setting()
     text = path.read_text(encoding="utf-8") if path.exists() else ""
+    common_setting = match[1] if (match := _SETTING.search(text)) else measured_on
+    remark = "" if measured_on == common_setting else f", measured on {measured_on}"
     sections = {match[1]: match[0].strip() for match in _SECTION.finditer(text)}
-    sections |= {name: _section(name, figures) for name, figures in found.items()}
+    sections |= {name: _section(name, figures, remark) for name, figures in measured.items()}
     everything = "\n\n".join(sections.values())
-    path.write_text(f"{HEADER.format(answers=answers(_figures(everything)))}\n{everything}\n", encoding="utf-8")
+    header = HEADER.format(setting=common_setting, answers=answers(_figures(everything)))
+    path.write_text(f"{header}\n{everything}\n", encoding="utf-8")
 
 
-def _section(name: str, figures: Sequence[Figure]) -> str:
-    lines = [f"## {name}\n", f"`python -m benchmarks.{name}`, {datetime.now(UTC):%Y-%m-%d}: {machine()}\n"]
+def _section(name: str, figures: Sequence[Figure], remark: str) -> str:
+    lines = [f"## {name}\n", f"`python -m benchmarks.{name}`{remark}\n"]
     lines += ["| what | value | goal |", "|---|---:|---|"]
     lines += [f"| {figure.what.replace('|', '/')} | {number(figure.value)} {figure.unit} | {figure.verdict} |" for figure in figures]
     return "\n".join(lines)
@@ -92,9 +110,10 @@ def _memory_gb() -> str:
 
 
 def _commit() -> str:
-    """The commit, with a mark where the files differ from it."""
+    """The commit, with a mark where any file but the results differs from it."""
     try:
-        run = ["git", "describe", "--always", "--dirty", "--abbrev=10"]
-        return subprocess.run(run, cwd=RESULTS.parent, check=True, capture_output=True, text=True).stdout.strip()
+        commit = subprocess.check_output(["git", "rev-parse", "--short=10", "HEAD"], cwd=RESULTS.parent, text=True).strip()
+        changes = subprocess.check_output(["git", "status", "--porcelain", "--", ":/", f":!{RESULTS.name}"], cwd=RESULTS.parent)
+        return f"{commit}-dirty" if changes else commit
     except (OSError, subprocess.CalledProcessError):
         return f"version {version('bloompy')}"

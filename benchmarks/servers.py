@@ -129,7 +129,7 @@ def cpu(earlier: Path, trial: str, what: str, goal: float, rounds: int, requests
     start = partial(subprocess.Popen, words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     with start(cwd=ROOT) as ours, start(cwd=earlier) as theirs:
         costs_s = [(cost_s(ours), cost_s(theirs)) for _ in range(rounds + 1)][1:]
-    return [Figure(f"CPU for {what} / {EARLIER_COMMIT}", statistics.median(own / other for own, other in costs_s), "times", goal)]
+    return [Figure(f"CPU for {what} / the baseline", statistics.median(own / other for own, other in costs_s), "times", goal)]
 
 
 def figures(small: bool = False) -> list[Figure]:

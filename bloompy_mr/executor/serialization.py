@@ -21,6 +21,7 @@ from bloompy_mr.errors import CallFailed
 from bloompy_mr.executor.working_directory import current_directory, run_in
 from bloompy_mr.jobs.failure_messages import reason, with_source
 from bloompy_mr.jobs.jobfile import JobPickler, by_value, is_users
+from bloompy_mr.jobs.moved_modules import JobUnpickler
 
 _NO_RESOURCES = "must not refer to open files, sockets, locks or generators"
 _NO_SEARCH_PATH = (
@@ -150,7 +151,7 @@ def outcome_of(data: bytes, trackers_directory: Path) -> bytes:
     def load_and_call() -> Any:
         nonlocal classes
         try:
-            call, classes = pickle.load(pickles)
+            call, classes = JobUnpickler(pickles).load()
             return call()
         except ModuleNotFoundError as error:
             error.add_note(_NO_SEARCH_PATH)

@@ -35,6 +35,7 @@ from bloompy_mr.io.output_commit import JobOutput, workplace_of
 from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs.job import Job
 from bloompy_mr.jobs.job_signing import PYTHON, is_signed, python_mismatch, sign
+from bloompy_mr.jobs.moved_modules import JobUnpickler
 from bloompy_mr.jobs.work_interface import Work
 
 SAME_JOBS = frozenset({"0.1.0"})
@@ -200,11 +201,15 @@ def load(file: JobFile, secret: ClusterSecret) -> tuple[Job | Work, JobSettings]
     settings = settings_of(file.settings)
     if mismatch := python_mismatch(settings.python, f"the TaskTracker on {socket.gethostname()}"):
         raise JobError(mismatch)
-    job, classes = cloudpickle.loads(file.code) if settings.version == version() else _of_other_version(file.code, settings.version)
+    job, classes = _unpickled(file.code) if settings.version == version() else _of_other_version(file.code, settings.version)
     if not isinstance(job, Job | Work):
         raise JobError(f"the job file contains a {type(job).__name__}, not a Job")
     class_registry.use_job_classes(classes)
     return job, settings
+
+
+def _unpickled(code: bytes) -> Any:
+    return JobUnpickler(BytesIO(code)).load()
 
 
 def _of_other_version(code: bytes, submitter_version: str) -> tuple[Job, list[type]]:
@@ -219,7 +224,7 @@ def _of_other_version(code: bytes, submitter_version: str) -> tuple[Job, list[ty
     if submitter_version not in SAME_JOBS:
         raise refusal
     try:
-        job, classes = cloudpickle.loads(code)
+        job, classes = _unpickled(code)
     except Exception as error:  # Loading a pickle of another version can fail in any way.
         raise refusal from error
     if not isinstance(job, Job):

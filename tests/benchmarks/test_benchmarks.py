@@ -11,7 +11,7 @@ import pytest
 
 from benchmarks import commit_bytecodes, etcd, files, results
 from benchmarks.__main__ import NAMES
-from benchmarks.asked import TEN, answers
+from benchmarks.asked import QUESTIONS, answers
 from benchmarks.bulk import in_children
 from benchmarks.campaign_speed import has_earlier_commit
 from benchmarks.measure import Figure, WrongResult, compare, finished
@@ -155,11 +155,24 @@ def test_saved_figures_take_the_place_of_those_before(tmp_path: Path, capsys: py
     assert capsys.readouterr().out.split() == ["a", "tick", "10", "µs", "was", "5", "2.00", "of", "it"]
 
 
+def test_only_figures_from_another_setting_name_their_own(tmp_path: Path) -> None:
+    file = tmp_path / "results.md"
+    for name, setting in [("one", "Monday"), ("two", "Monday"), ("three", "Friday")]:
+        results.save({name: [Figure("rows", 7, "")]}, file, setting)
+    settings = [line for line in file.read_text(encoding="utf-8").splitlines() if "day" in line]
+    assert settings == ["Measured on Monday.", "`python -m benchmarks.three`, measured on Friday"]
+
+
+def test_every_benchmark_has_saved_figures() -> None:
+    lines = results.RESULTS.read_text(encoding="utf-8").splitlines()
+    assert sorted(line.removeprefix("## ") for line in lines if line.startswith("## ")) == sorted(NAMES)
+
+
 def test_the_questions_of_users_are_answered() -> None:
     saved = results.RESULTS.read_text(encoding="utf-8")
     table = answers(results.newest())
     assert table in saved
-    assert table.count("\n") == len(TEN) + 1
+    assert table.count("\n") == len(QUESTIONS) + 1
 
 
 def test_a_goal_is_a_bound_from_below_for_rates_and_from_above_for_costs() -> None:

@@ -1,7 +1,8 @@
-"""MapReduce of 681e0285 beside that of today: each pair works, or says which two versions do not fit."""
+"""MapReduce of earlier releases beside that of today: each pair works, or says which two versions do not fit."""
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 from contextlib import contextmanager
@@ -17,6 +18,7 @@ from bloompy_mr.jobs import jobfile
 from bloompy_mr.node import jobtracker_node
 from bloompy_mr.policies import make_jobtracker
 from tests.compat.kept_places import SECRET as KEPT_SECRET
+from tests.compat.releases import ROOT, sources_of
 from tests.compat.test_earlier_nodes import earlier, running  # noqa: F401 - a fixture
 from tests.compat.test_kept_stores import STORES, unpacked
 from tests.mr.common import counts_of, until
@@ -97,3 +99,13 @@ def test_an_earlier_jobtracker_is_refused(earlier):  # noqa: F811
             client.jobs()
         with TaskTracker(address, secret=SECRET) as tracker:
             until(lambda: BOTH in tracker.trouble)
+
+
+@pytest.mark.slow
+def test_all_kinds_of_jobs_of_the_same_version_run(tmp_path, tmp_path_factory):
+    """b20e3aaa has today's version number, so workers load its flows, too. These name inner modules, and lack later fields."""
+    sources = sources_of("b20e3aaa", tmp_path_factory.mktemp("earlier"))
+    environment = {**os.environ, "PYTHONPATH": f"{sources}{os.pathsep}{ROOT}"}
+    with jobtracker() as node, TaskTracker(node.address, secret=SECRET):
+        subprocess.run([sys.executable, "-m", "tests.compat.jobs_of_each_kind", node.address], check=True, cwd=tmp_path, env=environment)
+        assert {"streaming", "Count"} <= {job.name.split(",")[0].split()[0] for job in node.program.job}

@@ -1,0 +1,24 @@
+"""Loads the jobs of earlier releases, whose pickles name modules of bloompy that have another path today.
+
+Such a job may wait in a JobTracker's store, or come from a client that has not been upgraded.
+"""
+
+from __future__ import annotations
+
+import pickle
+from typing import Any
+
+MOVED_MODULES = {
+    "bloompy.column_type_checks": "bloompy.schema.type_checks",
+    "bloompy.construction.program_assembly": "bloompy.program.assembly",
+    "bloompy_mr.flows.shuffle_collectors_and_reducers": "bloompy_mr.flows.shuffle",
+}
+"""Maps each former path to today's. Public paths need no entry, because they can still be imported."""
+
+
+class JobUnpickler(pickle.Unpickler):
+    """Unpickles a job or a call, and looks for bloompy's classes and functions where they are today."""
+
+    def find_class(self, module: str, name: str) -> Any:
+        """Return the class or function that the pickle names."""
+        return super().find_class(MOVED_MODULES.get(module, module), name)
