@@ -17,11 +17,11 @@ from pathlib import Path
 from types import FunctionType, ModuleType
 from typing import Any, NamedTuple
 
+from bloompy_mr.data.earlier_pickles import JobUnpickler
 from bloompy_mr.errors import CallFailed
 from bloompy_mr.executor.working_directory import current_directory, run_in
 from bloompy_mr.jobs.failure_messages import reason, with_source
 from bloompy_mr.jobs.jobfile import JobPickler, by_value, is_users
-from bloompy_mr.jobs.moved_modules import JobUnpickler
 
 _NO_RESOURCES = "must not refer to open files, sockets, locks or generators"
 _NO_SEARCH_PATH = (

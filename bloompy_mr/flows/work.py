@@ -21,6 +21,7 @@ from bloompy.ir.nodes import Collection, Rule, Scan
 from bloompy.program import Bloom, machine_of
 from bloompy.schema import PlainRow
 from bloompy_mr.credentials import FsSecret
+from bloompy_mr.data.earlier_pickles import later_fields
 from bloompy_mr.data.map_output_files import Index, write_index
 from bloompy_mr.data.private_files import create_private
 from bloompy_mr.flows.column_planning import PlanOrReason, plan_columns
@@ -94,6 +95,7 @@ class JoinInput:
     aligned: bool
 
 
+@later_fields(fits=False, kept_share=1.0)
 @frozen
 class LargeJoinInput:
     """An input that the rules join with, and that is too large to load as rows. Only columnar steps have such inputs.

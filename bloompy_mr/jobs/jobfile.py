@@ -29,13 +29,13 @@ import msgspec
 from bloompy.base.version import version
 from bloompy_mr.credentials import AsUser, ClusterSecret, FsSecret, tls_in
 from bloompy_mr.data import class_registry
+from bloompy_mr.data.earlier_pickles import JobUnpickler
 from bloompy_mr.errors import JobError, SignatureRefused
 from bloompy_mr.io.file_systems import FS_SCHEME
 from bloompy_mr.io.output_commit import JobOutput, workplace_of
 from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs.job import Job
 from bloompy_mr.jobs.job_signing import PYTHON, is_signed, python_mismatch, sign
-from bloompy_mr.jobs.moved_modules import JobUnpickler
 from bloompy_mr.jobs.work_interface import Work
 
 SAME_JOBS = frozenset({"0.1.0"})

@@ -5,6 +5,7 @@ An earlier release runs this script, so the jobs are the pickles that it would h
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 from importlib.util import find_spec
@@ -75,12 +76,12 @@ def main(jobtracker: str) -> None:
             pyarrow.parquet.write_table(pyarrow.table({"city": ["Bonn"] * 2, "price": [2] * 2}), "records.parquet")
             run_flow_of_records(client, "records.parquet")
 
-    cluster = ["--jobtracker", jobtracker, "--secret", SECRET]
+    os.environ.update(BLOOMPY_JOBTRACKER=jobtracker, BLOOMPY_SECRET=SECRET)
     streaming = ["-input", "lines", "-output", "streamed", "-mapper", "cat", "-reducer", "uniq"]
-    subprocess.run([sys.executable, "-m", "bloompy", "mr", "streaming", *streaming, *cluster], check=True)
+    subprocess.run([sys.executable, "-m", "bloompy", "mr", "streaming", *streaming], check=True)
     assert [line.strip() for line in output_of("streamed")] == ["a", "b"]
     Path("count.py").write_text(MRJOB)
-    printed = subprocess.check_output([sys.executable, "count.py", "-r", "bloompy", "lines", *cluster], text=True)
+    printed = subprocess.check_output([sys.executable, "count.py", "lines"], text=True)
     assert sorted(printed.splitlines()) == ['"a"\t2', '"b"\t1']
 
 

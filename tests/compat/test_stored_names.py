@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+from io import BytesIO
+from pathlib import Path
 from pkgutil import resolve_name
 
 import pytest
+
+from bloompy_mr.data.earlier_pickles import JobUnpickler
 
 IN_RECORDINGS = ["bloompy.base.withheld:Withheld", "bloompy.recording.values:Foreign", "bloompy.stages.tracing:traced"]
 IN_JOBS = [
     *(f"bloompy_mr.jobs.running:{name}" for name in ("alive", "count", "input_file")),
     *(f"bloompy_mr.ready.{name}:make" for name in ("grep", "inverted_index", "wordcount")),
     *(f"bloompy_mr.jobs.jobfile:{name}" for name in ("_cached", "_made")),
+    *Path(__file__).with_name("names_in_jobs.txt").read_text().split(),  # from flows, streaming, mrjob and executors of b20e3aaa
 ]
 
 
@@ -21,4 +26,4 @@ def test_a_name_in_recordings_is_defined_where_it_was(path: str) -> None:
 
 @pytest.mark.parametrize("path", IN_JOBS)
 def test_a_name_in_stored_jobs_can_be_imported(path: str) -> None:
-    assert callable(resolve_name(path))
+    assert callable(JobUnpickler(BytesIO()).find_class(*path.split(":")))

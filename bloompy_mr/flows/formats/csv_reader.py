@@ -18,6 +18,7 @@ from typing import Any
 from attrs import evolve, field, frozen
 from msgspec.structs import replace
 
+from bloompy_mr.data.earlier_pickles import later_fields
 from bloompy_mr.flows.formats.csv_layout import (
     DELIMITERS,
     CsvLayout,
@@ -38,6 +39,7 @@ from bloompy_mr.io.line_reader import END, chunks_in
 from bloompy_mr.io.splits import Split
 
 
+@later_fields(unread=frozenset(), _unchecked=frozenset())
 @frozen
 class CsvReader(Reader):
     """The reader for CSV and TSV. Each line is a record, unless `multiline` is set.

@@ -16,6 +16,7 @@ from attrs import evolve, frozen
 from bloompy.collections.arrow import needed
 from bloompy.schema import Column
 from bloompy_mr.credentials import FsSecret
+from bloompy_mr.data.earlier_pickles import later_fields
 from bloompy_mr.errors import InputError
 from bloompy_mr.flows.formats.csv_layout import column_positions, identifier, missing_column_error, missing_required_columns
 from bloompy_mr.flows.formats.parquet_values import PLACES_KEY, counts_nanoseconds, in_microseconds, python_values, with_places
@@ -74,6 +75,7 @@ class ParquetBatch:
         return RawRecords(self.count, values.__getitem__, from_values, lambda: numbers, text, lambda row: numbers[row] + 1, problems)
 
 
+@later_fields(may_match=None)
 @frozen
 class ParquetReader(Reader):
     """The reader for Parquet. It reads the row groups that begin in a split, except those whose statistics `may_match` rejects."""

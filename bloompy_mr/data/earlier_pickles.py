@@ -1,4 +1,4 @@
-"""Loads the jobs of earlier releases, whose pickles name modules of bloompy that have another path today.
+"""Loads the jobs of earlier releases. Their pickles name modules that have moved, and lack fields that classes have gained.
 
 Such a job may wait in a JobTracker's store, or come from a client that has not been upgraded.
 """
@@ -6,7 +6,10 @@ Such a job may wait in a JobTracker's store, or come from a client that has not 
 from __future__ import annotations
 
 import pickle
-from typing import Any
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+Class = TypeVar("Class", bound=type[Any])
 
 MOVED_MODULES = {
     "bloompy.column_type_checks": "bloompy.schema.type_checks",
@@ -22,3 +25,17 @@ class JobUnpickler(pickle.Unpickler):
     def find_class(self, module: str, name: str) -> Any:
         """Return the class or function that the pickle names."""
         return super().find_class(MOVED_MODULES.get(module, module), name)
+
+
+def later_fields(**values: object) -> Callable[[Class], Class]:
+    """Return a decorator for an attrs class with slots. If a pickle lacks some of these fields, they get these values.
+
+    attrs itself would leave such a field unset, even if it has a default.
+    """
+
+    def decorate(cls: Class) -> Class:
+        set_state = cls.__setstate__
+        cls.__setstate__ = lambda instance, state: set_state(instance, values | state)
+        return cls
+
+    return decorate
