@@ -11,7 +11,7 @@ from sphinx.application import Sphinx
 sys.path.insert(0, str(Path(__file__).parents[1]))
 
 from bloompy.base.markup import theme  # noqa: E402
-from docs.making import commands, docstrings, errors, names, playground_links, programs  # noqa: E402
+from docs.making import commands, docstrings, errors, names, playground_links, programs, public_paths  # noqa: E402
 
 project = "bloompy"
 author = "the bloompy authors"
@@ -25,7 +25,7 @@ smartquotes = False
 nitpick_ignore_regex = [
     (r"py:.*", r"(?!bloompy).*"),  # what Python and other libraries have is documented there
     (r"py:.*", r"bloompy.*\.[A-Z][a-z]?"),  # a variable for types
-    (r"py:.*", r"bloompy\.(analysis|engine|ir|lang|schema|sim\.(clock|exploring|host|network|support)|span)\..*"),  # inside
+    (r"py:.*", r"bloompy\.(analysis|checker|engine|ir|lang|schema|sim\.(clock|network))\..*"),  # inside
     (r"py:.*", r"bloompy_(fs\.rules|paxos\.snapshots)\..*|bloompy.*\._\w+"),
 ]
 
@@ -68,5 +68,5 @@ copybutton_selector = "div:not(.highlight-text) > div.highlight > pre"
 
 def setup(app: Sphinx) -> None:
     """Have the pages made that are made from the code."""
-    for part in (commands, docstrings, errors, names, playground_links, programs):
+    for part in (commands, docstrings, errors, names, playground_links, programs, public_paths):
         part.setup(app)

@@ -13,7 +13,7 @@ Each rule is then checked for three groups of points:
   The result is right once all messages have arrived. A latent point is reported only if some rule stores or sends the intermediate result.
 - *Key* points may give one key two different rows. The first row then stays, and the second raises a KeyConflict.
 
-The analysis follows "Consistency without borders" (Conway et al., SoCC 2012), "Consistency analysis in Bloom" (Alvaro et al., CIDR 2011)
+The analysis follows "Logic and lattices" (Conway et al., SoCC 2012), "Consistency analysis in Bloom" (Alvaro et al., CIDR 2011)
 and Blazes (Alvaro et al., ICDE 2014).
 """
 

@@ -13,6 +13,7 @@ import re
 import sys
 from functools import cache
 from importlib import import_module
+from importlib.util import find_spec
 from types import ModuleType
 
 _IMPORT = re.compile(r"^    from (\S+) import (?:\(([^)]*)\)|([^#\n]*))", re.MULTILINE)
@@ -43,6 +44,16 @@ def import_lazy_name(package: str, name: str) -> object:
             gc.enable()
     setattr(sys.modules[package], name, value)
     return value
+
+
+def import_lazy_name_or_module(package: str, name: str) -> object:
+    """Work like `import_lazy_name`, but also import the modules of the package.
+
+    After `import bloompy.sim`, a program may use these as attributes, as in `bloompy.sim.faults`.
+    """
+    if name.isidentifier() and not name.startswith("_") and name not in _origins(package) and find_spec(f"{package}.{name}"):
+        return import_module(f"{package}.{name}")
+    return import_lazy_name(package, name)
 
 
 @cache

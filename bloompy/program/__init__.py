@@ -12,6 +12,9 @@ Begin with `Bloom._compile` and `Bloom.__init__` in `bloom.py`, which call these
 `bloom.py` imports the steps, so they cannot import `Bloom`. Functions that need that class get it through an argument called `root`.
 """
 
-from bloompy.program.bloom import ITSELF, RESERVED, Bloom, ModuleHandle, create_codegen_evaluator, machine_of
-
-__all__ = ["Bloom", "ITSELF", "ModuleHandle", "RESERVED", "create_codegen_evaluator", "machine_of"]
+from bloompy.program.bloom import ITSELF as ITSELF
+from bloompy.program.bloom import RESERVED as RESERVED
+from bloompy.program.bloom import Bloom as Bloom
+from bloompy.program.bloom import ModuleHandle as ModuleHandle
+from bloompy.program.bloom import create_codegen_evaluator as create_codegen_evaluator
+from bloompy.program.bloom import machine_of as machine_of

@@ -5,7 +5,7 @@ from. A file's name has the time in UTC and the kind of alarm, as in `20250131T1
 A file begins ten seconds before its cause. A node writes at most one a minute for each cause.
 
 A separate process saves each incident, with no time limit. If that process cannot start, lacks something or is killed, the node starts
-another every ten seconds, for about seven minutes. A node that stops saves the rest itself. `benchmarks/starved.py` tries this under load.
+another every ten seconds, for about seven minutes. A node that stops saves the rest itself.
 """
 
 from __future__ import annotations

@@ -16,7 +16,6 @@ Nodes run the production code, through `bloompy.interfaces`. Nothing here uses s
 
 from __future__ import annotations
 
-import sys
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -34,11 +33,6 @@ __all__ = ["Decision", "Disk", "EvaluatorPool", "Event", "Faults", "Schedule", "
 
 def __getattr__(name: str) -> object:
     """Import an exported name at its first use, so that the model checker does not have to load the simulator."""
-    from bloompy.base.lazy_imports import import_lazy_name
+    from bloompy.base.lazy_imports import import_lazy_name_or_module
 
-    if name not in __all__ and not name.startswith("_") and "bloompy.sim.simulation" not in sys.modules:
-        # After `import bloompy.sim`, a program may use the simulator's modules as attributes, as in `bloompy.sim.faults`.
-        import_lazy_name(__name__, "Simulation")
-        if name in globals():
-            return globals()[name]
-    return import_lazy_name(__name__, name)
+    return import_lazy_name_or_module(__name__, name)

@@ -42,6 +42,6 @@ __all__ = [
 
 def __getattr__(name: str) -> object:
     """Import an exported name at its first use, so that a test of tables does not have to load the simulator."""
-    from bloompy.base.lazy_imports import import_lazy_name
+    from bloompy.base.lazy_imports import import_lazy_name_or_module
 
-    return import_lazy_name(__name__, name)
+    return import_lazy_name_or_module(__name__, name)

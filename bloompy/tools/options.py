@@ -110,11 +110,11 @@ SWITCHES = ("profile", "provenance", "record")
 _SWITCH_VALUES = {"1": True, "true": True, "on": True, "yes": True, "0": False, "false": False, "off": False, "no": False}
 
 
-def settings_option(about: str, *, as_text: bool = False) -> Decorator:
+def settings_option(about: str, *, as_text: bool = False, runs_nodes: bool = True) -> Decorator:
     """Return the repeatable option --set NAME=VALUE, with the help text `about`.
 
     The command receives a dict `settings` whose values are ints, floats or strings. The on/off settings in `SWITCHES` are bools.
-    With `as_text`, all other values stay strings.
+    With `as_text`, all other values stay strings. The help mentions the recording only with `runs_nodes`.
     `record`, `recorded_bytes` and `recorded_share` are not in the dict. They are exported as environment variables instead, so that they
     apply to all nodes of the command, including nodes in child processes.
     """
@@ -133,7 +133,8 @@ def settings_option(about: str, *, as_text: bool = False) -> Decorator:
             return {name: value if name in SWITCHES else texts[name] for name, value in settings.items()}
         return settings
 
-    about += " record=0 switches the recording off."
+    if runs_nodes:
+        about += " record=0 switches the recording off."
     return click.option("--set", "settings", multiple=True, metavar="NAME=VALUE", callback=parse, help=about)
 
 

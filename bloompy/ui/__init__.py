@@ -31,6 +31,6 @@ def __getattr__(name: str) -> object:
 
     They import the simulator. A cluster's servers also use this package to serve a page, and should not have to load the simulator.
     """
-    from bloompy.base.lazy_imports import import_lazy_name
+    from bloompy.base.lazy_imports import import_lazy_name_or_module
 
-    return import_lazy_name(__name__, name)
+    return import_lazy_name_or_module(__name__, name)

@@ -249,7 +249,9 @@ def repartition(**arguments: Any) -> None:
 @_new_group_options
 @click.option("--unsealed", is_flag=True, help="Accept the stores of replicas that have survived. They may lack the last writes.")
 @click.option("--reset-time", is_flag=True, help="Let the group's time follow the clocks again, although it then goes back.")
-@settings_option("With --unsealed: a param of the old group, if an earlier release of bloompy has written its stores.", as_text=True)
+@settings_option(
+    "With --unsealed: a param of the old group, if an earlier release of bloompy has written its stores.", as_text=True, runs_nodes=False
+)
 def restore(settings: dict[str, Any], **arguments: Any) -> None:
     """Make the stores of a new group from a backup, or from one surviving store of each partition.
 

@@ -42,8 +42,8 @@ def _rewrite(app: Sphinx, what: str, name: str, value: object, options: object, 
 
 
 def for_users(lines: list[str]) -> list[str]:
-    """The docstring of a module up to "Begin with …", which tells contributors what to read first."""
-    return lines[: next((i for i, line in enumerate(lines) if line.startswith("Begin with ")), len(lines))]
+    """The docstring of a module up to "Begin with" or "Where to begin", which tells contributors what to read first."""
+    return lines[: next((i for i, line in enumerate(lines) if line.startswith(("Begin with ", "Where to begin"))), len(lines))]
 
 
 def rest(lines: list[str]) -> list[str]:

@@ -29,9 +29,9 @@ from bloompy.histories import (
     check_unique_ids,
     isolated,
     linearizable,
-    models,
     sequentially_consistent,
 )
+from bloompy.testing.histories import models
 
 __all__ = [
     "INCONSISTENT",
@@ -62,3 +62,10 @@ __all__ = [
     "models",
     "sequentially_consistent",
 ]
+
+
+def __getattr__(name: str) -> object:
+    """Import a module of this package at its first use."""
+    from bloompy.base.lazy_imports import import_lazy_name_or_module
+
+    return import_lazy_name_or_module(__name__, name)
