@@ -15,7 +15,7 @@ On both paths, a tick has these phases:
 2. Apply the input: staged and pending changes, messages and timers (`_apply_input`, `_apply_input_fast`).
 3. Update the components. Then check the invariants, and collect the pending changes and the messages.
 4. Check the pending changes for conflicts (`_resolve_pending`).
-5. Write the changes of durable tables to the store (`_commit`). Up to here, an exception rolls the tick back (`_roll_back`).
+5. Write the changes of durable tables to the store (`DurableTables`). Up to here, an exception rolls the tick back (`_roll_back`).
 6. Build the result (`_finish_tick`).
 
 *Staged* changes come from callers. *Pending* changes come from `<+`, `<-` and `<+-`, and apply in the next tick.
@@ -32,36 +32,37 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from bloompy.engine.columnar.lazy_relation import LazyRelation
+from bloompy.engine.incremental.durable_tables import DurableTables
+from bloompy.engine.incremental.key_conflicts import KeyConflicts
+from bloompy.engine.incremental.messages import SendParts, new_messages, standing_messages
+from bloompy.engine.incremental.relation_setup import copy_standing_rows, copy_transient_rows, create_relations
+from bloompy.engine.incremental.rule_binding import RuleFunctions
 from bloompy.engine.incremental.tick_binding import RawPending, SlowPathNeeded, TickRunner, right_sides, rows_by_key
 from bloompy.engine.incremental.tick_delta import Emptied, Rows, VariableRows, row_changes
 from bloompy.engine.names.change_detection import NameWatch
 from bloompy.engine.planning.query_planner import MeasuredSizes
-from bloompy.engine.planning.rule_lowering import START, TICK, LoweredRule
+from bloompy.engine.planning.rule_lowering import START, TICK
 from bloompy.engine.rows.pending_changes import PendingChanges
 from bloompy.engine.rows.relation import Difference, Relation, RelationKind, TransientRelation
 from bloompy.engine.rows.rule_tally import RuleCounts, RuleTally
-from bloompy.engine.rows.table_change_applier import Moved, apply_changes, durable_changes
+from bloompy.engine.rows.table_change_applier import Moved, apply_changes
 from bloompy.engine.rows.tick_agenda import TickAgenda, Update
 from bloompy.engine.rows.tick_types import (
     Commit,
-    DurableChanges,
     Environment,
     KeyChange,
     PendingKeyChange,
     PlainRow,
-    Scope,
     Tick,
     TickBatch,
 )
-from bloompy.engine.rule_codegen.expected_variants import expected_variants
-from bloompy.engine.rule_codegen.function_variants import FunctionVariant
 from bloompy.engine.rule_codegen.prepared_program import prepared as prepared_for
 from bloompy.engine.rule_codegen.runtime_support import TickConstants
-from bloompy.engine.rule_codegen.shared_closure_factories import Derive, InstanceContext, Workspace
+from bloompy.engine.rule_codegen.shared_closure_factories import Workspace
 from bloompy.engine.rule_codegen.single_rule_runner import forget_sized_plans, has_rule_note, muted
 from bloompy.engine.views.component_update import ComponentFixpoint
 from bloompy.engine.views.numpy_threshold import ColumnarBackend
-from bloompy.errors import InvariantViolation, KeyConflict, UsageError
+from bloompy.errors import InvariantViolation, UsageError
 from bloompy.ir.nodes import Program, Rule
 from bloompy.schema import Key
 
@@ -77,9 +78,6 @@ Generating the tick function takes as long as hundreds of ticks, so it is not wo
 """
 
 _NO_ROWS: Moved = {}
-
-_EMPTY_SCOPE = Scope({}, {})
-"""The empty scope, for rules that do not come from a class."""
 
 
 class Codegen:
@@ -132,7 +130,6 @@ class Codegen:
         self._rebuilt = False  # after `_rebuild` or `resume`, the next tick must collect all pending changes again
         self._profile = _profile() if environment.profile else None
         self._tally: RuleTally | None = None
-        self._functions: dict[int, Derive] = {}  # the generated functions, by the id of their template
         self._watch: NameWatch | None = None  # detects changes of the Python functions and constants that rules use
         # the numbers of the components that must be recomputed because a function or constant has changed
         self._stale_components: set[int] = set()
@@ -183,26 +180,10 @@ class Codegen:
         prepared = self._prepared = prepared_for(self.program, self._staged_views, self.environment.debug, self.environment.parameters)
         lowered = self._lowered = prepared.lowered
 
-        self._relations = {
-            declared.name: TransientRelation(declared.name, declared.schema.key_of)
-            if declared.kind is RelationKind.TRANSIENT
-            else Relation(declared.name, declared.kind, declared.schema.key_of)
-            for declared in lowered.relations.values()
-        }
-        # If a scratch has both standing and transient rows, its standing rows are in a second relation, called `name!`.
-        for relation in self._relations.values():
-            if relation.kind is RelationKind.OVERLAY:
-                relation.base = self._relations[f"{relation.name}!"]
-            schema = lowered.relations[relation.name].schema
-            if schema.lattices:
-                relation.growing = schema
-                relation.base = self._relations.get(f"{relation.name}!")
+        self._relations = create_relations(prepared, pack=not self._brief)
         self._mixed_lattice_scratches = [
             relation for relation in self._relations.values() if isinstance(relation, TransientRelation) and relation.base is not None
         ]
-        if not self._brief:
-            for name in prepared.packed:
-                self._relations[name].packed = len(lowered.relations[name].schema.key_indexes)
         self._views = frozenset(name for name, declared in lowered.relations.items() if declared.kind is RelationKind.STANDING)
         self._schemas = prepared.schemas
         self._sizes = MeasuredSizes(self._relations)
@@ -216,12 +197,15 @@ class Codegen:
         self._workspace = Workspace(self._relations, self._schemas, layouts, self.environment, self._constants, self._agenda)
         backend = ColumnarBackend(self._relations, layouts, self.environment)
         component_numbers = {name: i for i, component in enumerate(lowered.components) for name in component.relations}
-        self._fixpoints = []
+        self._fixpoints: list[ComponentFixpoint] = []
+        conflicts = KeyConflicts(prepared, self._fixpoints)
+        self._conflict = conflicts.error
+        self._functions = RuleFunctions(prepared, self._workspace, conflicts, self._profile)
         # The updates that the first tick must run even if nothing wakes them. Each other update has nothing to do unless some transient
         # relation has rows. Such rows wake the update, in the first tick as in any other.
         self._first_updates: set[int] = set()
         for component in lowered.components:
-            fixpoint = ComponentFixpoint(component, self._workspace, self._compile, self._touch, self._conflict, backend)
+            fixpoint = ComponentFixpoint(component, self._workspace, self._functions.function, self._touch, self._conflict, backend)
             number = self._agenda.add(fixpoint.update)
             self._fixpoints.append(fixpoint)
             if not fixpoint.needs_transient_input:
@@ -238,9 +222,8 @@ class Codegen:
         self._next_targets_to_wake = []
         self._add_final_updates()
 
-        self._durable = {collection.name for collection in self.program.collections if collection.durable}
-        derived = {rule.head for component in lowered.components for rule in component.derivations}
-        self._derived_durable = sorted(self._durable & derived)  # the durable tables that `<=` rules fill
+        is_durable = any(collection.durable for collection in self.program.collections)
+        self._durable = DurableTables(self.program, lowered, self._relations) if is_durable else None
         self._with_transient_rows: list[Relation] = []  # the relations whose transient rows the next tick must drop
         # The next three are filled by the running tick, and cleared by `_forget`.
         self._emptied: list[Emptied] = []  # the relations whose transient rows this tick has dropped
@@ -414,12 +397,7 @@ class Codegen:
 
     def standing_messages(self) -> dict[str, list[PlainRow]]:
         """Return the standing rows of all `<~` statements, by channel. A node that restarted now would send these rows again."""
-        messages = {}
-        for channel, name_pairs in self._lowered.sends.items():
-            relations = [self._relations[standing] for standing, _ in name_pairs if standing in self._relations]
-            if rows := list(dict.fromkeys(row for relation in relations for row in relation.rows.values())):
-                messages[channel] = rows
-        return messages
+        return standing_messages(self._lowered, self._relations)
 
     def tally(self) -> RuleTally:
         """Return the tally of the new rows that each rule has derived. Counting begins with the first call."""
@@ -476,7 +454,8 @@ class Codegen:
             self._derive(batch)
             pending = self._resolve_pending(batch)
             moves = {name: changes.moved for name, changes in pending.items() if changes.moved}
-            self._commit(batch, moves, commit)
+            if self._durable:
+                self._durable.commit(batch, moves, self._pending_moves, commit)
         except _StaleViews:
             # The retry recomputes all views, so it cannot raise `_StaleViews` again.
             self._roll_back()
@@ -659,7 +638,7 @@ class Codegen:
         # The commit has a `try` of its own, because an error of the store must reach the caller, and not cause a second attempt.
         try:
             if self._durable:
-                self._commit(batch, moves, commit)
+                self._durable.commit(batch, moves, self._pending_moves, commit)
         except BaseException:
             self._roll_back()
             raise
@@ -865,34 +844,9 @@ class Codegen:
                 pending.resolve(self._relations[name].rows)
         return by_target
 
-    def _collect_messages(self, channel: str, parts: list[tuple[Relation | None, Relation | None]], first: bool) -> None:
-        """Collect the messages of one channel. This is an update on the agenda.
-
-        A standing row is sent once, in the tick in which it appears. A transient row is sent in every tick that derives it.
-
-        Args:
-            channel: the name of the channel.
-            parts: for each rule that sends on the channel, a pair of relations: its standing rows and its transient rows.
-                Either may be None.
-            first: unused.
-        """
-        rows: dict[PlainRow, None] = {}
-        standing_relations = [standing for standing, _ in parts if standing is not None]
-        for relation in standing_relations:
-            relation.net()
-            # If another rule derived the same standing row in an earlier tick, the row has already been sent.
-            others = [other for other in standing_relations if other is not relation]
-            rows.update((row, None) for row in relation.inserted if not any(_had_row(other, row) for other in others))
-        for standing, transient in parts:
-            if transient is not None and transient.rows:
-                if standing is None:
-                    rows.update(dict.fromkeys(transient.rows.values()))
-                else:
-                    # A row that the same rule also derives from tables alone counts as standing.
-                    standing_rows = standing.rows
-                    key_of = transient.key
-                    rows.update((row, None) for row in transient.rows.values() if key_of(row) not in standing_rows)
-        if rows:
+    def _collect_messages(self, channel: str, parts: list[SendParts], first: bool) -> None:
+        """Collect the messages of one channel. This is an update on the agenda."""
+        if rows := new_messages(parts):
             self._sent[channel] = list(rows)
 
     def _finish_tick(self, batch: TickBatch, previous_rows: VariableRows, applied_moves: Mapping[str, Moved]) -> Tick:
@@ -978,33 +932,6 @@ class Codegen:
         self._sent = {}
         self._agenda.forget()
 
-    # -- durability
-
-    def _commit(self, batch: TickBatch, moves: Mapping[str, Moved], commit: Commit | None) -> None:
-        """Call `commit` with the changes of durable tables, if there are any.
-
-        The changes include `moves`, the effect of this tick's pending changes. So the store is one step ahead of the tables.
-        """
-        deleted: dict[str, list[Key]] = {}
-        upserted: dict[str, list[PlainRow]] = {}
-        # A table can change in three ways: staged changes, `<=` rules, and the last tick's pending changes.
-        # The last tick has already stored its pending changes, so only the first two remain.
-        if self._derived_durable or batch.changes:
-            tables = {name: self._relations[name] for name in (*self._derived_durable, *batch.changes) if name in self._durable}
-            table_changes = {
-                name: durable_changes(table, moves.get(name, _NO_ROWS), self._pending_moves.get(name, _NO_ROWS))
-                for name, table in tables.items()
-            }
-            moves = {**table_changes, **{name: moved for name, moved in moves.items() if name not in table_changes}}
-        for name, changes in moves.items():
-            if name in self._durable:
-                if new_rows := [*filter(None, changes.values())]:
-                    upserted[name] = new_rows
-                if len(new_rows) < len(changes):
-                    deleted[name] = [key for key, row in changes.items() if row is None]
-        if commit is not None and (deleted or upserted):
-            commit(DurableChanges(deleted, upserted))
-
     # -- when a caller inserts rows into a standing view
 
     def _rebuild(self, staged: frozenset[str]) -> None:
@@ -1021,7 +948,6 @@ class Codegen:
         is_first_tick = self._is_first_tick
         self._staged_views |= staged
         self._rebuilt = True
-        self._functions.clear()
         self._build()
         if self._prepared.names:
             self._watch = NameWatch(self._prepared.names, self.environment)
@@ -1029,7 +955,8 @@ class Codegen:
             if collection.kind == "table":
                 self._relations[collection.name].rows = old_relations[collection.name].rows
         if self._stale_components:
-            self._copy_standing_rows(old_relations)
+            self._stale_components = set(range(len(self._fixpoints)))
+            copy_standing_rows(old_relations, self._relations)
         elif not is_first_tick:
             # Recompute the standing views from the tables, as a first tick would. Run only the components, and report nothing.
             self._is_first_tick = True
@@ -1037,34 +964,10 @@ class Codegen:
             self._agenda.run(range(len(self._agenda.updates)), len(self._fixpoints))
             self._finish_silently()
             self._is_first_tick = False
-        # Carry over the transient rows of the last tick. The coming tick must report their deletion, or keep them if the tick fails.
-        for name, relation in self._relations.items():
-            old_rows = old_relations[name].rows if name in old_relations else {}
-            if relation.kind not in (RelationKind.TRANSIENT, RelationKind.OVERLAY):
-                continue
-            transient_rows = [row for key, row in old_rows.items() if key not in relation.rows]
-            if transient_rows:
-                relation.added([relation.rows.setdefault(relation.key(row), row) for row in transient_rows])
-                if relation.kind is RelationKind.OVERLAY:
-                    relation.transient.update(dict.fromkeys(transient_rows))
-                relation.finish()
-                self._with_transient_rows.append(relation)
+        self._with_transient_rows += copy_transient_rows(old_relations, self._relations)
         self._forget()
         if self._tally is not None:  # The recomputed rows are not new, so they must not count.
             self._tally.roll_back()
-
-    def _copy_standing_rows(self, old_relations: Mapping[str, Relation]) -> None:
-        """Copy the standing rows from the old relations to the rebuilt ones, and make the coming tick recompute all views.
-
-        `_rebuild` normally recomputes the old rows. That is impossible if a function or constant in the rules has changed too.
-        But the coming tick needs the old rows to report what has changed, so we copy them.
-        """
-        self._stale_components = set(range(len(self._fixpoints)))
-        for name, relation in self._relations.items():
-            collection = name.rstrip("!")
-            old = old_relations.get(f"{collection}!") or old_relations.get(collection)
-            if relation.kind in (RelationKind.STANDING, RelationKind.OVERLAY) and old is not None and old.kind is RelationKind.STANDING:
-                relation.rows = dict(old.rows)
 
     # -- compiling
 
@@ -1077,63 +980,11 @@ class Codegen:
         # The sizes of this instance remember their first measurement, which must not be one of empty tables.
         layouts = self._prepared.layouts(self.environment.parameters, self._sizes.copy())
         runners = [runner for fixpoint in self._fixpoints for runner in fixpoint.runners if wanted(runner.derivation.rule)]
-        for runner in runners:
-            scope = self.environment.scopes.get(runner.derivation.rule.scope, _EMPTY_SCOPE)
-            for variant in expected_variants(runner):
-                self._prepared.template(runner.derivation, variant, tuple(scope.closure), layouts)
+        self._functions.compile_ahead(runners, layouts)
         if self._warmup_left != math.inf:
             self._prepared.compile_tick_function()
         # A server is often killed, and then no exit handler saves the cache.
         self._prepared.save_if_changed()
-
-    def _compile(self, derivation: LoweredRule, variant: FunctionVariant) -> Derive:
-        """Return the generated function for one variant of a rule, bound to the relations of this instance."""
-        head = self._relations[derivation.head]
-
-        def conflict(held: PlainRow, row: PlainRow) -> KeyConflict:
-            return self._conflict(head, held, row, derivation.rule)
-
-        scope = self.environment.scopes.get(derivation.rule.scope, _EMPTY_SCOPE)
-        template = self._prepared.template(derivation, variant, tuple(scope.closure), self._workspace.layouts)
-        # The id is a safe key, because `_prepared` keeps the template alive.
-        function = self._functions.get(id(template))
-        if function is None:
-            function = self._functions[id(template)] = template.bind(InstanceContext(self._workspace, scope, conflict))
-            function.asked = template.asked  # type: ignore[attr-defined]
-        return function if self._profile is None else self._profile.counting(derivation, variant, function, head)
-
-    def _conflict(self, relation: Relation, held: PlainRow, row: PlainRow, rule: Rule | None = None) -> KeyConflict:
-        """Return the error for a new row that has the same key as the existing row `held`.
-
-        `rule` is the rule that derived the new row, if known.
-        """
-        name = self._lowered.relations[relation.name].collection or relation.name
-        make = self._schemas[relation.name].row.make
-        row_origin = rule.place if rule is not None else self._origin(relation, row, "inserted")
-        return KeyConflict(name.rstrip("!"), (make(held), make(row)), (self._origin(relation, held), row_origin))
-
-    def _origin(self, relation: Relation, row: PlainRow, otherwise: str | None = None) -> str:
-        """Return where a row came from, for an error message. To find out, run each rule that fills the relation.
-
-        If no rule derives the row, return `otherwise`, or a default text.
-        """
-        for fixpoint in self._fixpoints:
-            for runner in fixpoint.runners:
-                if runner.head is relation and runner.possible() and self._derives(runner, row):
-                    return runner.derivation.rule.place
-        if otherwise is not None:
-            return otherwise
-        return "already there" if relation.kind is RelationKind.TABLE else "inserted"
-
-    @staticmethod
-    def _derives(runner: Any, row: PlainRow) -> bool:
-        """Return whether the rule of a `RuleRunner` derives this row from the current relations."""
-        derived: list[PlainRow] = []
-        try:
-            runner.put(None, (), _AlwaysEmptyHead(), derived, [])
-        except Exception:  # The rule may raise for some other row. The rows that it has derived until then still count.
-            return row in derived
-        return row in derived
 
 
 class _StaleViews(Exception):
@@ -1150,16 +1001,6 @@ def _profile() -> Profile:
     return Profile()
 
 
-class _AlwaysEmptyHead(dict[Any, PlainRow]):
-    """A dict that ignores all writes, and stands in for the rows of a relation. A rule that fills it reports every derived row as new."""
-
-    def __setitem__(self, key: Any, row: PlainRow) -> None:
-        pass
-
-    def setdefault(self, key: Any, default: PlainRow) -> PlainRow:
-        return default
-
-
 def _check_only_moved(table: Relation, moved: Moved) -> None:
     """Raise UsageError if a rule has changed a table in this tick, in which only `moved` should have changed it."""
     has_new_rows = any(table.key(row) not in moved for row in table.inserted)
@@ -1172,8 +1013,3 @@ def _wake_on_change(number: int, relations: Iterable[Relation]) -> None:
     for relation in relations:
         if number not in relation.wakes:
             relation.wakes = (*relation.wakes, number)
-
-
-def _had_row(relation: Relation, row: PlainRow) -> bool:
-    """Return whether a standing relation had this row when the tick began. The relation's key must consist of all its columns."""
-    return (relation.key(row) in relation.rows and row not in relation.inserted) or row in relation.deleted

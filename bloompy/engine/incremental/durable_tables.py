@@ -1,0 +1,54 @@
+"""Computes what a tick must write to the store."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from bloompy.engine.planning.rule_lowering import LoweredProgram
+from bloompy.engine.rows.relation import Relation
+from bloompy.engine.rows.table_change_applier import Moved, durable_changes
+from bloompy.engine.rows.tick_types import (
+    Commit,
+    DurableChanges,
+    PlainRow,
+    TickBatch,
+)
+from bloompy.ir.nodes import Program
+from bloompy.schema import Key
+
+_NO_ROWS: Moved = {}
+
+
+class DurableTables:
+    """The durable tables among the relations of one instance."""
+
+    def __init__(self, program: Program, lowered: LoweredProgram, relations: Mapping[str, Relation]) -> None:
+        self._relations = relations
+        self._names = {collection.name for collection in program.collections if collection.durable}
+        derived = {rule.head for component in lowered.components for rule in component.derivations}
+        self._derived = sorted(self._names & derived)  # the durable tables that `<=` rules fill
+
+    def commit(self, batch: TickBatch, moves: Mapping[str, Moved], stored_moves: Mapping[str, Moved], commit: Commit | None) -> None:
+        """Call `commit` with the changes of durable tables, if there are any.
+
+        The changes include `moves`, the effect of this tick's pending changes. So the store is one step ahead of the tables.
+        `stored_moves` is the effect of the last tick's pending changes.
+        """
+        deleted: dict[str, list[Key]] = {}
+        upserted: dict[str, list[PlainRow]] = {}
+        # A table can change in three ways: staged changes, `<=` rules, and the last tick's pending changes.
+        # The last tick has already stored its pending changes, so only the first two remain.
+        if self._derived or batch.changes:
+            tables = {name: self._relations[name] for name in (*self._derived, *batch.changes) if name in self._names}
+            table_changes = {
+                name: durable_changes(table, moves.get(name, _NO_ROWS), stored_moves.get(name, _NO_ROWS)) for name, table in tables.items()
+            }
+            moves = {**table_changes, **{name: moved for name, moved in moves.items() if name not in table_changes}}
+        for name, changes in moves.items():
+            if name in self._names:
+                if new_rows := [*filter(None, changes.values())]:
+                    upserted[name] = new_rows
+                if len(new_rows) < len(changes):
+                    deleted[name] = [key for key, row in changes.items() if row is None]
+        if commit is not None and (deleted or upserted):
+            commit(DurableChanges(deleted, upserted))

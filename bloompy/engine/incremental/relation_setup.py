@@ -1,0 +1,64 @@
+"""Creates the relations of an instance, and carries their rows over when the evaluator recompiles the program."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from bloompy.engine.rows.relation import Relation, RelationKind, TransientRelation
+from bloompy.engine.rule_codegen.prepared_program import PreparedProgram
+
+
+def create_relations(prepared: PreparedProgram, pack: bool) -> dict[str, Relation]:
+    """Return the empty relations of a program, by name. `pack` allows them to store their rows in compact form."""
+    lowered = prepared.lowered
+    relations = {
+        declared.name: TransientRelation(declared.name, declared.schema.key_of)
+        if declared.kind is RelationKind.TRANSIENT
+        else Relation(declared.name, declared.kind, declared.schema.key_of)
+        for declared in lowered.relations.values()
+    }
+    # If a scratch has both standing and transient rows, its standing rows are in a second relation, called `name!`.
+    for relation in relations.values():
+        if relation.kind is RelationKind.OVERLAY:
+            relation.base = relations[f"{relation.name}!"]
+        schema = lowered.relations[relation.name].schema
+        if schema.lattices:
+            relation.growing = schema
+            relation.base = relations.get(f"{relation.name}!")
+    if pack:
+        for name in prepared.packed:
+            relations[name].packed = len(lowered.relations[name].schema.key_indexes)
+    return relations
+
+
+def copy_standing_rows(old_relations: Mapping[str, Relation], relations: Mapping[str, Relation]) -> None:
+    """Copy the standing rows from the old relations to the rebuilt ones. The coming tick must then recompute all views.
+
+    The evaluator normally recomputes the old rows. That is impossible if a function or constant in the rules has changed too.
+    But the coming tick needs the old rows to report what has changed, so we copy them.
+    """
+    for name, relation in relations.items():
+        collection = name.rstrip("!")
+        old = old_relations.get(f"{collection}!") or old_relations.get(collection)
+        if relation.kind in (RelationKind.STANDING, RelationKind.OVERLAY) and old is not None and old.kind is RelationKind.STANDING:
+            relation.rows = dict(old.rows)
+
+
+def copy_transient_rows(old_relations: Mapping[str, Relation], relations: Mapping[str, Relation]) -> list[Relation]:
+    """Copy the transient rows of the last tick to the rebuilt relations, and return the relations that got rows.
+
+    The coming tick must report the deletion of these rows, or keep them if the tick fails.
+    """
+    filled = []
+    for name, relation in relations.items():
+        old_rows = old_relations[name].rows if name in old_relations else {}
+        if relation.kind not in (RelationKind.TRANSIENT, RelationKind.OVERLAY):
+            continue
+        transient_rows = [row for key, row in old_rows.items() if key not in relation.rows]
+        if transient_rows:
+            relation.added([relation.rows.setdefault(relation.key(row), row) for row in transient_rows])
+            if relation.kind is RelationKind.OVERLAY:
+                relation.transient.update(dict.fromkeys(transient_rows))
+            relation.finish()
+            filled.append(relation)
+    return filled
