@@ -8,6 +8,7 @@ Begin with these modules:
 - `why_graph_builder` and `why_not` answer the two questions.
 - `answers` defines the results. `answer_rendering`, `answer_json` and `page_json` render them.
 - `derivation_search` finds the derivations of one row. It uses `backward_query` to run a single rule backwards.
+  `recursion_ranks` and `stepwise_recursion` keep the derivations of recursive rows free of cycles.
 - `replay` records and replays ticks, and `timeline` stores the ticks during which each row existed.
 
 There are three smaller helper modules. `multi_node_rules` handles rules that span several nodes: it shows the user's rule instead of the

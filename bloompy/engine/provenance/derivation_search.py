@@ -11,39 +11,28 @@ Some origins lie outside the node's own history, such as the sender of a message
 The `Prover`, which runs the search, asks a `World` about those origins. A prover covers one *incarnation*: one run of a node, from a start
 to the next crash or stop.
 
-With recursive rules, a row must not be used to explain itself. The prover prevents such cycles in one of two ways:
-
-- Usually it gives each row a rank, which is the round in which naive evaluation would first derive the row.
-  A derivation counts only if its premises have a lower rank. Ranks are computed only for the rows that can be reached backwards from the
-  row in question.
-- Sometimes the final rows do not show what was true in earlier rounds. In that case the prover evaluates the recursion round by round, and
-  records each step. Such a recursion is called *stepwise*. A recursion must be stepwise if it merges lattice values, or if one of its
-  conditions reads the recursion's own rows. For example, `x in self.c or …` may have been true at first because of its right side.
-  At the end of the tick, the left side may also be true, but only because of the derived row.
+With recursive rules, a row must not be used to explain itself. The prover prevents such cycles in one of two ways. Usually it ranks the
+rows (`recursion_ranks.py`). If that is not enough, it evaluates the recursion round by round (`stepwise_recursion.py`).
 """
 
 from __future__ import annotations
 
-import heapq
 from collections.abc import Iterable, Iterator, Mapping
-from itertools import count
-from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar
 
-from attrs import field, frozen
-
-from bloompy.analysis.dependencies import references
 from bloompy.analysis.generated_collections import GeneratedNames
-from bloompy.analysis.stratification import DependencyEdge, components
 from bloompy.engine.provenance.answers import Absence, Derivation, Fact, How, Message, RuleText
 from bloompy.engine.provenance.backward_query import BackwardQuery, DeadEnd, FailedLookup, QueryMatch, ReadLog, key_values
+from bloompy.engine.provenance.recursion_ranks import Row, assign_ranks, recursive_groups
 from bloompy.engine.provenance.replay import Replay, TickHistory
+from bloompy.engine.provenance.stepwise_recursion import RoundLog, collections_needing_rounds, run_rounds
 from bloompy.engine.provenance.timeline import RowsAtTick
 from bloompy.engine.rows.tick_types import KeyChange, PlainRow, TickBatch
 from bloompy.ir.nodes import Rule, Scan
 from bloompy.ir.printer import rule_text
 from bloompy.ir.walk import target_names
 from bloompy.lang.one_line_source import rule_source_text
-from bloompy.schema import Key, Schema
+from bloompy.schema import Key
 
 if TYPE_CHECKING:
     # The `TypeVar` of Python 3.11 takes no default. Type checkers know `typing_extensions` even if it is not installed.
@@ -52,9 +41,6 @@ if TYPE_CHECKING:
     History = typing_extensions.TypeVar("History", bound=TickHistory, default=Replay)
 else:
     History = TypeVar("History", bound=TickHistory)
-
-Row = tuple[str, PlainRow]
-"""A collection's name and one of its rows. The tick is known from the context."""
 
 
 class World(Protocol):
@@ -101,35 +87,6 @@ class World(Protocol):
         """Return the function and line that sent a message without a rule, or "" if they are not known."""
 
 
-class _DerivedRow(NamedTuple):
-    """A row that a rule derived in one round of a stepwise recursion, with the match that derived it."""
-
-    rule: Rule
-    match: QueryMatch
-    row: PlainRow
-
-
-class _RoundStep(NamedTuple):
-    """One way in which a round of a stepwise recursion produced a row.
-
-    Attributes:
-        rule: the rule of the first match.
-        matches: the matches that were needed. There are several if their lattice values had to merge.
-        previous: the earlier row with the same key, if its value was merged into the new row.
-    """
-
-    rule: Rule
-    matches: list[QueryMatch]
-    previous: Row | None
-
-
-@frozen
-class _RoundLog:
-    """The record of a stepwise recursion in one tick. It says how each row was first derived, including intermediate lattice values."""
-
-    derivations: dict[Row, list[_RoundStep]] = field(factory=dict)
-
-
 class Prover(Generic[History]):
     """Finds derivations of the rows of one incarnation of one node. The main method is `derivations`.
 
@@ -163,13 +120,13 @@ class Prover(Generic[History]):
         self._rule_texts: dict[int, RuleText] = {}
         # `_recursive` maps each recursive collection to all collections of its recursion. `_stepwise` is the same map, but only for the
         # stepwise recursions.
-        self._recursive = _recursive_groups(program.rules, program.schemas)
-        needs_rounds = _collections_needing_rounds(program.rules, program.schemas, self._recursive)
+        self._recursive = recursive_groups(program.rules, program.schemas)
+        needs_rounds = collections_needing_rounds(program.rules, program.schemas, self._recursive)
         self._stepwise = {name: group for name, group in self._recursive.items() if needs_rounds & group}
         # These caches hold the derivations by fact, the ranks by tick, and the logs of stepwise recursions by tick and recursion.
         self._known: dict[Fact, tuple[Derivation, ...]] = {}
         self._ranks: dict[int, dict[Row, int]] = {}
-        self._rounds: dict[tuple[int, frozenset[str]], _RoundLog] = {}
+        self._rounds: dict[tuple[int, frozenset[str]], RoundLog] = {}
 
     # -- facts
 
@@ -563,12 +520,12 @@ class Prover(Generic[History]):
             ]
             bodies_by_row[name, row] = bodies
             queue += [premise for body in bodies for premise in body]
-        _assign_ranks(ranks, bodies_by_row)
+        assign_ranks(ranks, bodies_by_row)
         return ranks
 
     # -- stepwise recursion
 
-    def _round_log(self, fact: Fact) -> _RoundLog:
+    def _round_log(self, fact: Fact) -> RoundLog:
         """Return the log of the fact's stepwise recursion in the fact's tick. The rounds are run on the first call."""
         group = self._stepwise[fact.collection]
         log = self._rounds.get((fact.tick, group))
@@ -576,50 +533,12 @@ class Prover(Generic[History]):
             log = self._rounds[fact.tick, group] = self._run_rounds(fact.tick, group)
         return log
 
-    def _run_rounds(self, tick: int, group: frozenset[str]) -> _RoundLog:
+    def _run_rounds(self, tick: int, group: frozenset[str]) -> RoundLog:
         """Evaluate the recursive collections in `group` naively for one tick, and log how each row was first derived."""
-        log = _RoundLog()
-        current_rows = {name: self._initial_rows_by_key(tick, name) for name in group}
+        rows = {name: self._initial_rows_by_key(tick, name) for name in group}
         final_rows = self.replay.at(tick)
-        rules = [rule for name in sorted(group) for rule in self.active(name, ("<=", "="), tick)]
-        changed = True
-        while changed:
-            changed = False
-            # All rules of a round read the same snapshot, so a row can only depend on rows of earlier rounds.
-            snapshot = _RoundFacts(final_rows, {name: RowsAtTick(dict(rows)) for name, rows in current_rows.items()})
-            derived_by_key: dict[tuple[str, Key], list[_DerivedRow]] = {}
-            for rule in rules:
-                schema = self.program.schemas[rule.head]
-                for match in self.query(rule).found(snapshot, self.batch(tick), None, ()):
-                    row = schema.lifted(rule.head, match.row) if schema.lattices else match.row
-                    derived_by_key.setdefault((rule.head, schema.key_of(row)), []).append(_DerivedRow(rule, match, row))
-            for (name, key), derived in derived_by_key.items():
-                changed |= self._update_key(log, current_rows[name], name, key, derived)
-        return log
-
-    def _update_key(self, log: _RoundLog, rows: dict[Key, PlainRow], name: str, key: Key, derived: list[_DerivedRow]) -> bool:
-        """Merge one round's results for one key into `rows`, which holds the collection `name`. Return whether the key's row changed.
-
-        If the row changed, also record in `log` how the new row was derived.
-        """
-        old_row = rows.get(key)
-        schema = self.program.schemas[name]
-        new_row = old_row if old_row is not None else derived[0].row
-        if schema.lattices:
-            for candidate in derived:
-                new_row = schema.merged(name, new_row, candidate.row)
-        if old_row is not None and new_row == old_row:
-            return False
-        rows[key] = new_row
-        sufficient = [_RoundStep(rule, [match], None) for rule, match, row in derived if row == new_row]
-        if sufficient:
-            log.derivations[name, new_row] = sufficient
-        else:
-            # No single match gives the new value. So it depends on the old value, and on every match that adds something to the old value.
-            adding = [candidate for candidate in derived if old_row is None or schema.merged(name, old_row, candidate.row) != old_row]
-            previous = (name, old_row) if old_row is not None else None
-            log.derivations[name, new_row] = [_RoundStep(adding[0].rule, [candidate.match for candidate in adding], previous)]
-        return True
+        queries = [self.query(rule) for name in sorted(group) for rule in self.active(name, ("<=", "="), tick)]
+        return run_rounds(queries, self.program.schemas, self.batch(tick), rows, final_rows)
 
     def _initial_rows_by_key(self, tick: int, name: str) -> dict[Key, PlainRow]:
         """Return the rows that a collection has before the rules of a tick run. Lattice values with the same key are merged."""
@@ -667,26 +586,6 @@ class Prover(Generic[History]):
         return self.fact(tick, name, row, partial=final_row != row)
 
 
-class _RoundFacts(Mapping[str, RowsAtTick]):
-    """The rows that one round of a recursion sees, by collection.
-
-    The recursive collections have their rows from `round_rows`. All other collections are complete, and have their `final_rows`.
-    """
-
-    def __init__(self, final_rows: Mapping[str, RowsAtTick], round_rows: Mapping[str, RowsAtTick]) -> None:
-        self.final_rows = final_rows
-        self.round_rows = round_rows
-
-    def __getitem__(self, collection: str) -> RowsAtTick:
-        return self.round_rows[collection] if collection in self.round_rows else self.final_rows[collection]
-
-    def __iter__(self) -> Iterator[str]:
-        return iter(self.final_rows)
-
-    def __len__(self) -> int:
-        return len(self.final_rows)
-
-
 def _implicit_rule_text(rule: Rule) -> str:
     """Describe a rule that bloompy added, which has no source text. Such a rule initializes a lattice, or records that a method has run."""
     return f"self.{rule.head} begins with its bottom" if rule.operator == "<=" else f"self.{rule.head} notes that {rule.label} has run"
@@ -708,47 +607,6 @@ def _staged_rows(change: KeyChange | None) -> list[PlainRow]:
     return rows
 
 
-def _assign_ranks(ranks: dict[Row, int], bodies_by_row: Mapping[Row, list[list[Row]]]) -> None:
-    """Add a rank to `ranks` for each row in `bodies_by_row`.
-
-    Each body lists the premises of one derivation. A body completes one round after its last premise, and a row's rank is the round in
-    which its first body completes. As in Dijkstra's algorithm, a heap yields the rows in the order of their ranks.
-    Apart from the heap, the time is linear in the total size of the bodies.
-
-    Raises:
-        AssertionError: if some row has only circular derivations, or none at all.
-    """
-    # A body is identified by its row, and by its position among that row's bodies.
-    bodies_using: dict[Row, list[tuple[Row, int]]] = {}
-    unranked_premises: dict[tuple[Row, int], int] = {}
-    # A heap entry is (rank, tie breaker, row). The tie breaker avoids comparing rows, which may not be comparable.
-    heap: list[tuple[int, int, Row]] = []
-    tie_breaker = count()
-    for row, bodies in bodies_by_row.items():
-        for i, body in enumerate(bodies):
-            premises = dict.fromkeys(body)
-            unranked_premises[row, i] = len(premises)
-            for premise in premises:
-                bodies_using.setdefault(premise, []).append((row, i))
-            if not premises:
-                heap.append((1, next(tie_breaker), row))
-    heap += [(ranks[premise], next(tie_breaker), premise) for premise in bodies_using if premise in ranks]
-    heapq.heapify(heap)
-    done: set[Row] = set()
-    while heap:
-        rank, _, row = heapq.heappop(heap)
-        if row in done:
-            continue
-        done.add(row)
-        ranks.setdefault(row, rank)
-        for dependent, i in bodies_using.get(row, ()):
-            unranked_premises[dependent, i] -= 1
-            if not unranked_premises[dependent, i]:
-                heapq.heappush(heap, (rank + 1, next(tie_breaker), dependent))
-    if not done.issuperset(bodies_by_row):
-        raise AssertionError(f"rows without a derivation: {[row for row in bodies_by_row if row not in done][:3]}")
-
-
 def _conjunction(fact: Fact, parts: list[Derivation]) -> Derivation:
     """Combine several derivations into one "merged" derivation that needs all of them.
 
@@ -759,37 +617,3 @@ def _conjunction(fact: Fact, parts: list[Derivation]) -> Derivation:
     rule = next((part.rule for part in parts if part.rule is not None), None)
     bindings = next((part.bindings for part in parts if part.rule is not None), ())
     return Derivation(fact, "merged", rule, premises, absences, bindings, len(parts))
-
-
-def _collections_needing_rounds(rules: Iterable[Rule], schemas: Mapping[str, Schema], recursive: Mapping[str, frozenset[str]]) -> set[str]:
-    """Return the recursive collections that make their recursion stepwise.
-
-    These are the collections with lattice values, and those with a rule that reads the recursion inside an expression rather than a `for`.
-    """
-    collections = {name for name in recursive if schemas[name].lattices}
-    for rule in rules:
-        if rule.head in recursive and rule.operator in ("<=", "="):
-            expression_reads = (reference for reference in references(rule, schemas) if not reference.scanned)
-            if any(reference.collection in recursive[rule.head] for reference in expression_reads):
-                collections.add(rule.head)
-    return collections
-
-
-def _recursive_groups(rules: Iterable[Rule], schemas: Mapping[str, Schema]) -> dict[str, frozenset[str]]:
-    """Map each recursive collection to all collections of its recursion (its strongly connected component).
-
-    Only dependencies within one tick count.
-    """
-    edges = [
-        DependencyEdge(reference, rule.head, rule)
-        for rule in rules
-        if rule.head and rule.operator in ("<=", "=")
-        for reference in references(rule, schemas)
-    ]
-    groups: dict[str, frozenset[str]] = {}
-    for component in components(list(schemas), edges):
-        group = frozenset(component)
-        # A single collection is recursive only if one of its rules reads the collection itself.
-        if len(group) > 1 or any(edge.head in group and edge.reference.collection in group for edge in edges):
-            groups |= dict.fromkeys(component, group)
-    return groups
