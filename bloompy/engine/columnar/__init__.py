@@ -8,6 +8,7 @@ Begin with these modules:
 
 - `backend_entry_point` is the entry point for the engine.
 - `pipeline_steps` defines pipelines, which are the query plans of this backend. `compile` turns rules into pipelines.
+  `slot_liveness` is its second pass.
 - `fixpoint` runs the pipelines semi-naively, with the help of `join_pipeline_interpreter`, `bindings` and `aggregation`.
 - `lazy_relation` keeps a finished view in columns until its rows are needed.
 

@@ -9,7 +9,7 @@ gained in the last round.
 The join order comes from `engine/planning/query_planner.py`, as it does for the generated Python functions.
 A rule is compiled in two passes.
 First, `_PipelineCompiler` translates the steps of the plan, and assigns a slot to each column that the rule reads. Then
-`_finish_steps` tells each scan which columns to load, and inserts steps that drop slots after their last use.
+`slot_liveness.py` tells each scan which columns to load, and inserts steps that drop slots after their last use.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import evolve, frozen
 
@@ -28,22 +28,19 @@ from bloompy.engine.columnar.pipeline_steps import (
     Arithmetic,
     Attribute,
     ColumnComparison,
-    ColumnJoin,
     ColumnPipeline,
-    ColumnScan,
     ExistsTest,
     Filter,
     Literal,
     Logic,
     MembershipTest,
-    Narrow,
     Operand,
     Slot,
-    Step,
     Test,
     Truth,
 )
 from bloompy.engine.columnar.recursive_rule_decomposition import split
+from bloompy.engine.columnar.slot_liveness import PlacedStep, ScanState, UnresolvedScan, finish_steps, slots_of, slots_read_by
 from bloompy.engine.columnar.unsupported import ColumnarUnsupported
 from bloompy.engine.planning.query_planner import Drive, Find, Flatten, Layouts, Probe, ScanAll, plan
 from bloompy.engine.planning.query_planner import Step as PlanStep
@@ -196,31 +193,11 @@ def _with_parts(layouts: Layouts, parts: Sequence[DeclaredRelation]) -> Layouts:
     return evolve(layouts, relations={**layouts.relations, **parts_by_name}, sizes=size)
 
 
-class _ScanState:
-    """What the compiler has learned about one scan of a rule. The compiler adds to this state as later expressions read the scan's columns.
-
-    Attributes:
-        relation: the name of the scanned relation.
-        unique: whether the scan looks up a complete key, and so finds at most one row for each binding.
-        operands: the operand that holds the value of each column, by position. A join column reuses the operand that it is joined with.
-        loads: the slot into which each column must be loaded, by position.
-    """
-
-    def __init__(self, relation: str, unique: bool) -> None:
-        self.relation = relation
-        self.unique = unique
-        self.operands: dict[int, Slot | Literal] = {}
-        self.loads: dict[int, int] = {}
-
-
-Names = dict[str, "tuple[_ScanState, int | None]"]
+Names = dict[str, "tuple[ScanState, int | None]"]
 """Maps each variable of a rule to the scan that binds it, and to the position of its column.
 
 A position of None means that the variable holds the whole row.
 """
-
-_PlacedStep: TypeAlias = "tuple[Step | _UnresolvedScan, _ScanState | None]"
-"""A step after the first pass, paired with the state of its scan. For a filter, the state is None."""
 
 
 class _PipelineCompiler:
@@ -257,7 +234,7 @@ class _PipelineCompiler:
         For other rules, it is None.
         """
         names: Names = {}
-        placed: list[_PlacedStep] = []
+        placed: list[PlacedStep] = []
         for step in plan(self.query.body, self.layouts, driver):
             placed.append(self._compile_step(step, names))
         columns = tuple(self._compile_head_column(i, expression, names) for i, expression in enumerate(self.query.head))
@@ -268,12 +245,12 @@ class _PipelineCompiler:
             if aggregation.argument is not None:
                 result_slots |= slots_of(aggregation.argument)
         duplicates_matter = any(aggregation.function not in _IDEMPOTENT for aggregation in self.aggregations)
-        steps = _finish_steps(placed, result_slots, duplicates_matter, self.layouts)
+        steps = finish_steps(placed, result_slots, duplicates_matter, self.layouts)
         return ColumnPipeline(self.derivation.head, steps, columns, groups, tuple(self.aggregations))
 
     # -- steps
 
-    def _compile_step(self, step: PlanStep, names: Names) -> _PlacedStep:
+    def _compile_step(self, step: PlanStep, names: Names) -> PlacedStep:
         """Translate one step of the planner's plan. A scan adds its variables to `names`."""
         match step:
             case Drive(scan):
@@ -292,12 +269,12 @@ class _PipelineCompiler:
 
     def _compile_scan(
         self, scan: Scan, names: Names, columns: tuple[int, ...], values: Sequence[Expression], driven: bool = False
-    ) -> tuple[_UnresolvedScan, _ScanState]:
+    ) -> tuple[UnresolvedScan, ScanState]:
         """Translate a scan for the rows that have `values` in `columns`. With `driven`, the scan reads only the delta."""
         key = [self._compile_operand(value, names) for value in values]
         layout = self.layouts.relations[scan.collection]
         looks_up_whole_key = bool(columns) and set(layout.schema.key_indexes) <= set(columns)
-        state = _ScanState(scan.collection, looks_up_whole_key)
+        state = ScanState(scan.collection, looks_up_whole_key)
         for i, (column, operand) in enumerate(zip(columns, key, strict=True)):
             attribute = (scan.collection, column)
             key[i] = self._share_encoding(attribute, operand)
@@ -306,10 +283,10 @@ class _PipelineCompiler:
                 state.operands[column] = key[i]  # type: ignore[assignment]  # mypy does not narrow `key[i]`.
         self.inputs.setdefault(scan.collection, set()).update(columns)
         self._bind_variables(scan, state, names)
-        return _UnresolvedScan(scan.collection, driven, columns, tuple(key)), state
+        return UnresolvedScan(scan.collection, driven, columns, tuple(key)), state
 
     @staticmethod
-    def _bind_variables(scan: Scan, state: _ScanState, names: Names) -> None:
+    def _bind_variables(scan: Scan, state: ScanState, names: Names) -> None:
         """Add the scan's variables to `names`: one for the row in `for x in …`, or one for each column in `for a, b in …`."""
         if isinstance(scan.target, str):
             names[scan.target] = (state, None)
@@ -349,7 +326,7 @@ class _PipelineCompiler:
                 return self._compile_arithmetic(parsed(template), parts, names)
         raise ColumnarUnsupported(_describe(expression))
 
-    def _column_operand(self, scan: _ScanState, column: int) -> Operand:
+    def _column_operand(self, scan: ScanState, column: int) -> Operand:
         """Return the operand that holds one column of a scan. On first use, assign a slot and make the scan load the column."""
         operand = scan.operands.get(column)
         if operand is None:
@@ -479,13 +456,13 @@ class _PipelineCompiler:
         inner_names = dict(names)
         last_outer_slot = self.last_slot
         placed = [self._compile_step(step, inner_names) for step in plan(expression.body, self.layouts, bound=outer_names)]
-        steps = _finish_steps(placed, set(), False, self.layouts, is_subquery=True)
-        read_slots = {slot for step, _ in placed for slot in _slots_read_by(step)}
+        steps = finish_steps(placed, set(), False, self.layouts, is_subquery=True)
+        read_slots = {slot for step, _ in placed for slot in slots_read_by(step)}
         outer_slots = frozenset(slot for slot in read_slots if not self._is_loaded_by_subquery(slot, placed, last_outer_slot))
         return ExistsTest(steps, outer_slots, expression.negated)
 
     @staticmethod
-    def _is_loaded_by_subquery(slot: int, placed: Iterable[_PlacedStep], last_outer_slot: int) -> bool:
+    def _is_loaded_by_subquery(slot: int, placed: Iterable[PlacedStep], last_outer_slot: int) -> bool:
         """Return whether the slot is loaded by one of the subquery's steps, which are in `placed`.
 
         A slot number above `last_outer_slot` does not prove this. If the subquery is the first to read a column of the outer query, that
@@ -506,131 +483,6 @@ class _PipelineCompiler:
         # The column gets calculated numbers, whose range is not known in advance.
         self.classes[attribute].numbers = self.classes[attribute].open = True
         return operand
-
-
-_POSITION = Slot(0, ("", 0))
-"""In a subquery, this slot holds the position of each outer binding. Its attribute is a placeholder."""
-
-
-@frozen
-class _UnresolvedScan:
-    """A scan after the first pass.
-
-    `_finish_steps` turns it into a `ColumnScan` or a `ColumnJoin`, once it is known which columns the scan must load.
-    """
-
-    relation: str
-    driven: bool
-    columns: tuple[int, ...]
-    key: tuple[Operand, ...]
-
-
-def _finish_steps(
-    placed: Sequence[_PlacedStep],
-    result_slots: set[int],
-    duplicates_matter: bool,
-    layouts: Layouts,
-    is_subquery: bool = False,
-) -> tuple[Step, ...]:
-    """Return the final steps of a pipeline. This is the compiler's second pass.
-
-    Each scan gets the list of columns that it must load. A `Narrow` step is inserted wherever a slot is no longer needed,
-    or where duplicate bindings should be removed before the next join.
-
-    Args:
-        placed: the steps from the first pass, in order.
-        result_slots: the slots that are read after the last step.
-        duplicates_matter: whether duplicate bindings must be kept, as for a count or a sum.
-        layouts: the schemas of the relations.
-        is_subquery: whether the pipeline starts from the bindings of an outer pipeline.
-    """
-    # Walk backwards to find the slots that are still needed after each step (liveness analysis).
-    live_after: list[set[int]] = []
-    live = set(result_slots)
-    for step, _ in reversed(placed):
-        live_after.append(set(live))
-        live |= _slots_read_by(step)
-    live_after.reverse()
-
-    steps: list[Step] = []
-    scans: list[_ScanState] = []
-    # These are the slots that the bindings have at the current step. A subquery starts with the slots that it reads but does not load.
-    present: set[int] = set()
-    if is_subquery:
-        present = live - {slot for _, scan in placed if scan is not None for slot in scan.loads.values()}
-    # The outer slots get a placeholder attribute. Only duplicate removal needs the attribute, and a subquery does not remove duplicates.
-    attributes: dict[int, Attribute] = dict.fromkeys(present, ("", 0))
-    missing_at_last_dedup: set[tuple[int, int]] = set()
-    for i, (step, scan) in enumerate(placed):
-        if isinstance(step, _UnresolvedScan):
-            assert scan is not None
-            loads = tuple((column, slot) for column, slot in sorted(scan.loads.items()))
-            if steps or step.columns or is_subquery:
-                is_semi_join = not loads and (scan.unique or not duplicates_matter)
-                steps.append(ColumnJoin(step.relation, step.columns, step.key, loads, is_semi_join))
-            else:
-                steps.append(ColumnScan(step.relation, step.driven, loads))
-            present |= {slot for _, slot in loads}
-            attributes |= {slot: (step.relation, column) for column, slot in loads}
-            scans.append(scan)
-        else:
-            steps.append(step)
-        needed = live_after[i]
-        missing = _missing_key_columns(scans, needed, layouts)
-        join_follows = any(isinstance(later, _UnresolvedScan) for later, _ in placed[i + 1 :])
-        # New duplicates can only have appeared if another key column was dropped since duplicates were last removed.
-        deduplicate = join_follows and not duplicates_matter and not missing <= missing_at_last_dedup
-        if deduplicate:
-            missing_at_last_dedup = missing
-        if present - needed or deduplicate:
-            remaining = tuple(Slot(slot, attributes[slot]) for slot in sorted(present & needed))
-            steps.append(Narrow((_POSITION, *remaining), False) if is_subquery else Narrow(remaining, deduplicate))
-        present &= needed
-    return tuple(steps)
-
-
-def _missing_key_columns(scans: Sequence[_ScanState], kept_slots: set[int], layouts: Layouts) -> set[tuple[int, int]]:
-    """Return the key columns of `scans` that no slot in `kept_slots` holds. Each is a pair `(scan number, column)`.
-
-    Rows that differ only in such columns give equal bindings. So if any key column is missing, the bindings may contain duplicates.
-    """
-    missing = set()
-    for scan_number, scan in enumerate(scans):
-        if scan.unique:
-            continue
-        for column in layouts.relations[scan.relation].schema.key_indexes:
-            operand = scan.operands.get(column)
-            if operand is None or (isinstance(operand, Slot) and operand.number not in kept_slots):
-                missing.add((scan_number, column))
-    return missing
-
-
-def slots_of(part: Operand | Test) -> set[int]:
-    """Return the numbers of the slots that an operand or a test reads."""
-    match part:
-        case Slot(number):
-            return {number}
-        case Arithmetic(_, left, right) | ColumnComparison(_, left, right):
-            return slots_of(left) | slots_of(right)
-        case Truth(operand):
-            return slots_of(operand)
-        case Logic(_, tests):
-            return {slot for test in tests for slot in slots_of(test)}
-        case MembershipTest(_, _, key, _):
-            return {slot for operand in key for slot in slots_of(operand)}
-        case ExistsTest(_, needs):
-            return set(needs)
-    return set()
-
-
-def _slots_read_by(step: Step | _UnresolvedScan) -> set[int]:
-    """Return the numbers of the slots that a step of the first pass reads."""
-    match step:
-        case _UnresolvedScan(_, _, _, key):
-            return {slot for operand in key for slot in slots_of(operand)}
-        case Filter(test):
-            return slots_of(test)
-    return set()
 
 
 def _reads_aggregate(operand: Operand) -> bool:
