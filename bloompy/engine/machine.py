@@ -18,61 +18,30 @@ from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from functools import partial
 from operator import attrgetter
 from random import Random
-from typing import Any, TypeAlias, cast
+from typing import Any, cast
 
-from attrs import define, evolve, frozen
+from attrs import evolve, frozen
 
 from bloompy.analysis.on_demand_views import questions
 from bloompy.engine.columnar.lazy_relation import LazyRowMapping
 from bloompy.engine.coroutine_callbacks import run_callback
 from bloompy.engine.evaluator_protocols import Evaluator, LookaheadEvaluator, RowSource, tally_of
+from bloompy.engine.input_checks import StagedRow, check_stageable, key_and_row, staged_rows
 from bloompy.engine.location_specifier_checks import check_here, check_stored, readdressed_changes, readdressed_rows
 from bloompy.engine.questions import ViewQuestion, answers, question_of
 from bloompy.engine.rows.rule_tally import RuleTally
 from bloompy.engine.rows.staged_changes import StagedChanges
 from bloompy.engine.rows.tick_types import Commit, Environment, KeyChange, PlainRow, Tick, TickBatch
 from bloompy.engine.soft_row_expiry import ExpiryTimes, SoftRowLifetimes, drop_refreshes, lifetime_of, refreshing
-from bloompy.errors import RowError, StoreError, UsageError
-from bloompy.ir.nodes import Collection, Parameter, Program, Rule
-from bloompy.schema import Key, Schema
+from bloompy.engine.timers import PeriodicTimer, start_timers
+from bloompy.errors import StoreError, UsageError
+from bloompy.ir.nodes import Collection, Program, Rule
+from bloompy.schema import Key
 
 DEAD_LETTER_LIMIT = 1_000
 """The table `dead_letter` keeps this many rows. Older ones are deleted."""
 
-_SHORTEST_PERIOD_S = 1e-6
-"""The shortest period of a timer. Times are floats that count the seconds since 1970, so they cannot represent much shorter intervals."""
-
-StagedRow: TypeAlias = tuple[Key, PlainRow | None]
-"""The key and the row that a caller inserts, upserts or deletes. The row is None for a delete by key. Only a table has keys."""
-
 _due_of: Callable[[PeriodicTimer], float] = attrgetter("due")
-
-
-@define
-class PeriodicTimer:
-    """The timer of a periodic collection.
-
-    Attributes:
-        period_s: the seconds between two firings.
-        due: the time of the next firing.
-        fired: how often the timer has fired.
-    """
-
-    period_s: float
-    due: float
-    fired: int = 0
-
-    def fire(self, now: float) -> PlainRow:
-        """Fire the timer, and return the row `(no, time)` for its collection.
-
-        The due time advances by whole periods until it is after `now`. So a late timer fires once, and skips the missed firings.
-        """
-        self.fired += 1
-        self.due += self.period_s * max(1, math.floor((now - self.due) / self.period_s) + 1)
-        # If the timer is late by a whole number of periods, the division can round down. The timer would then fire twice at `now`.
-        if self.due <= now:
-            self.due += self.period_s
-        return (self.fired, now)
 
 
 @frozen
@@ -289,7 +258,7 @@ class Machine:
             if operation == "insert" and len(rows) > 1:
                 self._insert_all(declared, rows)
             else:
-                checked = [_key_and_row(schema, collection, operation, row) for row in rows]
+                checked = [key_and_row(schema, collection, operation, row) for row in rows]
                 if schema.address is not None:
                     check_here(declared, (row for _, row in checked if row is not None), self.me)
                 with self.lock:
@@ -667,19 +636,7 @@ class Machine:
     def _start_timers(self, now: float) -> dict[str, PeriodicTimer]:
         """Return new timers that first fire one period after `now`. Raise UsageError for an invalid period."""
         parameters = self.environment.parameters if self._periodic else {}
-        timers = {}
-        for collection in self._periodic:
-            period = collection.period
-            seconds = parameters[period.name] if isinstance(period, Parameter) else period
-            # A period of 0 switches an optional timer off. False equals 0, but is rejected below.
-            if collection.optional and seconds == 0 and seconds is not False:
-                continue
-            if isinstance(seconds, bool) or not isinstance(seconds, int | float) or not seconds >= _SHORTEST_PERIOD_S:
-                raise UsageError(
-                    f"the period of {collection.name!r} cannot be {seconds!r}", hint=f"give seconds, at least {_SHORTEST_PERIOD_S}"
-                )
-            timers[collection.name] = PeriodicTimer(float(seconds), now + seconds)
-        return timers
+        return start_timers(self._periodic, parameters, now)
 
     # -- questions
 
@@ -780,44 +737,3 @@ class Machine:
         """Return the number of rows in a collection at the end of the last tick."""
         with self.lock:
             return len(self._shown(collection))
-
-
-def check_stageable(declared: Collection) -> None:
-    """Raise UsageError if only the program itself may fill a collection."""
-    if declared.kind in ("periodic", "expired", "temporary", "output") or declared.name == "dead_letter":
-        raise UsageError(f"rows cannot be staged into {declared.kind} {declared.name!r}", hint="the program itself fills it")
-
-
-def staged_rows(declared: Collection, operation: str, rows: tuple[Any, ...], me: str) -> list[StagedRow]:
-    """Check the arguments of an insert, upsert or delete at the node `me`, as `Machine.stage` does, and return their keys and rows."""
-    schema = declared.schema
-    checked: list[StagedRow]
-    if declared.kind == "table":
-        checked = [_key_and_row(schema, declared.name, operation, row) for row in rows]
-    else:
-        checked = [(None, row) for row in schema.check_all(declared.name, rows)]
-    if schema.address is not None:
-        check_here(declared, (row for _, row in checked if row is not None), me)
-    return checked
-
-
-def _key_and_row(schema: Schema, collection: str, operation: str, argument: Any) -> tuple[Key, PlainRow | None]:
-    """Check the argument of an insert, delete or upsert, and return its key and its row. The row is None for a delete by key."""
-    if operation == "delete" and not _is_row(schema, argument):
-        key = schema.normal_key(collection, argument)
-        if len(schema.key_indexes) != 1 and (not isinstance(key, tuple) or len(key) != len(schema.key_indexes)):
-            raise _bad_key(schema, collection, argument)
-        return key, None
-    row = schema.check(collection, argument)
-    return schema.key_of(row), row
-
-
-def _is_row(schema: Schema, argument: Any) -> bool:
-    """Return whether the argument of a delete is a whole row, and not a key."""
-    if not isinstance(argument, tuple):
-        return schema.width == 1
-    return len(argument) == schema.width
-
-
-def _bad_key(schema: Schema, collection: str, argument: Any) -> Exception:
-    return RowError(f"{collection}: {argument!r} is neither a row nor a key", hint=f"its columns are {schema}")

@@ -7,7 +7,7 @@ from functools import cached_property
 from typing import Any, cast
 
 from bloompy.analysis.partitioning.plan import key_text
-from bloompy.engine.machine import StagedRow
+from bloompy.engine.input_checks import StagedRow
 from bloompy.errors import GroupMismatch, UsageError
 from bloompy.groups.addresses import Layout
 from bloompy.groups.partitioning import PLACE, plan_of

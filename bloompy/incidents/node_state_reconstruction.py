@@ -13,9 +13,10 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
-from bloompy.engine.machine import Machine, MachineState, PeriodicTimer
+from bloompy.engine.machine import Machine, MachineState
 from bloompy.engine.rows.tick_types import Expiry, PlainRow, TickBatch
 from bloompy.engine.soft_row_expiry import ExpiryTimes
+from bloompy.engine.timers import PeriodicTimer
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.records import TickRecord
 from bloompy.recording.replay import instance_of, start_of

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from bloompy.base.human_readable_text import counted
-from bloompy.engine.machine import StagedRow
+from bloompy.engine.input_checks import StagedRow
 from bloompy.errors import GroupMismatch
 from bloompy.groups.addresses import Layout
 from bloompy.groups.membership import Membership

@@ -14,7 +14,7 @@ from typing import Protocol
 import msgspec
 
 from bloompy.base.human_readable_text import counted
-from bloompy.engine.machine import StagedRow, staged_rows
+from bloompy.engine.input_checks import StagedRow, staged_rows
 from bloompy.engine.questions import ViewQuestion
 from bloompy.engine.rows.tick_types import Commit, PlainRow, Tick, TickBatch
 from bloompy.errors import (

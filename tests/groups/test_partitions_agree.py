@@ -14,7 +14,7 @@ from bloompy.analysis.partitioning import key_search
 from bloompy.analysis.partitioning.choices import partition_choices
 from bloompy.analysis.partitioning.equal_terms import Terms
 from bloompy.analysis.partitioning.rule_accesses import RuleAccesses
-from bloompy.engine.machine import staged_rows
+from bloompy.engine.input_checks import staged_rows
 from bloompy.errors import RuleError, UsageError
 from bloompy.groups import partitioning
 from bloompy.groups.membership import Membership

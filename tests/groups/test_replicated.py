@@ -10,7 +10,7 @@ import pytest
 
 from bloompy import Bloom, agg, bootstrap, channel, expired, interface, loopback, periodic, rule, scratch, table
 from bloompy.base.limits import Limits
-from bloompy.engine.machine import PeriodicTimer
+from bloompy.engine.timers import PeriodicTimer
 from bloompy.errors import NodeStopped, NotDeterministic, StoreError, WireError
 from bloompy.interfaces import StoreFull
 from bloompy.sim import Faults

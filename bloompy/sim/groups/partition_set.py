@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from bloompy.engine.machine import Machine, check_stageable, staged_rows
+from bloompy.engine.input_checks import check_stageable, staged_rows
+from bloompy.engine.machine import Machine
 from bloompy.errors import NodeStopped, UsageError
 from bloompy.groups.membership import RowOwners
 from bloompy.ir.nodes import Program

@@ -16,7 +16,7 @@ from typing import Any
 
 from attrs import evolve
 
-from bloompy.engine.machine import StagedRow
+from bloompy.engine.input_checks import StagedRow
 from bloompy.engine.rows.tick_types import PlainRow, Tick, TickBatch
 from bloompy.errors import NodeStopped, NotDeterministic
 from bloompy.groups.addresses import Layout

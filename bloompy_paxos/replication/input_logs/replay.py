@@ -12,9 +12,10 @@ from typing import cast
 
 from bloompy.base.human_readable_text import counted, printable
 from bloompy.engine.incremental.evaluator import Codegen
-from bloompy.engine.machine import MachineState, PeriodicTimer
+from bloompy.engine.machine import MachineState
 from bloompy.engine.provenance.replay import store_contents
 from bloompy.engine.rows.tick_types import DurableChanges, PlainRow, Tick, TickBatch
+from bloompy.engine.timers import PeriodicTimer
 from bloompy.errors import GroupMismatch, WireError
 from bloompy.groups.membership import Membership
 from bloompy.groups.program_version import ProgramVersion

@@ -13,7 +13,7 @@ from typing import NamedTuple
 import msgspec
 from attrs import Factory, define
 
-from bloompy.engine.machine import StagedRow
+from bloompy.engine.input_checks import StagedRow
 from bloompy.errors import TransportError, WireError
 from bloompy.groups.routing_channels import Ticket
 from bloompy.schema import PlainRow

@@ -17,7 +17,7 @@ from unittest.mock import patch
 
 import pytest
 
-from bloompy.engine.machine import staged_rows
+from bloompy.engine.input_checks import staged_rows
 from bloompy.engine.provenance.replay import store_contents
 from bloompy.errors import NodeStopped, NoMajority, RequestFailed, UsageError
 from bloompy.program import machine_of
