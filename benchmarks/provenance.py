@@ -11,7 +11,7 @@ from collections.abc import Callable
 from benchmarks.measure import Figure, WrongResult, command
 from bloompy import Bloom, agg, channel, interface, param, periodic, row, rule, scratch, table
 from bloompy.engine.evaluator_protocols import Evaluator
-from bloompy.engine.incremental.evaluator import Codegen
+from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.program import machine_of
 from bloompy.sim import Simulation
 
@@ -72,7 +72,7 @@ def compared(work: Callable[[Bloom, int], float], program: type[Bloom], ticks: i
     for _ in range(rounds):
         for name, times in seconds.items():
             instance = program(provenance=name == "on")
-            if name != "on" and type(evaluator_of(instance)) is not Codegen:
+            if name != "on" and type(evaluator_of(instance)) is not IncrementalEvaluator:
                 raise WrongResult("without provenance something stands between the program and its evaluator")
             gc.collect()
             times.append(work(instance, ticks))

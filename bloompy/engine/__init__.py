@@ -4,7 +4,7 @@ A tick is a function of its input, a `TickBatch`. The engine does not depend on 
 docs/evaluation.md explains the algorithms. In the code, begin here:
 
 - `reference/naive.py`: defines what a tick must do, in slow and simple code.
-- `incremental/evaluator.py`: the evaluator that programs use. `Codegen.tick` runs a whole tick, from its input to its messages.
+- `incremental/evaluator.py`: the evaluator that programs use. `IncrementalEvaluator.tick` runs a whole tick, from input to messages.
 - `machine.py`: collects the input for an evaluator, and runs its ticks. It uses `input_checks.py`, `timers.py` and `soft_row_expiry.py`.
 
 The folders hold the parts of the evaluator:

@@ -1,4 +1,4 @@
-"""The protocols that evaluators implement. `Codegen` is the default evaluator, and `Naive` is the reference for tests."""
+"""The protocols that evaluators implement. `IncrementalEvaluator` is the default evaluator, and `Naive` is the reference for tests."""
 
 from __future__ import annotations
 
@@ -47,12 +47,12 @@ class Evaluator(Protocol):
     def pending(self) -> bool:
         """Return whether the `<+`, `<-` and `<+-` of the last tick will change something in the next tick."""
 
-    def workings(self) -> EvaluatorInternals:
+    def internals(self) -> EvaluatorInternals:
         """Return the internal state that `explain` describes."""
 
 
 class LookaheadEvaluator(Evaluator, Protocol):
-    """An evaluator that also exposes its pending changes. `Codegen` and `Naive` both implement this protocol."""
+    """An evaluator that also exposes its pending changes. `IncrementalEvaluator` and `Naive` both implement this protocol."""
 
     def waiting(self) -> Mapping[str, Mapping[Key, PendingKeyChange]]:
         """Return the changes that `<+`, `<-` and `<+-` requested in the last tick, by collection and key.
@@ -62,12 +62,12 @@ class LookaheadEvaluator(Evaluator, Protocol):
 
 
 class TallyEvaluator(Evaluator, Protocol):
-    """An evaluator that also counts the new rows of each rule. `Codegen` and `Naive` both implement this protocol."""
+    """An evaluator that also counts the new rows of each rule. `IncrementalEvaluator` and `Naive` both implement this protocol."""
 
     def tally(self) -> RuleTally:
         """Return the tally of the new rows that each rule has derived. Counting begins with the first call."""
 
-    def rehearse(self, batch: TickBatch, left_out: Set[int]) -> RuleCounts:
+    def dry_run(self, batch: TickBatch, left_out: Set[int]) -> RuleCounts:
         """Return the totals that the tally would have after a tick. This is a dry run: it changes nothing, and checks no invariants.
 
         Args:

@@ -50,7 +50,7 @@ class MachineState:
 
     Attributes:
         tables: the rows of all tables after the tick. For the node's first tick, they are the rows before the tick.
-        batch: the input with which `Codegen.resume` rebuilds the views and the pending changes.
+        batch: the input with which `IncrementalEvaluator.resume` rebuilds the views and the pending changes.
             The first tick is special, because it runs the bootstrap rules. It is rerun in full, so `batch` is its whole input.
         timers: the timer of each periodic collection.
         dues: the expiry times of the rows in soft tables. Rows that are not listed get a full lifetime.
@@ -188,13 +188,13 @@ class Machine:
             self._counting = True
             return tally
 
-    def before_tally(self) -> Callable[[], object] | None:
+    def tally_preparation(self) -> Callable[[], object] | None:
         """Return a function that does the slow part of the first `tally` call in advance. Return None if there is no slow part.
 
         Another thread may call the function while ticks run.
         """
-        before_tally = getattr(self.evaluator, "before_tally", None)
-        return before_tally() if before_tally else None
+        tally_preparation = getattr(self.evaluator, "tally_preparation", None)
+        return tally_preparation() if tally_preparation else None
 
     def compile_ahead(self, wanted: Callable[[Rule], bool] = lambda rule: True) -> None:
         """Compile the wanted rules now, so that no later tick waits for that. Do nothing if the evaluator compiles no rules."""
@@ -294,7 +294,7 @@ class Machine:
         with self.lock:
             self._events.setdefault(collection, []).append(row)
 
-    def give(self, batch: TickBatch) -> None:
+    def stage_batch(self, batch: TickBatch) -> None:
         """Stage all changes and rows of a recorded batch. They were checked when they were recorded, and are not checked again."""
         with self.lock:
             for table, changes in batch.changes.items():
@@ -376,7 +376,7 @@ class Machine:
         return self._timers or {}
 
     @property
-    def firings(self) -> tuple[Hashable, ...]:
+    def timer_state(self) -> tuple[Hashable, ...]:
         """The state of all timers and the expiry times in all soft tables, in hashable form. Simulations use this to compare states."""
         timers = [(timer.due, timer.fired) for timer in (self._timers or {}).values()]
         return (*timers, *(self._lifetimes.state() if self._lifetimes is not None else ()))
@@ -592,7 +592,7 @@ class Machine:
         """Return a machine with the same program, params and staged input, but without rows. Its ticks do not affect this machine."""
         twin = Machine(self.program, self._environment, self._make_evaluator, self.me, self._seed, self.clock)
         with self.lock:
-            twin.give(TickBatch(0, 0.0, changes=self._staged, events={name: tuple(rows) for name, rows in self._events.items()}))
+            twin.stage_batch(TickBatch(0, 0.0, changes=self._staged, events={name: tuple(rows) for name, rows in self._events.items()}))
         return twin
 
     def periods(self) -> dict[str, float]:

@@ -68,7 +68,7 @@ class FiredCounts:
         totals = self._tally.totals
         rehearsed = None
         if self._read_by_rules:
-            rehearsed = cast(TallyEvaluator, evaluator).rehearse(batch, self._dependent)
+            rehearsed = cast(TallyEvaluator, evaluator).dry_run(batch, self._dependent)
             count_rows = {name: tuple(rows) for name in self._read_by_rules if (rows := self._rows(name, (totals, rehearsed)))}
             batch = TickBatch(batch.step, batch.now, batch.rand, batch.changes, {**batch.events, **count_rows})
         self.batch = batch

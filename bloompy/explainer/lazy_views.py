@@ -119,8 +119,8 @@ class LazyCollections(Mapping[str, RowsAtTick]):
         prover = self._prover
         rows = [row for row in self._input_rows(name) if has_values(row, bound)]
         pattern = tuple(map(bound.get, range(schema.width)))
-        for rule in prover.active(name, ("<=", "="), self._tick):
-            rows += [match.row for match in prover.query(rule).found(self, prover.batch(self._tick), pattern, tuple(bound))]
+        for rule in prover.active_rules(name, ("<=", "="), self._tick):
+            rows += [match.row for match in prover.query(rule).matches(self, prover.batch(self._tick), pattern, tuple(bound))]
         if schema.lattices:
             rows = [schema.lifted(name, row) for row in rows]
         rows_by_key = dict[Key, PlainRow]()

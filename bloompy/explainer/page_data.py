@@ -231,7 +231,7 @@ def rules(evaluator: Evaluator) -> list[Any] | None:
         return None
     from bloompy.engine.explain.slowest_rules import hottest  # imported late, because few nodes ever need it
 
-    slowest = hottest(evaluator.workings(), _MAX_SLOW_RULES) or []
+    slowest = hottest(evaluator.internals(), _MAX_SLOW_RULES) or []
     return [(rule.label, place, rule.head, text, counts.runs, round(counts.seconds, 6)) for rule, place, text, counts in slowest]
 
 

@@ -179,5 +179,5 @@ def _answer_tables_or_find(world: RecordedNodeWorld, question: str, tick: int, a
         return page_data.find(page_data.schema_in(replay.program, name), list(read(name).values()), arguments.get("text", ""))
     recent = RecentChanges(replay.program)
     for record in replay.snapshots.tick_records(max(replay.index.base, tick - _RECENT_TICKS), tick):
-        recent.take(Tick(record.step, record.batch.now, {}, lambda record=record: (record.came, record.went)))  # type: ignore[misc]
+        recent.take(Tick(record.step, record.batch.now, {}, lambda record=record: (record.inserted, record.deleted)))  # type: ignore[misc]
     return page_data.tables(replay.program, read, recent, replay.batch(tick).now, name)

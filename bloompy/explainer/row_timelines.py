@@ -62,7 +62,7 @@ class LookupTimeline(CollectionTimeline):
         last = min(self._index.last, tick + SEARCHED_TICKS)
         return next((step - 1 for step in range(tick + 1, last + 1) if self._rows(step).get(key) != row), None)
 
-    def stretch(self, key: Key, tick: int) -> TickInterval | None:
+    def interval_at(self, key: Key, tick: int) -> TickInterval | None:
         """Look up the row with this key in `tick`, and return its interval. Return None if there is no such row."""
         row = self._rows(tick).get(key)
         return None if row is None else TickInterval(row, self.since(key, tick), self.until(key, tick))

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from operator import itemgetter
 from typing import Any
 
-from bloompy.engine.incremental.evaluator import Codegen
+from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.engine.provenance.timeline import RowsAtTick
 from bloompy.schema import Key, PlainRow, Schema
 
@@ -46,7 +46,7 @@ class EvaluatorRows(RowsAtTick):
     tick, the function first moves it back.
     """
 
-    def __init__(self, evaluator: Callable[[], Codegen], name: str, schema: Schema) -> None:
+    def __init__(self, evaluator: Callable[[], IncrementalEvaluator], name: str, schema: Schema) -> None:
         self._evaluator = evaluator
         self._name = name
         self._schema = schema

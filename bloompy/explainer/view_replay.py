@@ -11,7 +11,7 @@ from typing import Any
 
 from attrs import evolve
 
-from bloompy.engine.incremental.evaluator import Codegen
+from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.engine.machine import Machine
 from bloompy.engine.planning.rule_lowering import START
 from bloompy.engine.rows.staged_changes import StagedChanges
@@ -47,7 +47,7 @@ class ViewReplayer:
         self._snapshots = snapshots
         self._tables = {collection.name for collection in machine.program.collections if collection.kind == "table"}
         self._scratches = {rule.head for rule in machine.program.rules} - self._tables
-        self._evaluator: Codegen | None = None
+        self._evaluator: IncrementalEvaluator | None = None
         # The snapshot that matches the evaluator's tables, or None if their content is unknown. It is set to None during a tick, in case
         # the tick fails.
         self._snapshot: TableSnapshot | None = None
@@ -60,7 +60,7 @@ class ViewReplayer:
         """Whether the evaluator has been started. Starting is the slow part, because it computes all views from scratch."""
         return self._evaluator is not None
 
-    def at(self, step: int) -> Codegen:
+    def at(self, step: int) -> IncrementalEvaluator:
         """Move the evaluator to the end of a tick, and return it. Raise UsageError if the rules fail on the recorded rows."""
         if self._snapshot is None or self._snapshot.step != step:
             try:
@@ -128,7 +128,7 @@ class ViewReplayer:
         tables = {name: rows for name, rows in snapshot.tables.items() if name in self._tables}
         if self._evaluator is None:
             environment = evolve(self._machine.environment, debug=False, profile=False)
-            self._evaluator = Codegen(self._machine.program, environment, brief=True)
+            self._evaluator = IncrementalEvaluator(self._machine.program, environment, brief=True)
             # Ignore violated invariants. Every recorded tick has committed, so the node only logged its violations and carried on.
             self._evaluator.on_violation = lambda violation: None
             self._evaluator.restore({name: list(rows.values()) for name, rows in tables.items() if rows})

@@ -66,8 +66,8 @@ class LazyWindowReplay(Replay):
         self._tables = {collection.name for collection in self.program.collections if collection.kind == "table"}
         # If the replay resumes after the first tick, the restored tables already include that tick's changes.
         for tick in window.ticks[1:] if self.first else window.ticks:
-            for name in tick.came.keys() | tick.went.keys():
-                self.timelines[name].tell(tick.step, tick.came.get(name, ()), tick.went.get(name, ()))
+            for name in tick.inserted.keys() | tick.deleted.keys():
+                self.timelines[name].record_changes(tick.step, tick.inserted.get(name, ()), tick.deleted.get(name, ()))
 
     @property
     def progress(self) -> tuple[int, int]:

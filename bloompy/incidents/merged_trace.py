@@ -213,7 +213,7 @@ class _WindowMerger:
         """Add the events for one item of a window."""
         match record:
             case TickRecord(batch=batch):
-                tick = Tick(batch.step, batch.now, record.sent, lambda: (record.came, record.went))  # type: ignore[arg-type,return-value]
+                tick = Tick(batch.step, batch.now, record.sent, lambda: (record.inserted, record.deleted))  # type: ignore[arg-type,return-value]
                 self._add("tick", node.address, node.incarnation, step=batch.step, batch=batch, tick=tick)
             case MatchedFrame(no=0):  # a frame that has a number was already sent, to break a cycle
                 self._send(record)

@@ -73,7 +73,7 @@ class _IncidentRedactor:
             header=evolve(window.header, parameters={}, rules=(), source=""),
             tables={name: {shapes[name].key_of(row): row for row in table} for name, table in tables.items()},
             ticks=[
-                type(tick)(self.batch(tick.batch), tick.start, tick.end, tick.cpu_s, redact(tick.came), redact(tick.went))
+                type(tick)(self.batch(tick.batch), tick.start, tick.end, tick.cpu_s, redact(tick.inserted), redact(tick.deleted))
                 for tick in window.ticks
             ],
             received=[evolve(frame, rows=redact(frame.rows)) for frame in window.received],

@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator
 
 from attrs import Factory, evolve, frozen
 
-from bloompy.engine.incremental.evaluator import Codegen
+from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.engine.rows.tick_types import TickBatch
 from bloompy.errors import InvariantViolation
 from bloompy.program import Bloom, machine_of
@@ -66,7 +66,7 @@ class WindowRerun:
         self._ignore = ignore
         self.changes = rule_changes_since(window.header, type(program))
         self._tables = {collection.name for collection in machine.program.collections if collection.kind == "table"}.difference(ignore)
-        self._evaluator = Codegen(machine.program, evolve(machine.environment, debug=False, profile=False))
+        self._evaluator = IncrementalEvaluator(machine.program, evolve(machine.environment, debug=False, profile=False))
         self._evaluator.on_violation = self._on_violation
         # An invariant is a rule without a head. The trailing space keeps a label from matching a longer one in `startswith`.
         self._new_invariants = tuple(f"{rule.label} " for rule in self.changes.now if not rule.head)

@@ -103,7 +103,7 @@ class Blamer:
         """Blame a rule for a missing row: a message or table row that the recording has, but today's rules do not produce."""
         is_table = self._prover.program.by_name[collection].kind == "table"
         search = why_not.WhyNotSearch(why_not.SingleNodeMessages() if is_table else _SenderPost())
-        answer: WhyNot = search.lacking(self._prover, collection, dict(enumerate(row)), self._step, why_not.DEPTH)
+        answer: WhyNot = search.explain_missing(self._prover, collection, dict(enumerate(row)), self._step, why_not.DEPTH)
         deleting_rules = [self._prover.rule(rule) for rule, _ in self._prover.deletions(self._step, collection, row)] if is_table else []
         nearest_rules = [absence.nearest.rule for absence in answer.walk() if absence.nearest]
         return self._blame(collection, [*deleting_rules, *nearest_rules], str(answer))

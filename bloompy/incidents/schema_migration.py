@@ -90,7 +90,7 @@ def migrate_window(window: Window, program: Program, edits: SchemaEdits, node: s
         window,
         header=evolve(window.header, shapes=shapes, given=given),
         tables={name: migrator.by_key(name, tables.get(name, ())) for name, shape in shapes.items() if shape.kind == "table"},
-        ticks=[_with_net_changes(tick, migrator.rows(tick.came), migrator.rows(tick.went)) for tick in ticks],
+        ticks=[_with_net_changes(tick, migrator.rows(tick.inserted), migrator.rows(tick.deleted)) for tick in ticks],
         failures=[evolve(failure, batch=migrator.batch(failure.batch)) for failure in window.failures],
         received=[evolve(frame, rows=migrator.rows(frame.rows, required=False)) for frame in window.received],
         sent=[evolve(frame, rows=migrator.rows(frame.rows, required=False)) for frame in window.sent],
@@ -102,7 +102,7 @@ def _with_net_changes(tick: TickRecord, inserted: Rows, deleted: Rows) -> TickRe
 
     Such rows appear when a tick changed only a column that today's table no longer has.
     """
-    return evolve(tick, came=_difference(inserted, deleted), went=_difference(deleted, inserted))
+    return evolve(tick, inserted=_difference(inserted, deleted), deleted=_difference(deleted, inserted))
 
 
 def _difference(left: Rows, right: Rows) -> Rows:

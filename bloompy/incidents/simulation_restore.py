@@ -252,4 +252,4 @@ def _send_recorded(host: SimHost, messages: InFlightMessages) -> None:
 def _insert_recorded(host: SimHost, batch: TickBatch) -> None:
     """Pass recorded input to a node, unless the node is down."""
     if host.up:
-        host.machine.give(batch)
+        host.machine.stage_batch(batch)

@@ -314,7 +314,7 @@ class Bloom:
         from bloompy.engine.explain.plan_description import explain
 
         with self._machine.lock:
-            return explain(self._machine.evaluator.workings(), part)
+            return explain(self._machine.evaluator.internals(), part)
 
     def why(self, what: Any, row: Any = None, *, tick: int | None = None, limit: int | None = None, made: bool = False) -> Why:
         """Explain why a row exists, or existed. The answer shows which rules derived the row from which other rows, back through all ticks.
@@ -442,6 +442,6 @@ def _evaluator_factory(name: str) -> _EvaluatorFactory:
 def create_codegen_evaluator(program: nodes.Program, environment: Environment) -> Evaluator:
     """Create the default evaluator, which generates Python functions from the rules."""
     # We import this late for the sake of MapReduce workers. They create program instances that never run a tick, and so need no evaluator.
-    from bloompy.engine.incremental.evaluator import Codegen
+    from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 
-    return Codegen(program, environment)
+    return IncrementalEvaluator(program, environment)

@@ -22,7 +22,7 @@ class TickRecord:
         batch: the tick's input. If the node recorded only times, the batch has only the step and the time.
         start, end: when the tick ran.
         cpu_s: the total processor time of the node's thread at the end of the tick. The reading may be up to 2 ms old.
-        came, went: the rows that the tick inserted into tables, and deleted from them.
+        inserted, deleted: the rows that the tick inserted into tables, and deleted from them.
         carried: the rows of the scratches that `<+` fills. A replay needs these rows, the input and the tables to recompute the tick's
             other scratches.
         sent: the messages that the tick sent, by channel.
@@ -32,8 +32,8 @@ class TickRecord:
     start: float
     end: float
     cpu_s: float
-    came: Rows = Factory(dict)
-    went: Rows = Factory(dict)
+    inserted: Rows = Factory(dict)
+    deleted: Rows = Factory(dict)
     carried: Rows = Factory(dict)
     sent: Rows = Factory(dict)
 

@@ -40,8 +40,8 @@ def instance_of(cls: type[Bloom], header: RecordingHeader, **options: Any) -> Bl
 def start_of(window: Window, machine: Machine) -> tuple[dict[str, list[PlainRow]], TickBatch | None]:
     """Return the starting point of a replay, as `(rows by table, batch)`.
 
-    The batch is the input for `Codegen.resume`. It is None if the window begins with the node's first tick, because there is nothing to
-    resume.
+    The batch is the input for `IncrementalEvaluator.resume`. It is None if the window begins with the node's first tick, because there is
+    nothing to resume.
 
     Raises:
         UsageError: the window has no recorded rows, or no tick.
@@ -98,10 +98,10 @@ def compare_tick(recorded: TickRecord, replayed: Tick, tables: set[str]) -> Tick
     deleted = {name: rows for name, rows in replayed.deleted.items() if name in tables}
     # A row that only the recorded tick deleted is an extra row in the replay, and a row that only the replay deleted is a missing row.
     more = _group_by_collection(
-        _difference(replayed.sent, recorded.sent), _difference(inserted, recorded.came), _difference(recorded.went, deleted)
+        _difference(replayed.sent, recorded.sent), _difference(inserted, recorded.inserted), _difference(recorded.deleted, deleted)
     )
     fewer = _group_by_collection(
-        _difference(recorded.sent, replayed.sent), _difference(recorded.came, inserted), _difference(deleted, recorded.went)
+        _difference(recorded.sent, replayed.sent), _difference(recorded.inserted, inserted), _difference(deleted, recorded.deleted)
     )
     return TickMismatch(recorded, more, fewer) if more or fewer else None
 

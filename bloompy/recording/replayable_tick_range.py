@@ -59,10 +59,10 @@ class Window:
         """Return a copy of the tables as tick `step` left them. This applies the recorded changes, and runs no rule."""
         tables = {name: dict(rows) for name, rows in self.tables.items()}
         for tick in self.ticks[: max(0, step - self.header.step)]:
-            for name, rows in tick.went.items():
+            for name, rows in tick.deleted.items():
                 for key in map(self.header.shapes[name].key_of, rows):
                     del tables[name][key]
-            for name, rows in tick.came.items():
+            for name, rows in tick.inserted.items():
                 tables[name].update(zip(map(self.header.shapes[name].key_of, rows), rows, strict=True))
         return tables
 

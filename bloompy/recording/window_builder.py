@@ -164,7 +164,7 @@ class WindowBuilder:
         tick = TickRecord(self._batch(note), start + offset_s, end + offset_s, cpu_s)
         if len(note) > TIMES_ONLY_LENGTH:
             moved, carried, sent = note[9:12]
-            tick.came, tick.went = self._apply(moved)
+            tick.inserted, tick.deleted = self._apply(moved)
             tick.carried = carried or {}
             tick.sent = sent
             self._match_received_frames(tick.batch)

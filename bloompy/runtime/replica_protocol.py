@@ -19,7 +19,7 @@ class ReplicaObserver(Protocol):
     """Follows which ticks a replica runs, and which of them its group commits. A simulation does that."""
 
     def taking_over(self, pending: Mapping[str, Mapping[Key, PlainRow | None]], carried: Mapping[str, list[PlainRow]]) -> None:
-        """Take note that the replica's next tick is its first as the leader. The arguments are those of `Codegen.lead`."""
+        """Take note that the replica's next tick is its first as the leader. The arguments are those of `IncrementalEvaluator.lead`."""
 
     def leader_ticked(self, batch: TickBatch, tick: Tick) -> None:
         """Take a tick that is not committed yet."""

@@ -375,7 +375,7 @@ class CrossNodeProvenance(ABC):
         Senders repeat their news, so the explanation uses the first tick that sent this message.
         """
         key_of = prover.program.schemas[fact.collection].key_of
-        stretch = prover.replay.timeline(fact.collection).stretch(key_of(fact.row), fact.tick)
+        stretch = prover.replay.timeline(fact.collection).interval_at(key_of(fact.row), fact.tick)
         since = stretch.since if stretch is not None else fact.tick
         sender = fact.row[0]
         if sender == fact.node:

@@ -10,7 +10,7 @@ from functools import partial
 from typing import Any
 
 from bloompy.engine.evaluator_protocols import Evaluator
-from bloompy.engine.incremental.evaluator import Codegen
+from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import Environment, Scope
 from bloompy.ir.nodes import Program
@@ -32,7 +32,7 @@ class EvaluatorPool:
 
     def __init__(self) -> None:
         # The unused evaluators, by the id of their program and by address. Each evaluator keeps its program alive, so the id stays valid.
-        self._unused: dict[tuple[int, str], list[Codegen]] = {}
+        self._unused: dict[tuple[int, str], list[IncrementalEvaluator]] = {}
 
     def serve(self, machine: Machine) -> None:
         """Let a new machine take its evaluator from this pool. The simulation calls this."""
@@ -41,7 +41,7 @@ class EvaluatorPool:
     def take_back(self, machine: Machine, reason: str) -> None:
         """Take back the evaluator of a machine. After that, reading the machine's rows raises NodeStopped. The simulation calls this."""
         evaluator = machine.release(partial(node_stopped, reason, hint="look at it before the simulation is closed, or restart it"))
-        if type(evaluator) is Codegen:
+        if type(evaluator) is IncrementalEvaluator:
             unused = self._unused.setdefault((id(evaluator.program), evaluator.environment.me), [])
             if len(unused) < _MAX_UNUSED and evaluator.reset():
                 unused.append(evaluator)
@@ -50,7 +50,7 @@ class EvaluatorPool:
         """Take the newest unused evaluator that fits the program and environment. If there is none, create one with `make`."""
         unused = self._unused.get((id(program), environment.me), [])
         for i in range(len(unused) - 1, -1, -1):
-            # The pool holds only `Codegen` evaluators, so it cannot serve a machine that asks for another kind.
+            # The pool holds only `IncrementalEvaluator` evaluators, so it cannot serve a machine that asks for another kind.
             if make is create_codegen_evaluator and _is_compatible(unused[i].environment, environment):
                 return unused.pop(i)
         return make(program, environment)

@@ -133,7 +133,7 @@ def _derive_from_row(prover: Prover, tick: int, rule: Rule, name: str, row: Plai
     """Yield the rows that a rule would have derived in a tick if the collection `name` had contained only `row`."""
     only_row = RowsAtTick({prover.program.schemas[name].key_of(row): row})
     facts = ChainMap({name: only_row}, cast(Any, prover.replay.at(tick)))
-    yield from (match.row for match in prover.query(rule).found(facts, prover.batch(tick), None, ()))
+    yield from (match.row for match in prover.query(rule).matches(facts, prover.batch(tick), None, ()))
 
 
 def _rows_from_undelivered(

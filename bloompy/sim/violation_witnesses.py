@@ -83,7 +83,7 @@ def _facts_read(prover: Prover, rule: Rule, tick: int, row: PlainRow) -> Iterato
     A row of a temporary collection is replaced by the rows that it came from.
     """
     all_columns = tuple(range(len(row)))
-    match = next(prover.query(rule).found(prover.replay.at(tick), prover.batch(tick), row, all_columns), None)
+    match = next(prover.query(rule).matches(prover.replay.at(tick), prover.batch(tick), row, all_columns), None)
     if match is None:
         return
     for collection, read_row in match.reads.rows:

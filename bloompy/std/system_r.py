@@ -158,8 +158,8 @@ def join_orders(program: Bloom, *, products: bool = False) -> list[JoinOrder]:
     """
     machine = machine_of(program)
     with machine.lock:
-        workings = machine.evaluator.workings()
-        planner_orders = planned_orders(workings)
+        internals = machine.evaluator.internals()
+        planner_orders = planned_orders(internals)
         rows_by_collection = {name: list(machine.evaluator.read(name).values()) for name in program.program_ir.by_name}
     distinct_counts = frozenset(
         (column.collection, column.name, len({row[column.position] for row in rows_by_collection[column.collection]}))

@@ -582,13 +582,13 @@ def _evaluated(
     Args:
         inputs: the declaration and rows of each other collection that the heads read, by name.
     """
-    from bloompy.engine.incremental.evaluator import Codegen  # Imported late, because jobs do not need it.
+    from bloompy.engine.incremental.evaluator import IncrementalEvaluator  # Imported late, because jobs do not need it.
 
     heads = list(heads)
     collections = [evolve(collection, name=name, kind="table") for name, (collection, _) in inputs.items()]
     program = Program("flow", (*collections, *(head.collection for head in heads)), ())
     program = evolve(program, rules=with_origins((rule for head in heads for rule in head.rules), program.schemas))
-    evaluator = Codegen(program, environment)
+    evaluator = IncrementalEvaluator(program, environment)
     evaluator.restore({name: rows for name, (_, rows) in inputs.items()})
     evaluator.tick(TickBatch(1, 0.0))
     return {head.name: list(evaluator.read(head.name).values()) for head in heads}

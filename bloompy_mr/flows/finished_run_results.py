@@ -92,7 +92,7 @@ class FlowResults:
         """Return False, because a finished run has no pending changes."""
         return False
 
-    def workings(self) -> Any:
+    def internals(self) -> Any:
         """Raise UsageError, because a finished run has no query plans to show."""
         raise self._already_run_error()
 

@@ -16,7 +16,7 @@ from attrs import evolve, frozen
 
 from bloompy.analysis.transient_collections import reads
 from bloompy.base.limits import Limits
-from bloompy.engine.incremental.evaluator import Codegen
+from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.engine.rows.tick_types import DurableChanges, PlainRow
 from bloompy.errors import StoreError, UsageError
 from bloompy.groups.membership import Membership
@@ -145,7 +145,7 @@ class LogReplica:
             GroupMismatch: this version cannot hold the rows of the store.
             UsageError: the program was made with an evaluator that cannot follow a leader.
         """
-        if type(self._machine.evaluator) is not Codegen:
+        if type(self._machine.evaluator) is not IncrementalEvaluator:
             raise UsageError("a replica needs the default evaluator", hint="leave out evaluator= and provenance=; `why` works without them")
         self.log_machine.restore({name: rows.get(name, []) for name in tables_of(ReplicaLog)})
         self.reader.load(rows, self._tell_observer)

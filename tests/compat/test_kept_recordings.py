@@ -26,7 +26,7 @@ def test_a_recording(directory: Path) -> None:
         assert window.ended[1] == ""
     assert {key: (most, set(members)) for key, most, members in first.tables_after(2)["merged"].values()} == MERGED
     assert not any(first.tables.values())
-    assert [(tick.came.get("asked"), tick.came.get("answered")) for tick in second.ticks] == [([(7,)], None), (None, [(7,)])]
+    assert [(tick.inserted.get("asked"), tick.inserted.get("answered")) for tick in second.ticks] == [([(7,)], None), (None, [(7,)])]
 
 
 def make(directory: str) -> None:

@@ -8,7 +8,7 @@ import time
 import pytest
 
 from bloompy import Bloom, Node, Row, agg, exec_source, param, rule, scratch, table
-from bloompy.engine.incremental.evaluator import Codegen
+from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.errors import UsageError
 from bloompy.program import machine_of
 from tests.engine.text_programs import after, written
@@ -250,7 +250,7 @@ def test_questions_that_make_no_sense(routes, arguments, message):
 
 
 def test_without_a_record_there_is_no_answer():
-    assert type(machine_of(Routes()).evaluator) is Codegen  # nothing stands before it
+    assert type(machine_of(Routes()).evaluator) is IncrementalEvaluator  # nothing stands before it
     with pytest.raises(UsageError, match="Routes does not record its ticks") as told:
         after(Routes(), "").why("best", ("a", "c"))
     assert told.value.hint == "create it as Routes(…, provenance=True)"

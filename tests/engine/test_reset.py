@@ -8,7 +8,7 @@ import pytest
 
 from bloompy import BloomError
 from bloompy.engine.incremental import evaluator as incremental_evaluator
-from bloompy.engine.incremental.evaluator import Codegen
+from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.program import machine_of
 from tests.campaigns.seeds import Seeds
 from tests.engine.text_programs import written
@@ -36,7 +36,7 @@ def test_a_reset_evaluator_runs_as_a_new_one(family: str, warm_up_ticks: int, se
         for given in stream[: 1 + seed % len(stream)]:  # stopped anywhere, also after a tick that failed
             used.tick(given)
         evaluator = used.machine.evaluator
-        assert isinstance(evaluator, Codegen)
+        assert isinstance(evaluator, IncrementalEvaluator)
         if not evaluator.reset():
             counts["not reset"] += 1
             continue

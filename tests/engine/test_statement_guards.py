@@ -32,7 +32,7 @@ def test_there_may_be_more_conditions_than_python_nests_calls() -> None:
 def test_what_others_need_comes_first() -> None:
     statements = [
         GuardedStatement(("note('1')",), ("a",), writes=frozenset("x"), causes=1),
-        GuardedStatement(("note('2')", "_on |= 4"), ("b",), reads=frozenset("x"), writes=frozenset("y"), notes=True),
+        GuardedStatement(("note('2')", "_on |= 4"), ("b",), reads=frozenset("x"), writes=frozenset("y"), sets_bits=True),
         GuardedStatement(("note('3')",), ("a",), reads=frozenset("y"), causes=1),
         GuardedStatement(("note('4')",), ("b",), reads=frozenset("y"), causes=4),
         GuardedStatement(("note('5')",), ("b",), reads=frozenset("y")),

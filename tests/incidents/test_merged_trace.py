@@ -46,7 +46,7 @@ class Fake:
         rows = {"ping": [(peer.address, number)]}
         self.window.sent.append(FrameRecord(self.clock(time + 1e-6), peer.address, number, rows, self.tick(time, sent=rows)))
         if took_s is not None:
-            step = peer.tick(time + took_s + 1e-6, came={"seen": [(number,)]})
+            step = peer.tick(time + took_s + 1e-6, inserted={"seen": [(number,)]})
             peer.window.received.append(FrameRecord(peer.clock(time + took_s), self.address, number, rows, step))
 
     def dies(self, lost_after: float) -> None:
@@ -134,7 +134,7 @@ def leader_lost() -> tuple[Fake, Fake]:
     a, b = Fake("a:1", leads=True), Fake("b:1", lambda time: time + 3)
     talk(a, b, 0, 1)
     a.dies(0.75)
-    b.window.reigns.append((b.tick(1.711, came={"seen": [(0,)]}), True))
+    b.window.reigns.append((b.tick(1.711, inserted={"seen": [(0,)]}), True))
     for time in (1.8, 2.5):
         b.send(time, a, None)
     return a, b

@@ -75,7 +75,7 @@ def test_why_goes_across_nodes_and_ticks_keep_their_numbers(incident: Incident, 
     assert ways == [("shop", "got", "rule"), ("shop", "sent", "message"), ("depot", "order", "message"), ("shop", "want", "inserted")]
     depot = next(one for one in incident.windows if one.header.name == "depot")
     assert depot.header.step > 0
-    assert [depot.tick(one["tick"]).came["booked"][0][0] for one in facts if one["node"] == "depot"] == [ITEMS[2]]
+    assert [depot.tick(one["tick"]).inserted["booked"][0][0] for one in facts if one["node"] == "depot"] == [ITEMS[2]]
     [old] = asked(view, "why", row=row_of(story, "got", ITEMS[0]))["facts"].values()
     assert old["derivation"]["how"] == "earlier"
     assert story["forks"] is False

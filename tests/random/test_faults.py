@@ -23,7 +23,7 @@ from tests.engine.test_incremental import PROGRAMS, check
 from tests.random.campaign import run_block
 
 FAULTS: dict[str, tuple[str, Any, str, str, str]] = {
-    "a row goes with one of its derivations": ("views", CountedView, "_apply", "others = again.get(row, 0)", "others = 0"),
+    "a row goes with one of its derivations": ("views", CountedView, "_apply", "others = extra_derivations.get(row, 0)", "others = 0"),
     "a row goes with all of its derivations but one": ("views", CountedView, "_apply", "if others < -change:", "if others <= -change:"),
     "derivations on columns count as one": ("books", CountedView, "follow", "self.uncounted = filled and not self._has_unique_derivations()", "pass"),
     "two changed rows of a join count twice": ("views", rule_delta, "_list_scanned", "skip[position] = set(rows)", "pass"),
@@ -41,7 +41,7 @@ FAULTS: dict[str, tuple[str, Any, str, str, str]] = {
     "what is put off is forgotten": ("shapes", Deadlines, "pop", "elif time is not None:", "elif False:"),
     "rows of now are taken for those of before": ("views", RowsBefore, "get", "if key in self._changed:", "if False:"),
     "views of rows that last a tick stand": ("programs", rule_lowering._ProgramLowerer, "_can_derive_standing", "(reference.monotone and self.has_standing", "(self.has_standing"),
-    "names that mean something else are overlooked": ("changing", NameWatch, "same", "not all(map(is_, map(getitem, *self._bound), self._values)) or ", ""),
+    "names that mean something else are overlooked": ("changing", NameWatch, "is_unchanged", "not all(map(is_, map(getitem, *self._bound), self._values)) or ", ""),
 }
 """Each with the programs that find it, the function that has it, and what is written there in the place of what."""
 

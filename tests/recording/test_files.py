@@ -106,7 +106,7 @@ def test_a_changed_byte_loses_ticks_but_changes_none(tmp_path: Path) -> None:
         counts.add(sum(len(window.ticks) for window in windows))
         for window in windows:
             assert window.tables == whole.tables_after(window.header.step)
-            assert all((tick.batch, tick.came) == (whole.tick(tick.step).batch, whole.tick(tick.step).came) for tick in window.ticks)
+            assert all((tick.batch, tick.inserted) == (whole.tick(tick.step).batch, whole.tick(tick.step).inserted) for tick in window.ticks)
     assert 50 < min(counts) < 200
 
 

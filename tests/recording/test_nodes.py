@@ -87,7 +87,7 @@ def test_a_node_that_an_error_ends_keeps_its_recording() -> None:
         wait_for(lambda: node.state != "running", "its end")
     (window,) = RecordingReader(node.recorder.directory).windows()
     shutil.rmtree(node.recorder.directory)
-    assert [tick.came for tick in window.ticks] == [{"count": [(n,)]} for n in range(3)]
+    assert [tick.inserted for tick in window.ticks] == [{"count": [(n,)]} for n in range(3)]
     assert "small" in window.failures[0].error
     assert "small" in window.ended[1]
 
@@ -159,5 +159,5 @@ def test_a_leader_that_is_killed_while_it_writes(tmp_path: Path) -> None:
         thread.join()
     (window,) = tape.windows()
     assert window.ended is None
-    assert any(tick.came.get("kvs.store") for tick in window.ticks)
+    assert any(tick.inserted.get("kvs.store") for tick in window.ticks)
     assert check_replays(window, instance_of(ReplicatedKeyValueStore, window.header), 2) > 300

@@ -143,7 +143,7 @@ def test_state_that_is_in_no_table(remembered: tuple[Window, Bloom]) -> None:
     assert [first_difference(window.part(first, 12), program) for first in range(1, 13)] == [None] * 12
 
 
-@pytest.mark.parametrize("damage", ["carried", "given", "sent", "came"])
+@pytest.mark.parametrize("damage", ["carried", "given", "sent", "inserted"])
 def test_a_difference_is_found(remembered: tuple[Window, Bloom], damage: str) -> None:
     window, program = remembered
     part = window.part(5, 12)

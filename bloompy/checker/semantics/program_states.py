@@ -22,7 +22,7 @@ from attrs import define, frozen
 from bloompy.analysis.transient_collections import reads, transient
 from bloompy.checker.description.view import sorted_rows
 from bloompy.engine.evaluator_protocols import LookaheadEvaluator
-from bloompy.engine.incremental.evaluator import Codegen
+from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import KeyChange, PendingKeyChange, PlainRow, TickBatch
 from bloompy.ir.nodes import Program
@@ -227,7 +227,7 @@ class ProgramStates:
             return None
         current, machine = self._spare_machines.popitem()
         evaluator = machine.evaluator
-        if not isinstance(evaluator, Codegen):  # The reference evaluator cannot resume.
+        if not isinstance(evaluator, IncrementalEvaluator):  # The reference evaluator cannot resume.
             self._can_move = False
             return None
         assert wanted.origin is not None

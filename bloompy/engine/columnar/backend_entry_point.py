@@ -1,7 +1,7 @@
 """The engine's entry point to the numpy backend.
 
 `bulk_of` compiles the rules of one component, which is a group of relations that depend on each other.
-`BulkComponent.full` evaluates the rules. numpy is slow to import, so this module imports it only for an evaluation.
+`BulkComponent.compute_all` evaluates the rules. numpy is slow to import, so this module imports it only for an evaluation.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ def available() -> bool:
 
 
 class BulkComponent:
-    """The rules of one component, compiled for the numpy backend. Check `possible` before you call `full`.
+    """The rules of one component, compiled for the numpy backend. Check `possible` before you call `compute_all`.
 
     Attributes:
         reason: why the rules could not be compiled, or why the last evaluation gave up. It is "" if nothing failed.
@@ -55,7 +55,7 @@ class BulkComponent:
         """The names of the relations that the rules read but do not fill."""
         return list(self._compiled.inputs) if self._compiled is not None else []
 
-    def full(self, sources: Mapping[str, ColumnSource], codes: ValueCodes) -> dict[str, Columns] | None:
+    def compute_all(self, sources: Mapping[str, ColumnSource], codes: ValueCodes) -> dict[str, Columns] | None:
         """Compute all rows of the component from scratch.
 
         Args:

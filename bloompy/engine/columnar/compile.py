@@ -317,7 +317,7 @@ class _PipelineCompiler:
             case TickValue("me"):
                 return Literal(self.environment.me)
             case Global(name):
-                return Literal(name, late=True, scope=self.derivation.rule.scope)
+                return Literal(name, is_global=True, scope=self.derivation.rule.scope)
             case Aggregate(function, arguments, user) if function in _AGGREGATES and not user:
                 argument = self._require_ints(self._compile_operand(arguments[0], names)) if arguments else None
                 self.aggregations.append(Aggregation(function, argument))
@@ -530,7 +530,7 @@ def literal_value(literal: Literal, environment: Environment) -> Any:
     Raises:
         ColumnarUnsupported: if the name is not found. The generated Python function then handles the name, or raises the right error.
     """
-    if not literal.late:
+    if not literal.is_global:
         return literal.value
     scope = environment.scopes.get(literal.scope)
     if scope is not None:

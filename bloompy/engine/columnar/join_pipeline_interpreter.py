@@ -100,7 +100,7 @@ class PipelineRunner(ColumnExpressions):
                 case Narrow():
                     binding = self._narrow(step, binding)
                 case ColumnJoin():
-                    if step.filters:
+                    if step.is_semi_join:
                         binding = self._semi_join(step, binding)
                         continue
                     # The recursive calls run the remaining steps, once for each chunk of the join's output.

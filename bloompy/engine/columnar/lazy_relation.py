@@ -25,7 +25,7 @@ _ROWS, _INSERTED, _RANKS = (vars(Relation)[name] for name in ("rows", "inserted"
 
 
 class LazyRelation(Relation):
-    """A relation whose rows are still in columns. The method `made` turns it into an ordinary `Relation`.
+    """A relation whose rows are still in columns. The method `materialize` turns it into an ordinary `Relation`.
 
     Until then, three slots of `Relation` have a different meaning:
 
@@ -62,19 +62,19 @@ class LazyRelation(Relation):
         @property
         def rows(self) -> dict[Key, PlainRow]:
             """All rows by key. Reading this property materializes the relation."""
-            return self.made().rows
+            return self.materialize().rows
 
         @property
         def ranks(self) -> dict[PlainRow, float] | None:
             """The rank of each row, or None if the view has no ranks. If the view has ranks, reading them materializes the relation."""
-            return None if _RANKS.__get__(self) is None else self.made().ranks
+            return None if _RANKS.__get__(self) is None else self.materialize().ranks
 
         @property
         def inserted(self) -> Sequence[PlainRow]:
             """The rows that this tick inserted: all rows in the tick that filled the view, and none in later ticks."""
             return _LazyInsertedRows(self, self.columns) if self.changed else []
 
-    def made(self) -> Relation:
+    def materialize(self) -> Relation:
         """Materialize the rows as tuples, and turn this object into an ordinary `Relation`. Return the same object.
 
         The time is linear in the number of rows.
@@ -107,11 +107,11 @@ class LazyRelation(Relation):
 
     def added(self, rows: list[PlainRow]) -> None:
         """Materialize the relation, and then record `rows` as inserted and add them to the indexes."""
-        self.made().added(rows)
+        self.materialize().added(rows)
 
     def clear(self) -> None:
         """Materialize the relation, and then remove all rows."""
-        self.made().clear()
+        self.materialize().clear()
 
     # -- ticks
 
@@ -146,7 +146,7 @@ def load(relation: Relation, columns: Columns, first: float | None) -> None:
     assert relation.kind is RelationKind.STANDING
     relation.deleted = []
     relation.indexes = {}
-    relation.again = {}
+    relation.extra_derivations = {}
     _ROWS.__set__(relation, columns)
     _INSERTED.__set__(relation, True)
     _RANKS.__set__(relation, first)
@@ -185,7 +185,7 @@ class _LazyInsertedRows(Sequence[PlainRow]):
     def _rows(self) -> list[PlainRow]:
         """Return the rows as a list, and share the list with the relation if possible."""
         if type(self._relation) is LazyRelation and self._relation.changed:
-            self._relation.made()
+            self._relation.materialize()
         if len(self._relation.inserted) == len(self):
             return self._relation.inserted
         # The tick has ended or the relation has changed, so its `inserted` no longer holds these rows.

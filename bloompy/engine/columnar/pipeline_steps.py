@@ -34,8 +34,8 @@ class Literal:
     """An operand that has the same value for all bindings: a constant, or a global name that the rule uses.
 
     Attributes:
-        value: the constant, or the global name if `late` is true.
-        late: whether `value` is a name. The name is looked up again at each evaluation.
+        value: the constant, or the global name if `is_global` is true.
+        is_global: whether `value` is a name. The name is looked up again at each evaluation.
         scope: the scope in which to look up the name.
         attribute: the attribute that the value is compared with or written into. The value is encoded like that attribute.
             None means a plain number.
@@ -43,7 +43,7 @@ class Literal:
 
     # Comparing by type and repr keeps apart the constants that Python finds equal, such as 1, 1.0 and True.
     value: Any = field(eq=lambda value: (type(value), repr(value)))
-    late: bool = False
+    is_global: bool = False
     scope: str = ""
     attribute: Attribute | None = None
 
@@ -142,14 +142,14 @@ class ColumnJoin:
 
     Attributes:
         loads: pairs `(column, slot)` that say which column of the matching rows to copy into which slot.
-        filters: whether this is a semi-join, which only keeps the bindings that have a matching row.
+        is_semi_join: whether this is a semi-join, which only keeps the bindings that have a matching row.
     """
 
     relation: str
     columns: tuple[int, ...]
     key: tuple[Operand, ...]
     loads: tuple[tuple[int, int], ...]
-    filters: bool
+    is_semi_join: bool
 
 
 @frozen

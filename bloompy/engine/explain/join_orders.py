@@ -8,19 +8,19 @@ from bloompy.engine.planning.query_planner import Flatten, Test, plan
 from bloompy.ir.nodes import Scan
 
 
-def planned_orders(workings: EvaluatorInternals) -> dict[int, tuple[int, ...]]:
+def planned_orders(internals: EvaluatorInternals) -> dict[int, tuple[int, ...]]:
     """Return the join order that each rule uses when it is evaluated from scratch. The keys are the positions of the rules in the program.
 
     A join order lists the rule's `for` clauses over collections, which are numbered from 0 in the order of the source.
     A rule is left out if an optimiser has replaced any of these clauses.
     """
-    rules = workings.program.rules
+    rules = internals.program.rules
     # Planning measures and caches the sizes of relations. Use a copy of the layouts, so that these cached sizes do not affect the
     # evaluator's own plans.
-    layouts = workings.layouts.looked_at()
+    layouts = internals.layouts.for_inspection()
     orders = {}
     numbers = {rule_identity(rule): number for number, rule in enumerate(rules)}
-    for component in workings.lowered.components:
+    for component in internals.lowered.components:
         for derivation in component.derivations:
             number = numbers.get(rule_identity(derivation.rule))
             if number is None:

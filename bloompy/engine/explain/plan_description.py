@@ -60,7 +60,8 @@ class EvaluatorInternals:
         layouts: the schemas and sizes that the planner uses.
         relations: the relations by name, with their current rows and indexes.
         upkeep: a function that says in words how a component's persistent rows are updated. It returns "" if there are none.
-        asks: a function that says whether a rule has a plan for deletions. That plan checks whether the rule can still derive a given row.
+        rederives: a function that says whether a rule has a plan for deletions.
+            That plan checks whether the rule can still derive a given row.
         bulk: a function that says in words whether numpy can fill a component, or why not. It returns "" if numpy is not an option for the
             component.
         profile: the profiler's measurements, or None without profiling.
@@ -71,7 +72,7 @@ class EvaluatorInternals:
     layouts: Layouts
     relations: Mapping[str, Relation]
     upkeep: Callable[[Component], str]
-    asks: Callable[[LoweredRule], bool] = field(default=lambda derivation: False)
+    rederives: Callable[[LoweredRule], bool] = field(default=lambda derivation: False)
     bulk: Callable[[Component], str] = field(default=lambda component: "")
     profile: Profile | None = None
 
@@ -95,18 +96,18 @@ def naive_internals(
     return EvaluatorInternals(program, lowered, layouts_of(lowered, parameters), relations, lambda component: upkeep)
 
 
-def explain(workings: EvaluatorInternals, part: str | None = None) -> Explanation:
+def explain(internals: EvaluatorInternals, part: str | None = None) -> Explanation:
     """Return a description of how a program is evaluated.
 
     Args:
-        workings: the internals of the program's evaluator.
+        internals: the internals of the program's evaluator.
         part: the name of a collection or a rule method ("Class.method", or just "method"). The result then shows only the rules
             that fill this collection, or belong to this method. None selects the whole program.
 
     Raises:
         UsageError: if the program has no such collection or rule.
     """
-    return _ExplanationBuilder(workings).explanation(part)
+    return _ExplanationBuilder(internals).explanation(part)
 
 
 class _ExplanationBuilder:
@@ -118,10 +119,10 @@ class _ExplanationBuilder:
         index_users: for each index `(relation, columns)`, the plans that read it, as an ordered set. `rule_plan` fills this dict.
     """
 
-    def __init__(self, workings: EvaluatorInternals) -> None:
-        self.workings = workings
-        self.lowered = workings.lowered
-        self.program = workings.program
+    def __init__(self, internals: EvaluatorInternals) -> None:
+        self.internals = internals
+        self.lowered = internals.lowered
+        self.program = internals.program
         self.schemas = {name: declared.schema for name, declared in self.lowered.relations.items()}
         self.source_rules = {rule_identity(rule): rule for rule in self.program.rules}
         self.index_users: dict[tuple[str, tuple[int, ...]], dict[str, None]] = {}
@@ -137,14 +138,14 @@ class _ExplanationBuilder:
                 tuple(self.relation_plan(name) for name in component.relations if not _is_sink(name)),
                 rule_plans,
                 component.recursive,
-                self.workings.upkeep(component),
-                self.workings.bulk(component),
+                self.internals.upkeep(component),
+                self.internals.bulk(component),
             )
             for number, (component, rule_plans) in enumerate(zip(self.lowered.components, rules_by_component, strict=True), 1)
         ]
         derived = {name for component in self.lowered.components for name in component.relations}
         inputs = [self.relation_plan(name) for name in self.lowered.relations if name not in derived and self._is_worth_listing(name)]
-        profile = self.workings.profile
+        profile = self.internals.profile
         ticks = profile.ticks if profile is not None else None
         complete = Explanation(self.program.name, None, tuple(inputs), tuple(strata), tuple(self.end_of_tick_notes()), ticks)
         return complete if part is None else self.restrict(complete, part)
@@ -178,14 +179,14 @@ class _ExplanationBuilder:
         if name in (TICK, START):
             return False
         is_read = any(name in component.inputs for component in self.lowered.components)
-        return name != "dead_letter" or is_read or bool(self.workings.relations[name].size)
+        return name != "dead_letter" or is_read or bool(self.internals.relations[name].size)
 
     # -- relations
 
     def relation_plan(self, name: str) -> RelationPlan:
         """Describe a relation. The description lists the indexes that some plan needs, and the indexes that already exist."""
         declared = self.lowered.relations[name]
-        relation = self.workings.relations.get(name)
+        relation = self.internals.relations.get(name)
         kind = _KINDS[declared.kind]
         collection = self.program.by_name.get(name)
         if collection is not None and collection.kind not in (kind, "temporary"):
@@ -208,7 +209,7 @@ class _ExplanationBuilder:
         if name in (TICK, START):
             return "every tick" if name == TICK else "the first tick"
         method, colon, local_name = name.partition(":")
-        declared = self.workings.program.by_name.get(name.removesuffix(TOP_SUFFIX).removesuffix("!"))
+        declared = self.internals.program.by_name.get(name.removesuffix(TOP_SUFFIX).removesuffix("!"))
         if not colon:
             text = name
         elif declared is not None and declared.form:
@@ -232,9 +233,9 @@ class _ExplanationBuilder:
     def rule_plan(self, derivation: LoweredRule, component: Component) -> RulePlan:
         """Describe all plans of one rule, and record in `index_users` which indexes they read."""
         rule = self.source_rules.get(rule_identity(derivation.rule), derivation.rule)
-        counts = dict(self.workings.profile.of(derivation)) if self.workings.profile is not None else None
+        counts = dict(self.internals.profile.of(derivation)) if self.internals.profile is not None else None
         plans = []
-        for driver in drivers_of(derivation, component, self.schemas, self.workings.asks(derivation)):
+        for driver in drivers_of(derivation, component, self.schemas, self.internals.rederives(derivation)):
             describer = _PlanStepDescriber(self, derivation, f"{rule.label} ({driver.title})")
             steps = tuple(describer.steps(driver, rule))
             plans.append(DriverPlan(driver.title, steps, None if counts is None else pop_counts(counts, driver)))
@@ -289,7 +290,7 @@ class _PlanStepDescriber:
         head_columns = self.builder.schemas[self.derivation.head].names
         head_names = {f"·head_{i}": f"row.{column}" for i, column in enumerate(head_columns)}
         self.display_names = _readable_names(driver.body) | head_names
-        for step in plan(driver.body, self.builder.workings.layouts, driver.driver, driver.bound):
+        for step in plan(driver.body, self.builder.internals.layouts, driver.driver, driver.bound):
             yield self.describe(step, driver.body)
         if driver.last:
             yield StepPlan(driver.last)
@@ -360,7 +361,7 @@ class _PlanStepDescriber:
             if isinstance(node, Exists):
                 visible = frozenset(_bound_names(enclosing)) - frozenset(_bound_names(node.body))
                 outer_names = frozenset(free_names(node)) & visible
-                steps = plan(node.body, self.builder.workings.layouts, bound=outer_names, around=enclosing)
+                steps = plan(node.body, self.builder.internals.layouts, bound=outer_names, around=enclosing)
                 yield from (self.describe(step, (*enclosing, *node.body)) for step in steps)
 
     def _equalities_text(self, scan: Scan, columns: Iterable[int], values: Iterable[Expression]) -> str:

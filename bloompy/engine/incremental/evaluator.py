@@ -1,7 +1,7 @@
 """The default evaluator. It runs rules as generated Python functions, and updates views (derived relations) incrementally.
 
 A tick evaluates only the components whose input has changed, in the order of their dependencies. (A *component* is a set of
-relations that depend on each other. docs/evaluation.md explains the algorithms.) `Codegen.tick` has two ways to run a tick:
+relations that depend on each other. docs/evaluation.md explains the algorithms.) `IncrementalEvaluator.tick` has two ways to run a tick:
 
 - The **general path** takes the steps of the tick from a `TickAgenda`, and runs them one by one. It handles every case, and its errors name
   the rule and the row. It runs the first ticks, and all ticks with `debug` or `profile`.
@@ -80,7 +80,7 @@ Generating the tick function takes as long as hundreds of ticks, so it is not wo
 _NO_ROWS: Moved = {}
 
 
-class Codegen:
+class IncrementalEvaluator:
     """The default implementation of `bloompy.engine.evaluator_protocols.Evaluator`.
 
     Args:
@@ -92,7 +92,7 @@ class Codegen:
     Attributes:
         on_violation: a callback that gets each `InvariantViolation`, after which the tick goes on. Without a callback, the tick raises the
             violation.
-        renamed: the numbers of the ticks in which the evaluator noticed that a Python function or constant used by the rules had changed.
+        name_change_ticks: the ticks in which the evaluator noticed that a Python function or constant used by the rules had changed.
         stale_view_retries: how often a tick was repeated because views were stale. Views go stale if a function or constant changes
             unnoticed.
         fallbacks: how many ticks began on the fast path, and had to be repeated on the general path.
@@ -133,7 +133,7 @@ class Codegen:
         self._watch: NameWatch | None = None  # detects changes of the Python functions and constants that rules use
         # the numbers of the components that must be recomputed because a function or constant has changed
         self._stale_components: set[int] = set()
-        self.renamed: list[int] = []
+        self.name_change_ticks: list[int] = []
         self.stale_view_retries = 0
         self.fallbacks = 0
         self._build()
@@ -168,7 +168,7 @@ class Codegen:
         self._targets_to_wake = []
         self._with_transient_rows.clear()
         self._stale_components.clear()
-        self.renamed = []
+        self.name_change_ticks = []
         self.stale_view_retries = 0
         self.fallbacks = 0
         self.on_violation = None
@@ -330,7 +330,7 @@ class Codegen:
         return self._finish_tick(batch, {}, moves)
 
     def lead(self, moves: Mapping[str, Moved], carried: Mapping[str, list[PlainRow]]) -> None:
-        """Prepare the first tick after `follow`. The arguments are the result of `outlook` at the evaluator that ran the last tick.
+        """Prepare the first tick after `follow`. The arguments are the result of `carried_over` at the evaluator that ran the last tick.
 
         That tick must have no input. It runs the bootstrap rules, as after a start. It also runs in full what `follow` has skipped.
         """
@@ -341,7 +341,7 @@ class Codegen:
                 pending.places = {self._schemas[name].key_of(row): row for row in rows}
         self._rebuilt = self._takes_over = True
 
-    def outlook(self) -> tuple[Mapping[str, Moved], dict[str, list[PlainRow]]]:
+    def carried_over(self) -> tuple[Mapping[str, Moved], dict[str, list[PlainRow]]]:
         """Return what the next tick gets from the last one: the changes of each table, and the rows that `<+` puts into each scratch."""
         carried = {name: list(pending.places.values()) for name, pending in self._pending.items() if name not in self._tables}
         return self._pending_moves, carried
@@ -404,12 +404,12 @@ class Codegen:
         if self._tally is None:
             tally = RuleTally(self.program)
             if self._runner is not None:
-                self._runner.count(tally.found)
+                self._runner.count(tally.running_counts)
             self._tally = tally
             self._let_runners_count()
         return self._tally
 
-    def before_tally(self) -> Callable[[], object] | None:
+    def tally_preparation(self) -> Callable[[], object] | None:
         """Return a function that does the slow part of the first `tally` call in advance, or None if there is no slow part.
 
         The slow part is to generate a tick function that counts the rows of each rule. Another thread may call the returned function while
@@ -424,7 +424,7 @@ class Codegen:
         if self._tally is not None:
             for fixpoint in self._fixpoints:
                 for runner in fixpoint.runners:
-                    runner.found = self._tally.found
+                    runner.running_counts = self._tally.running_counts
 
     def tick(self, batch: TickBatch, commit: Commit | None = None) -> Tick:
         """Run one tick as a transaction. If anything raises before the commit, the tick is rolled back.
@@ -433,7 +433,7 @@ class Codegen:
             batch: the input of the tick.
             commit: writes the changes of durable tables to the store. It is called only if there are such changes.
         """
-        if self._is_first_tick or (self._watch is not None and not self._watch.same()):
+        if self._is_first_tick or (self._watch is not None and not self._watch.is_unchanged()):
             self._check_names()
         constants = self._constants
         constants.now = batch.now
@@ -442,7 +442,7 @@ class Codegen:
 
         # Try the fast path first.
         runner = self._runner_if_ready()
-        if runner is not None and runner.takes.issuperset(batch.events):
+        if runner is not None and runner.accepted_inputs.issuperset(batch.events):
             try:
                 return self._fast_tick(runner, batch, commit)
             except SlowPathNeeded:
@@ -474,7 +474,7 @@ class Codegen:
         self._targets_to_wake = []
         if self._stale_components:
             self._stale_components.clear()
-            self.renamed.append(batch.step)
+            self.name_change_ticks.append(batch.step)
         # Rules call Python functions, and these may have filled their own caches during the tick. The next tick must not mistake a filled
         # cache for a changed constant.
         if self._watch is not None and self._watch.own:
@@ -483,7 +483,7 @@ class Codegen:
             self._profile.ticks += 1
         return self._finish_tick(batch, {}, applied_moves)
 
-    def rehearse(self, batch: TickBatch, left_out: Set[int]) -> RuleCounts:
+    def dry_run(self, batch: TickBatch, left_out: Set[int]) -> RuleCounts:
         """Dry-run a tick with some rules disabled, and return the totals that the tally would have.
 
         `left_out` holds the positions of those rules.
@@ -500,21 +500,21 @@ class Codegen:
         try:
             with muted(runners):
                 self._derive(batch, end=len(self._fixpoints))
-            return tally.found.copy()
+            return tally.running_counts.copy()
         except _StaleViews:
             self._distrust_views()
         finally:
             self._roll_back()
         # We get here only after `_StaleViews`. Try again, now recomputing all views.
-        return self.rehearse(batch, left_out)
+        return self.dry_run(batch, left_out)
 
     def _check_names(self) -> None:
         """Mark the components that must be recomputed because a Python function or constant in their rules has changed.
 
         Before the first tick, there is nothing to mark, and this only starts watching the functions and constants.
         """
-        if self._watch is not None and not self._watch.same():
-            self._stale_components.update(self._watch.news())
+        if self._watch is not None and not self._watch.is_unchanged():
+            self._stale_components.update(self._watch.take_affected_components())
             if self._runner is not None:
                 self._runner.forget()
         if self._is_first_tick:  # The first tick computes everything anyway.
@@ -593,13 +593,13 @@ class Codegen:
         """Create the runner for the fast path, and find the relations that must wake fewer updates on that path."""
         # Some components keep their rows in the tick function's variables. The tick function decides by itself when to evaluate them, so
         # relations no longer need to wake them.
-        in_variables = self._prepared.variables.passing
+        in_variables = self._prepared.variables.variable_components
         self._wake_changes = [
             (relation, relation.wakes, tuple(number for number in relation.wakes if number not in in_variables))
             for relation in self._relations.values()
             if not in_variables.isdisjoint(relation.wakes)
         ]
-        counts = None if self._tally is None else self._tally.found
+        counts = None if self._tally is None else self._tally.running_counts
         self._runner = TickRunner(self._prepared, self._workspace, self._fixpoints, self._gather_pending, self._drop_pending, counts)
 
     def _warmup_ticks(self) -> float:
@@ -625,7 +625,7 @@ class Codegen:
             inputs = self._apply_input_fast(runner, batch)
             # The sum is a bit mask of the inputs that this tick has. The tick function uses the mask to skip the rules for all other
             # inputs.
-            runner.run(self._sent, raw_pending, moves, variable_rows, sum(map(runner.entered, inputs)), **inputs)
+            runner.run(self._sent, raw_pending, moves, variable_rows, sum(map(runner.input_bit_of, inputs)), **inputs)
             pending = self._resolve_pending(batch) if self._pending or self._new_pending else {}
             if pending:
                 moves |= {name: changes.moved for name, changes in pending.items() if changes.moved}
@@ -693,7 +693,7 @@ class Codegen:
         self._raw_pending = {}
         # `_begin_fast_path` stopped relations from waking the components whose rows are in the tick function's variables.
         # The general path must still evaluate them, so wake them all.
-        for number in runner.variables.passing:
+        for number in runner.variables.variable_components:
             self._agenda.wake(number)
         for name, rows in variable_rows.items():
             relation = self._relations[name]
@@ -705,7 +705,7 @@ class Codegen:
             # These changes came from transient rows, so the next tick must collect the changes of this target again.
             self._targets_to_wake.append(self._target_updates[name])
 
-    def workings(self) -> EvaluatorInternals:
+    def internals(self) -> EvaluatorInternals:
         """Return the internal state that `explain` describes."""
         self._catch_up()
         from bloompy.engine.explain.plan_description import EvaluatorInternals  # imported late, because few programs need it
@@ -713,14 +713,14 @@ class Codegen:
         fixpoints = {id(component): fixpoint for component, fixpoint in zip(self._lowered.components, self._fixpoints, strict=True)}
         # After a deletion, the evaluator runs these rules backwards: it starts from a head row, and checks whether the rule still derives
         # it.
-        run_backwards = {id(runner.derivation) for fixpoint in self._fixpoints for runner in fixpoint.runners if fixpoint.asks(runner)}
+        run_backwards = {id(runner.derivation) for fixpoint in self._fixpoints for runner in fixpoint.runners if fixpoint.rederives(runner)}
         return EvaluatorInternals(
             self.program,
             self._lowered,
-            self._workspace.layouts.looked_at(),
+            self._workspace.layouts.for_inspection(),
             self._relations,
             upkeep=lambda component: fixpoints[id(component)].upkeep,
-            asks=lambda derivation: id(derivation) in run_backwards,
+            rederives=lambda derivation: id(derivation) in run_backwards,
             bulk=lambda component: fixpoints[id(component)].bulk,
             profile=self._profile,
         )
@@ -785,7 +785,7 @@ class Codegen:
             relation.transient.update(dict.fromkeys(rows))
             self._touch(relation)
             return
-        if relation.growing is not None:
+        if relation.lattice_schema is not None:
             relation.merge(rows, self._touch)
             relation.net()
             return
@@ -875,7 +875,7 @@ class Codegen:
                 for relation in agenda.touched.values():
                     if relation.transient:
                         with_transient_rows.append(relation)
-                    if relation.noted:
+                    if relation.needs_end:
                         relation.end(deltas, with_transient_rows)
                     else:
                         deltas.append((relation, relation.inserted, relation.deleted))

@@ -43,7 +43,7 @@ def standing_messages(lowered: LoweredProgram, relations: Mapping[str, Relation]
     """Return the standing rows of all `<~` statements, by channel."""
     messages = {}
     for channel, name_pairs in lowered.sends.items():
-        sinks = [relations[standing] for standing, _ in name_pairs if standing in relations]
+        sinks = [relations[standing] for standing, _ in name_pairs if standing and standing in relations]
         if rows := list(dict.fromkeys(row for relation in sinks for row in relation.rows.values())):
             messages[channel] = rows
     return messages

@@ -23,7 +23,7 @@ def create_relations(prepared: PreparedProgram, pack: bool) -> dict[str, Relatio
             relation.base = relations[f"{relation.name}!"]
         schema = lowered.relations[relation.name].schema
         if schema.lattices:
-            relation.growing = schema
+            relation.lattice_schema = schema
             relation.base = relations.get(f"{relation.name}!")
     if pack:
         for name in prepared.packed:

@@ -56,7 +56,7 @@ class RuleFunctions:
         function = self._functions.get(id(template))
         if function is None:
             function = self._functions[id(template)] = template.bind(InstanceContext(self._workspace, scope, conflict))
-            function.asked = template.asked  # type: ignore[attr-defined]
+            function.plan_sizes = template.plan_sizes  # type: ignore[attr-defined]
         return function if self._profile is None else self._profile.counting(derivation, variant, function, head)
 
     def compile_ahead(self, runners: Iterable[RuleRunner], layouts: Layouts) -> None:

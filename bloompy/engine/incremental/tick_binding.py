@@ -38,10 +38,10 @@ of one statement.
 """
 
 Gather: TypeAlias = Callable[[int, str, "Sequence[Rows]", object], None]
-"""The type of `Codegen._gather_pending`."""
+"""The type of `IncrementalEvaluator._gather_pending`."""
 
 Replace: TypeAlias = Callable[[int, str], None]
-"""The type of `Codegen._drop_pending`."""
+"""The type of `IncrementalEvaluator._drop_pending`."""
 
 NO_ROWS: Rows = {}
 """The value of every variable that has no rows. It is shared, so it must never be changed."""
@@ -64,8 +64,8 @@ class TickRunner:
 
     Attributes:
         variables: describes the variables of the tick function.
-        takes: the collections for which the fast path accepts transient input.
-        entered: takes the name of an input variable, and returns the bit for that input in the `causes` argument of `run`.
+        accepted_inputs: the collections for which the fast path accepts transient input.
+        input_bit_of: takes the name of an input variable, and returns the bit for that input in the `causes` argument of `run`.
         run: the tick function, `run(sent, pending, moves, rows, causes, **inputs)`. It fills the first four arguments:
 
             - `sent` with the messages, by channel;
@@ -91,10 +91,10 @@ class TickRunner:
         self.variables = prepared.variables
         runners = {id(runner.derivation): runner for component in components for runner in component.runners}
         in_variables = self.variables.names
-        inputs = self.variables.entering
-        self.entered = self.variables.entered.__getitem__
+        inputs = self.variables.input_relations
+        self.input_bit_of = self.variables.input_bits.__getitem__
         standing_views = (name for name, relation in workspace.relations.items() if relation.kind is RelationKind.STANDING)
-        self.takes = frozenset(name for name in workspace.relations if name in inputs or name not in in_variables).difference(
+        self.accepted_inputs = frozenset(name for name in workspace.relations if name in inputs or name not in in_variables).difference(
             standing_views
         )
         self._runners = [runners[id(derivation)] for derivation in self.variables.derivations]
@@ -138,7 +138,7 @@ class TickRunner:
 
         The column is at position `place` in the relation `name`.
         """
-        tests = [(bit, test) for test, bit in self.variables.asked[name, place].items()]
+        tests = [(bit, test) for test, bit in self.variables.test_bits[name, place].items()]
         self._selection_masks.append(SelectionMasks(self._workspace.environment.scopes, tests))
         return self._selection_masks[-1]
 
@@ -164,7 +164,7 @@ class TickRunner:
 
     def _first_call(self, number: int, *arguments: Any) -> None:
         """Plan a rule with the current sizes of the tables, and call its function. Later calls go straight to that function."""
-        function = self._runners[number].passing
+        function = self._runners[number].full_function
         if depends_on_sizes(function):
             self._sized_rules.append(number)
         self._globals[f"_rule{number}"] = function

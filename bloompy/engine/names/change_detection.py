@@ -90,7 +90,7 @@ class ContainerSnapshot:
             else:
                 self.items = items
 
-    def same(self) -> bool:
+    def is_unchanged(self) -> bool:
         """Return whether the contents are unchanged.
 
         A container of scalars is compared by equality. The items of any other container are compared by identity.
@@ -114,7 +114,7 @@ def _items(container: Any) -> tuple[Any, ...]:
 class NameWatch:
     """A snapshot of all names, functions and containers that some rules depend on.
 
-    Before each tick, call `same`. If it returns False, call `news` to learn which components must be recomputed.
+    Before each tick, call `is_unchanged`. If it returns False, call `take_affected_components` to learn which components to recompute.
     A component is a group of rules that are evaluated together. After each successful tick, call `settle`.
 
     Args:
@@ -130,7 +130,7 @@ class NameWatch:
         self._environment = environment
         self._take_snapshot()
 
-    def same(self) -> bool:
+    def is_unchanged(self) -> bool:
         """Return whether everything still matches the snapshot. The time is linear in the number of names and container items."""
         # This runs in every tick, so it uses `map` to keep the loops in C.
         try:
@@ -143,21 +143,21 @@ class NameWatch:
         if not all(map(is_, map(_code_of, self._functions), self._codes)):
             return False
         for snapshot in self._contents:  # noqa: SIM110  # A loop is faster than `all` with a generator.
-            if not snapshot.same():
+            if not snapshot.is_unchanged():
                 return False
         return True
 
-    def news(self) -> list[int]:
+    def take_affected_components(self) -> list[int]:
         """Take a new snapshot, and return the numbers of the components that are affected by changes since the last snapshot."""
         old_bindings = self._bindings
         old_functions = [*zip(self._functions, self._codes, strict=True)]
         old_contents = self._contents
-        # Take the new snapshot before comparing with the old one. If another thread changes something in between, the next `same` notices
-        # it.
+        # Take the new snapshot before comparing with the old one. If another thread changes something in between, the next
+        # `is_unchanged` notices it.
         self._take_snapshot()
         changed = {place for place, (namespace, name, value) in old_bindings.items() if _lookup(namespace, name) is not value}
         changed.update((id(function), "") for function, code in old_functions if function.__code__ is not code)
-        changed.update((id(snapshot.container), "") for snapshot in old_contents if not snapshot.same())
+        changed.update((id(snapshot.container), "") for snapshot in old_contents if not snapshot.is_unchanged())
         return [number for number, rules in self._users.items() if not changed.isdisjoint(_walk([rules], self._environment).places())]
 
     def settle(self) -> None:
@@ -165,13 +165,13 @@ class NameWatch:
 
         A function may fill a cache, for example. Such writes must not count as a change.
         """
-        if not all(snapshot.same() for snapshot in self.own):
+        if not all(snapshot.is_unchanged() for snapshot in self.own):
             self._take_snapshot()
 
     def _take_snapshot(self) -> None:
         """Record the current state of everything that the rules can reach.
 
-        The state is stored in parallel lists, which `same` passes to `map`.
+        The state is stored in parallel lists, which `is_unchanged` passes to `map`.
         """
         walker = _walk(self._users.values(), self._environment)
         self._bindings = walker.bound

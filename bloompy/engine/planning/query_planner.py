@@ -160,7 +160,7 @@ class Layouts:
     scope: TypeScope
     sizes: Sizes = field(default=lambda relation, columns: 0.0)
 
-    def looked_at(self) -> Layouts:
+    def for_inspection(self) -> Layouts:
         """Return a copy of these layouts for inspecting plans, as `explain()` does.
 
         Sizes that are measured through the copy do not affect real plans.
@@ -236,14 +236,14 @@ class _Test:
         position: where the condition is in the body.
         needs: the variables that the condition uses.
         safe: True if evaluating the condition can never raise.
-        dear: whether the condition is expensive, because it contains a subquery such as `any(…)`.
+        is_expensive: whether the condition is expensive, because it contains a subquery such as `any(…)`.
     """
 
     position: int
     condition: Condition
     needs: frozenset[str]
     safe: bool = field(default=False)
-    dear: bool = field(default=False)
+    is_expensive: bool = field(default=False)
 
 
 @frozen(order=True)
@@ -390,7 +390,7 @@ class _Planner:
         while progress:
             progress = False
             for position, test in list(self.tests.items()):
-                ready = test.needs <= self.bound and (expensive or not test.dear)
+                ready = test.needs <= self.bound and (expensive or not test.is_expensive)
                 if ready and (test.safe or self._guards_tested(position)):
                     del self.tests[position]
                     self.steps.append(Test(test.condition))

@@ -5,7 +5,7 @@ Recomputing is faster if the view's rules have only a few bindings (combinations
 - The rules can never have more than a few bindings, for example because they only join tables of one row. The view is always recomputed.
 - Each row of one scanned relation leads to only a few bindings. The view is recomputed as long as that relation is small.
 
-The mark is `LoweredRule.few`: a tuple of the relations that must stay small, empty in the first case. `views/counting.py` acts on it.
+The mark is `LoweredRule.small_inputs`: the relations that must stay small, none in the first case. `views/counting.py` acts on it.
 In this module, `max_rows` maps the name of a relation to an upper bound on its number of rows. Relations without a known bound are not in
 it.
 """
@@ -35,7 +35,7 @@ _CHEAP_FUNCTIONS = frozenset({"abs", "bool", "float", "int", "isinstance", "len"
 
 
 def with_recomputed_views(lowered: LoweredProgram, parameters: Mapping[str, Any]) -> LoweredProgram:
-    """Return the program with `few` set in the rules of the views that should be recomputed.
+    """Return the program with `small_inputs` set in the rules of the views that should be recomputed.
 
     Args:
         lowered: the program to optimise.
@@ -49,7 +49,7 @@ def with_recomputed_views(lowered: LoweredProgram, parameters: Mapping[str, Any]
 
 
 def _marked(component: Component, lowered: LoweredProgram, layouts: Layouts, max_rows: dict[str, int]) -> Component:
-    """Return the component, with `few` set in its rules if its view should be recomputed.
+    """Return the component, with `small_inputs` set in its rules if its view should be recomputed.
 
     If the view can never have more than a few rows, also add that bound to `max_rows`.
     """
@@ -63,11 +63,11 @@ def _marked(component: Component, lowered: LoweredProgram, layouts: Layouts, max
     bindings = sum(math.inf if rule.aggregates else _max_bindings(rule.query, layouts, max_rows) for rule in rules)
     if bindings <= _MAX_BINDINGS:
         max_rows.setdefault(head.name, int(bindings))
-        return evolve(component, derivations=tuple(evolve(rule, counted=False, few=()) for rule in rules))
+        return evolve(component, derivations=tuple(evolve(rule, counted=False, small_inputs=()) for rule in rules))
 
     drivers = [_driver(rule.query, layouts, max_rows) for rule in rules]
-    few = tuple(dict.fromkeys(name for name in drivers if name))
-    return component if None in drivers else evolve(component, derivations=tuple(evolve(rule, few=few) for rule in rules))
+    small_inputs = tuple(dict.fromkeys(name for name in drivers if name))
+    return component if None in drivers else evolve(component, derivations=tuple(evolve(rule, small_inputs=small_inputs) for rule in rules))
 
 
 def _driver(query: Select, layouts: Layouts, max_rows: Mapping[str, int]) -> str | None:

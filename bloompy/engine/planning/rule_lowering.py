@@ -68,10 +68,10 @@ class LoweredRule:
             that was split.
         aggregates: whether the head contains an aggregate.
         counted: whether the engine counts the derivations of each head row. True for standing views without recursion.
-        few: the relations that must be small for the view to be recomputed instead of updated incrementally.
+        small_inputs: the relations that must be small for the view to be recomputed instead of updated incrementally.
             None means that the view is always updated incrementally. An empty tuple means that the view is always recomputed.
             `recomputed_views.py` sets this attribute.
-        leading: the ranks to keep, if the head holds only the top rows of a ranked view; empty for other rules.
+        top_ranks: the ranks to keep, if the head holds only the top rows of a ranked view; empty for other rules.
             Each pair `(bound, extra)` means that some rule reads the ranks below `bound + extra`. `top_n.py` sets this attribute.
         number: the position of the statement in the program, or -1 for a rule that lowering has added.
     """
@@ -84,18 +84,18 @@ class LoweredRule:
     overlays: frozenset[str] = frozenset()
     aggregates: bool = False
     counted: bool = False
-    few: tuple[str, ...] | None = None
-    leading: tuple[tuple[Const | Parameter, int], ...] = ()
+    small_inputs: tuple[str, ...] | None = None
+    top_ranks: tuple[tuple[Const | Parameter, int], ...] = ()
     number: int = -1
 
     @property
     def driver(self) -> int | None:
         """The position in the body of the scan that should be the outermost loop, or None if the planner may choose.
 
-        In a recomputed view, this is the first scan of a small relation (see `few`). In a recursive rule, it is the scan of the rule's
-        own head, which reads the rows of the previous round.
+        In a recomputed view, this is the first scan of a small relation (see `small_inputs`). In a recursive rule, it is the scan of the
+        rule's own head, which reads the rows of the previous round.
         """
-        preferred = self.few or (self.head,)
+        preferred = self.small_inputs or (self.head,)
         scans = (i for i, clause in enumerate(self.query.body) if isinstance(clause, Scan) and clause.collection in preferred)
         return next(scans, None)
 

@@ -104,7 +104,7 @@ def _cannot_conflict(rule: LoweredRule, head: DeclaredRelation, layouts: Layouts
 
 
 def _rank_bounds(reader: LoweredRule, view: str, rank_column: int | None) -> list[tuple[Const | Parameter, int]] | None:
-    """Return a bound on the rank for each scan of `view` in a rule, as pairs for `LoweredRule.leading`.
+    """Return a bound on the rank for each scan of `view` in a rule, as pairs for `LoweredRule.top_ranks`.
 
     Return None if the rule may need the whole view. That happens if a scan has no bound, or if an expression reads the view.
     """
@@ -140,7 +140,7 @@ def _rewritten(lowered: LoweredProgram, view: str, bounds: tuple[tuple[Const | P
         if component.relations == (view,):
             [rule] = component.derivations
             # `views/component_update.py` relies on this order: the top rows first, then the whole view.
-            return Component((top, view), (evolve(rule, head=top, counted=False, leading=bounds),))
+            return Component((top, view), (evolve(rule, head=top, counted=False, top_ranks=bounds),))
         return evolve(component, derivations=tuple(map(redirect_rule, component.derivations)))
 
     def redirect_rule(rule: LoweredRule) -> LoweredRule:

@@ -69,13 +69,13 @@ class FailedLookup:
 
 @frozen
 class ReadLog:
-    """The rows that an evaluation read (`rows`) and the lookups that found nothing (`lacks`), each in order."""
+    """The rows that an evaluation read (`rows`) and the lookups that found nothing (`failed_lookups`), each in order."""
 
     rows: tuple[Read, ...] = ()
-    lacks: tuple[FailedLookup, ...] = ()
+    failed_lookups: tuple[FailedLookup, ...] = ()
 
     def __add__(self, other: ReadLog) -> ReadLog:
-        return ReadLog(self.rows + other.rows, self.lacks + other.lacks) if other.rows or other.lacks else self
+        return ReadLog(self.rows + other.rows, self.failed_lookups + other.failed_lookups) if other.rows or other.failed_lookups else self
 
 
 @frozen
@@ -140,13 +140,13 @@ class ReadLogContext(QueryContext):
     """The context through which expressions read collections. It logs each row found, and each lookup that finds nothing."""
 
     rows: list[Read] = field(factory=list)
-    lacks: list[FailedLookup] = field(factory=list)
+    failed_lookups: list[FailedLookup] = field(factory=list)
 
     def take_log(self) -> ReadLog:
         """Return what was logged since the last call, and clear the log. Some callers use this only to clear the log."""
-        log = ReadLog(tuple(self.rows), tuple(self.lacks))
+        log = ReadLog(tuple(self.rows), tuple(self.failed_lookups))
         self.rows.clear()
-        self.lacks.clear()
+        self.failed_lookups.clear()
         return log
 
     def has(self, collection: str, key: Key) -> bool:
@@ -181,18 +181,18 @@ class ReadLogContext(QueryContext):
             # A subquery can be empty because of rows that exist, as in `any(… if x not in self.c)`. Those rows are premises too.
             self.rows.extend(dict.fromkeys(blocking_rows))
             first_scan = next(clause for clause in node.body if isinstance(clause, Scan))
-            self.lacks.append(FailedLookup(first_scan.collection, None, query.exists_text(node, names), node, dict(names), query))
+            self.failed_lookups.append(FailedLookup(first_scan.collection, None, query.exists_text(node, names), node, dict(names), query))
         else:
             _, witness_reads = witness
             self.rows.extend(witness_reads.rows)
-            self.lacks.extend(witness_reads.lacks)
+            self.failed_lookups.extend(witness_reads.failed_lookups)
         return (witness is not None) != node.negated
 
     def _logged_lookup(self, collection: str, key: Key) -> PlainRow | None:
         """Return the row with this key, or None if there is none. Log the outcome in both cases."""
         row = self.facts[collection].get(key)
         if row is None:
-            self.lacks.append(FailedLookup(collection, key, key_text(self.query.program, collection, key)))
+            self.failed_lookups.append(FailedLookup(collection, key, key_text(self.query.program, collection, key)))
         else:
             self.rows.append((collection, row))
         return row
@@ -201,7 +201,7 @@ class ReadLogContext(QueryContext):
 class BackwardQuery(NestedLoopQuery):
     """Evaluates the query of one rule backwards, to find out how it derives a single row.
 
-    `found` returns the derivations of a row, for `why`. `report_dead_ends` shows where the rule fails to derive a row, for `why_not`.
+    `matches` returns the derivations of a row, for `why`. `report_dead_ends` shows where the rule fails to derive a row, for `why_not`.
 
     Attributes:
         grouping: whether the rule's head has aggregates.
@@ -214,7 +214,7 @@ class BackwardQuery(NestedLoopQuery):
         self.ranking = ranks_rows(rule.query)
         self._equalities_by_scan_id: dict[int, list[tuple[int, Expression]]] = {}
 
-    def found(
+    def matches(
         self, facts: Mapping[str, RowsAtTick], batch: TickBatch, wanted: PlainRow | None, columns: tuple[int, ...]
     ) -> Iterator[QueryMatch]:
         """Yield every way in which the rule derives a row in one tick.
@@ -446,7 +446,7 @@ class BackwardQuery(NestedLoopQuery):
             except Exception:
                 context.take_log()
                 continue
-            head_reads = context.take_log()  # also for another group, as in `found`
+            head_reads = context.take_log()  # also for another group, as in `matches`
             if all(group[self.plain_columns.index(i)] == value for i, value in group_values.items()):
                 arguments = [values[0] if len(values) == 1 else values for values in argument_tuples]
                 member = _GroupMember(names, reads + head_reads, arguments)
@@ -560,8 +560,8 @@ def _has_values(row: PlainRow, values: Mapping[int, Any]) -> bool:
 def _merge_logs(logs: list[ReadLog]) -> ReadLog:
     """Concatenate logs, and keep only the first occurrence of each entry."""
     rows = dict.fromkeys(row for log in logs for row in log.rows)
-    lacks = dict.fromkeys(lack for log in logs for lack in log.lacks)
-    return ReadLog(tuple(rows), tuple(lacks))
+    failed_lookups = dict.fromkeys(lack for log in logs for lack in log.failed_lookups)
+    return ReadLog(tuple(rows), tuple(failed_lookups))
 
 
 def _bound_columns(scan: Scan, width: int) -> list[tuple[str, int]]:

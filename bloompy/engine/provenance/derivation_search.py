@@ -100,7 +100,7 @@ class Prover(Generic[History]):
         world: the source of information about other nodes and incarnations.
 
     Attributes:
-        inner: the collections and rules that were generated for rules that span several nodes.
+        generated: the collections and rules that were generated for rules that span several nodes.
         rules: the program's rules by the collection that they fill, without invariants.
     """
 
@@ -110,7 +110,7 @@ class Prover(Generic[History]):
         self.incarnation = incarnation
         self.world = world
         self.program = program = replay.program
-        self.inner = GeneratedNames.of(program)
+        self.generated = GeneratedNames.of(program)
         self.rules: dict[str, list[Rule]] = {}
         for rule in program.rules:
             if rule.kind != "invariant":
@@ -170,7 +170,7 @@ class Prover(Generic[History]):
         """Return all collections of the recursion that `collection` is part of. The set is empty if the collection is not recursive."""
         return self._recursive.get(collection, frozenset())
 
-    def active(self, collection: str, operators: tuple[str, ...], tick: int) -> Iterator[Rule]:
+    def active_rules(self, collection: str, operators: tuple[str, ...], tick: int) -> Iterator[Rule]:
         """Yield the rules that write to `collection` with one of `operators` in a tick. Bootstrap rules run only in tick 1."""
         for rule in self.rules.get(collection, ()):
             if rule.operator in operators and (rule.kind != "bootstrap" or tick == 1):
@@ -247,14 +247,14 @@ class Prover(Generic[History]):
 
     def _from_rules(self, fact: Fact) -> Iterator[Derivation]:
         """Yield every derivation by a `<=` rule or a temporary (`=`) in the fact's own tick. In a recursion, some may be circular."""
-        for rule in self.active(fact.collection, ("<=", "="), fact.tick):
+        for rule in self.active_rules(fact.collection, ("<=", "="), fact.tick):
             for match in self._matches(rule, fact.tick, fact.row):
                 yield self._derivation(fact, "rule", rule, fact.tick, match)
 
     def _matches(self, rule: Rule, tick: int, row: PlainRow) -> Iterator[QueryMatch]:
         """Yield the ways in which a rule derives exactly this row in a tick."""
         columns = tuple(range(len(row)))
-        return self.query(rule).found(self.replay.at(tick), self.batch(tick), row, columns)
+        return self.query(rule).matches(self.replay.at(tick), self.batch(tick), row, columns)
 
     def batch(self, tick: int) -> TickBatch:
         """Return the input of a tick."""
@@ -268,14 +268,14 @@ class Prover(Generic[History]):
     def premises(self, tick: int, reads: ReadLog) -> tuple[tuple[Fact, ...], tuple[Absence, ...]]:
         """Turn what a rule read in a tick into premises and absences, both without duplicates."""
         premises = tuple(dict.fromkeys(self.fact(tick, collection, row) for collection, row in reads.rows))
-        absences = tuple(dict.fromkeys(self.absence(tick, lack) for lack in reads.lacks))
+        absences = tuple(dict.fromkeys(self.absence(tick, lack) for lack in reads.failed_lookups))
         return premises, absences
 
     def absence(self, tick: int, lack: FailedLookup) -> Absence:
         """Return the `Absence` for a lookup that found nothing in a tick."""
         return Absence(self.node, self.incarnation, tick, lack.collection, lack.key, f"no {lack.text}", lack=lack)
 
-    def blocking(self, absence: Absence) -> tuple[Fact, ...]:
+    def blocking_rows(self, absence: Absence) -> tuple[Fact, ...]:
         """Return the rows that prevented a view's row from being derived, for example through a `not in`.
 
         Without those blocking rows, the absent row might have been derived.
@@ -300,12 +300,12 @@ class Prover(Generic[History]):
         if question in visited or self.program.by_name[collection].kind == "table":
             return
         visited.add(question)
-        for rule in self.active(collection, ("<=", "="), tick):
+        for rule in self.active_rules(collection, ("<=", "="), tick):
             dead_ends: list[DeadEnd] = []
             self.query(rule).report_dead_ends(self.replay.at(tick), self.batch(tick), values, dead_ends.append)
             for dead_end in dead_ends:
                 blockers.update((self.fact(tick, name, row), None) for name, row in dead_end.reads.rows)
-                for lack in dead_end.reads.lacks:
+                for lack in dead_end.reads.failed_lookups:
                     if lack.key is not None:
                         self._collect_blockers(
                             tick, lack.collection, key_values(self.program, lack.collection, lack.key), blockers, visited
@@ -363,14 +363,14 @@ class Prover(Generic[History]):
 
     def sent(self, fact: Fact, message: Message) -> Iterator[Derivation]:
         """Yield the derivations by which this node's `<~` rules sent a message. `fact` is the message's row at the receiver."""
-        for rule in self.active(fact.collection, ("<~",), message.tick):
+        for rule in self.active_rules(fact.collection, ("<~",), message.tick):
             for match in self._matches(rule, message.tick, message.row or fact.row):
                 yield self._derivation(fact, "message", rule, message.tick, match, message)
 
     def _from_previous_tick(self, fact: Fact) -> Iterator[Derivation]:
         """Yield the derivations by the `<+` and `<+-` rules of the previous tick."""
         if fact.tick > 1:
-            for rule in self.active(fact.collection, ("<+", "<+-"), fact.tick - 1):
+            for rule in self.active_rules(fact.collection, ("<+", "<+-"), fact.tick - 1):
                 for match in self._matches(rule, fact.tick - 1, fact.row):
                     yield self._derivation(fact, "next", rule, fact.tick - 1, match)
 
@@ -379,7 +379,7 @@ class Prover(Generic[History]):
 
         A tick writes its pending changes to the store. So a row can be restored although it was never in its table before the restart.
         """
-        for rule in self.active(fact.collection, ("<+", "<+-"), tick):
+        for rule in self.active_rules(fact.collection, ("<+", "<+-"), tick):
             for match in self._matches(rule, tick, fact.row):
                 yield self._derivation(fact, "restored", rule, tick, match)
 
@@ -410,7 +410,7 @@ class Prover(Generic[History]):
         """Yield `(rule, match)` for each `<-` rule that deleted a row at the start of `tick`. Such a rule ran in the previous tick."""
         key = self.program.schemas[table].key_of(row)
         if tick > 1:
-            for rule in self.active(table, ("<-",), tick - 1):
+            for rule in self.active_rules(table, ("<-",), tick - 1):
                 # The head of a rule that deletes by key has only the key columns.
                 if not rule.by_key:
                     head_row = row
@@ -475,8 +475,8 @@ class Prover(Generic[History]):
         Only rules with one of `operators` are tried.
         """
         key_columns = self.program.schemas[fact.collection].key_indexes
-        for rule in self.active(fact.collection, operators, tick):
-            for match in self.query(rule).found(self.replay.at(tick), self.batch(tick), fact.row, key_columns):
+        for rule in self.active_rules(fact.collection, operators, tick):
+            for match in self.query(rule).matches(self.replay.at(tick), self.batch(tick), fact.row, key_columns):
                 yield rule, match
 
     # -- recursion, by ranks
@@ -537,7 +537,7 @@ class Prover(Generic[History]):
         """Evaluate the recursive collections in `group` naively for one tick, and log how each row was first derived."""
         rows = {name: self._initial_rows_by_key(tick, name) for name in group}
         final_rows = self.replay.at(tick)
-        queries = [self.query(rule) for name in sorted(group) for rule in self.active(name, ("<=", "="), tick)]
+        queries = [self.query(rule) for name in sorted(group) for rule in self.active_rules(name, ("<=", "="), tick)]
         return run_rounds(queries, self.program.schemas, self.batch(tick), rows, final_rows)
 
     def _initial_rows_by_key(self, tick: int, name: str) -> dict[Key, PlainRow]:
@@ -559,8 +559,8 @@ class Prover(Generic[History]):
             yield from _staged_rows(change)
         yield from batch.events.get(name, ())
         if tick > 1:
-            for rule in self.active(name, ("<+", "<+-"), tick - 1):
-                for match in self.query(rule).found(self.replay.at(tick - 1), self.batch(tick - 1), None, ()):
+            for rule in self.active_rules(name, ("<+", "<+-"), tick - 1):
+                for match in self.query(rule).matches(self.replay.at(tick - 1), self.batch(tick - 1), None, ()):
                     yield schema.lifted(name, match.row) if schema.lattices else match.row
 
     def _from_round_log(self, fact: Fact) -> Iterator[Derivation]:
@@ -573,8 +573,8 @@ class Prover(Generic[History]):
                 premise_rows.append(previous)
             premises = tuple(self._round_fact(fact.tick, final_rows, name, row) for name, row in premise_rows)
             # Rules cannot negate their own recursion. So a failed lookup within the recursion is never something that a row depends on.
-            lacks = [lack for match in matches for lack in match.reads.lacks if lack.collection not in group]
-            absences = tuple(dict.fromkeys(self.absence(fact.tick, lack) for lack in lacks))
+            failed_lookups = [lack for match in matches for lack in match.reads.failed_lookups if lack.collection not in group]
+            absences = tuple(dict.fromkeys(self.absence(fact.tick, lack) for lack in failed_lookups))
             how: How = "rule" if len(matches) == 1 and previous is None else "merged"
             merged_count = len(matches) + (previous is not None)
             bindings = self.bindings(rule, matches[0])

@@ -38,7 +38,7 @@ def derivations(prover: Prover, fact: Fact) -> tuple[Derivation, ...]:
 
 def _as_written(prover: Prover, fact: Fact, alternatives: tuple[Derivation, ...]) -> tuple[Derivation, ...]:
     """Rewrite the derivations of a fact in terms of the user's rules and collections, and remove duplicates."""
-    if not prover.inner.mirrors and not any(derivation.rule is not None and derivation.rule.made for derivation in alternatives):
+    if not prover.generated.mirrors and not any(derivation.rule is not None and derivation.rule.made for derivation in alternatives):
         return alternatives
     return tuple(dict.fromkeys(rewritten for derivation in alternatives for rewritten in _rewrite(prover, fact, derivation)))
 
@@ -76,7 +76,7 @@ class LatestDerivations:
 def _rewrite(prover: Prover, fact: Fact, derivation: Derivation) -> Iterator[Derivation]:
     """Rewrite one derivation in terms of the user's rules. A hidden premise with several origins gives several results."""
     # A row that arrived through a mirror is explained by the sender's row, and not by the mirror's protocol.
-    if fact.collection in prover.inner.mirrors and (from_sender := prover.world.shown(prover, fact)) is not None:
+    if fact.collection in prover.generated.mirrors and (from_sender := prover.world.shown(prover, fact)) is not None:
         yield from_sender
         return
     if derivation.rule is None or not any(_is_hidden(prover, premise, derivation.rule) for premise in derivation.premises):
@@ -120,7 +120,7 @@ class _HiddenRowOrigin:
 
 def _visible_absence(prover: Prover, absence: Absence) -> Absence:
     """If a row is absent from a copy or twin, report it as absent from the user's collection. Return any other absence unchanged."""
-    generated = prover.inner
+    generated = prover.generated
     name = generated.copies.get(absence.collection) or generated.twins.get(absence.collection)
     if name is None:
         return absence
@@ -142,7 +142,7 @@ def _is_hidden(prover: Prover, premise: Fact, rule: RuleText) -> bool:
     Every row of a generated collection is hidden. A row of a mirror is hidden only if `rule` is generated,
     because users may also read a mirror in their own rules.
     """
-    generated = prover.inner
+    generated = prover.generated
     return premise.collection in generated.hidden or (bool(rule.made) and premise.collection in generated.mirrors)
 
 
@@ -157,7 +157,7 @@ def _expand_derivation(prover: Prover, asked: Fact, derivation: Derivation) -> I
     origins_by_premise = [
         _expand_premise(prover.world.prover(premise.node, premise.incarnation), asked, premise, derivation.rule) for premise in premises
     ]
-    only_reads_twin = len(premises) == 1 and prover.inner.twins.get(premises[0].collection) == asked.collection
+    only_reads_twin = len(premises) == 1 and prover.generated.twins.get(premises[0].collection) == asked.collection
     for parts in islice(product(*origins_by_premise), _MAX_ALTERNATIVES):
         # Skip a rule that only copies a row from the twin to the view. The user wants the rule that derived the twin's row.
         source = parts[0] if only_reads_twin and parts[0].rule is not None else derivation
@@ -175,7 +175,7 @@ def _expand_premise(prover: Prover, asked: Fact, premise: Fact, rule: RuleText) 
     """Return the alternative origins of one premise of `rule`. A premise that is not hidden is its own origin."""
     if not _is_hidden(prover, premise, rule):
         return [_HiddenRowOrigin((premise,))]
-    generated = prover.inner
+    generated = prover.generated
     if premise.collection in generated.copies:
         return [_original_of_copy(prover, premise)]
     # A twin's row stands for a row of its view. If that row is `asked` itself, it would become its own premise.
@@ -214,7 +214,7 @@ def _original_of_copy(prover: Prover, copy: Fact) -> _HiddenRowOrigin:
 
     If the sender's side is not known, return only a description of the row.
     """
-    name = prover.inner.copies[copy.collection]
+    name = prover.generated.copies[copy.collection]
     width = prover.program.schemas[name].width
     # A copy is unpacked from one row of a mirror, whose first column is the sender.
     [unpacking, *_] = prover.derivations(copy)

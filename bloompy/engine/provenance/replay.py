@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Protocol, cast
 from attrs import evolve
 
 from bloompy.engine.evaluator_protocols import Evaluator, LookaheadEvaluator, TallyEvaluator, tally_of
-from bloompy.engine.incremental.evaluator import Codegen
+from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.engine.provenance.timeline import CollectionTimeline, RowsAtTick
 from bloompy.engine.rows.rule_tally import RuleCounts, RuleTally
 from bloompy.engine.rows.tick_types import Commit, DurableChanges, Environment, PendingKeyChange, PlainRow, Tick, TickBatch
@@ -73,9 +73,9 @@ class BatchRecorder:
         return self._evaluator.read(collection)
 
     @property
-    def renamed(self) -> Sequence[int]:
+    def name_change_ticks(self) -> Sequence[int]:
         """The ticks in which the evaluator detected a change to a global name that the rules use."""
-        return self._evaluator.renamed if isinstance(self._evaluator, Codegen) else ()
+        return self._evaluator.name_change_ticks if isinstance(self._evaluator, IncrementalEvaluator) else ()
 
     def pending(self) -> bool:
         """Return whether the last tick's pending changes (`<+`, `<-`, `<+-`) would change anything in the next tick."""
@@ -89,16 +89,16 @@ class BatchRecorder:
         """Return the counters of how many new rows each rule has derived."""
         return tally_of(self._evaluator)
 
-    def rehearse(self, batch: TickBatch, left_out: Set[int]) -> RuleCounts:
+    def dry_run(self, batch: TickBatch, left_out: Set[int]) -> RuleCounts:
         """Return the totals that `tally` would show after a tick, if some rules were disabled.
 
         `left_out` holds the positions of those rules. The tick does not take effect.
         """
-        return cast(TallyEvaluator, self._evaluator).rehearse(batch, left_out)
+        return cast(TallyEvaluator, self._evaluator).dry_run(batch, left_out)
 
-    def workings(self) -> EvaluatorInternals:
+    def internals(self) -> EvaluatorInternals:
         """Return the evaluator's internals, for `explain()`."""
-        return self._evaluator.workings()
+        return self._evaluator.internals()
 
 
 class TickHistory(Protocol):
@@ -144,7 +144,7 @@ class Replay:
         restored: the rows that were loaded into its durable tables before the first tick.
         batches: the input of each tick. The caller may append to this sequence later.
         resumed: whether the history begins in the middle of a run. If so, `restored` holds the contents of all tables after the first batch
-            ran. That batch is used only to rebuild the views (`Codegen.resume`).
+            ran. That batch is used only to rebuild the views (`IncrementalEvaluator.resume`).
 
     Attributes:
         first: the tick at which the history begins. Only the result of that tick is known. `first` is 0 unless the replay is resumed.
@@ -171,14 +171,14 @@ class Replay:
         self.ticks: list[Tick] = []
         self.timelines = {collection.name: CollectionTimeline(collection.schema.key_of) for collection in program.collections}
         for name, rows in self.restored.items():
-            self.timelines[name].tell(self.first, rows, ())
+            self.timelines[name].record_changes(self.first, rows, ())
         self.stored = {name: {self.timelines[name].key_of(row): row for row in rows} for name, rows in self.restored.items()}
         # A row that lasts for one tick can raise a lattice value in a view. In the next tick, the value drops back, but that tick does not
         # report the drop as a change. So these views are read in full after each tick.
         self._lattice_views = [
             collection.name for collection in program.collections if collection.schema.lattices and collection.kind != "table"
         ]
-        self._evaluator: Codegen | None = None
+        self._evaluator: IncrementalEvaluator | None = None
 
     @property
     def last(self) -> int:
@@ -207,7 +207,7 @@ class Replay:
     def _replay_up_to(self, number: int) -> None:
         """Replay the remaining ticks up to and including tick `number`, and add their changes to the timelines."""
         if self._evaluator is None:
-            self._evaluator = Codegen(self.program, self.environment)
+            self._evaluator = IncrementalEvaluator(self.program, self.environment)
             self._evaluator.on_violation = _ignore_violation
             if self.restored:
                 self._evaluator.restore(self.restored)
@@ -218,11 +218,11 @@ class Replay:
             self.ticks.append(tick)
             for name in dict.fromkeys((*tick.inserted, *tick.deleted)):
                 if name not in self._lattice_views:
-                    self.timelines[name].tell(step, tick.inserted.get(name, ()), tick.deleted.get(name, ()))
+                    self.timelines[name].record_changes(step, tick.inserted.get(name, ()), tick.deleted.get(name, ()))
             for name in self._lattice_views:
                 self.timelines[name].record_snapshot(step, self._evaluator.read(name))
 
-    def _resume(self, evaluator: Codegen) -> None:
+    def _resume(self, evaluator: IncrementalEvaluator) -> None:
         """Rebuild the state at the end of tick `first`, for a history that begins in the middle of a run."""
         evaluator.resume(self.batches[0])
         self.stored = store_contents(self.program, evaluator)
@@ -230,7 +230,7 @@ class Replay:
         self.ticks.append(Tick(self.first, self.batches[0].now, {}, lambda: ({}, {})))
         for name, timeline in self.timelines.items():
             if name not in self.restored:
-                timeline.tell(self.first, evaluator.read(name).values(), ())
+                timeline.record_changes(self.first, evaluator.read(name).values(), ())
 
     def _apply_to_store(self, change: DurableChanges) -> None:
         """Apply a tick's durable changes to `stored`. The replay uses this callback in place of a real store's commit."""

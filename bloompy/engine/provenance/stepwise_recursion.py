@@ -91,7 +91,7 @@ def run_rounds(
         for query in queries:
             rule = query.rule
             schema = schemas[rule.head]
-            for match in query.found(snapshot, batch, None, ()):
+            for match in query.matches(snapshot, batch, None, ()):
                 row = schema.lifted(rule.head, match.row) if schema.lattices else match.row
                 derived_by_key.setdefault((rule.head, schema.key_of(row)), []).append(_DerivedRow(rule, match, row))
         for (name, key), derived in derived_by_key.items():

@@ -70,7 +70,7 @@ class RowsAtTick(Mapping[Key, PlainRow]):
 class CollectionTimeline:
     """The intervals in which the rows of one collection existed.
 
-    Record the ticks in ascending order, with `tell` or `record_snapshot`. Ask about a tick only after it has been recorded.
+    Record the ticks in ascending order, with `record_changes` or `record_snapshot`. Ask about a tick only after it has been recorded.
 
     Attributes:
         key_of: the function that returns a row's key.
@@ -88,7 +88,7 @@ class CollectionTimeline:
     _open: dict[Key, TickInterval] = field(factory=dict)
     _rows_cache: dict[int, RowsAtTick] = field(factory=dict)
 
-    def tell(self, tick: int, inserted: Iterable[PlainRow], deleted: Iterable[PlainRow]) -> None:
+    def record_changes(self, tick: int, inserted: Iterable[PlainRow], deleted: Iterable[PlainRow]) -> None:
         """Record the rows that a tick inserted and deleted. An inserted row replaces any other row with its key."""
         for row in deleted:
             interval = self._open.pop(self.key_of(row), None)
@@ -108,7 +108,7 @@ class CollectionTimeline:
     def record_snapshot(self, tick: int, rows: Mapping[Key, PlainRow]) -> None:
         """Record a tick, given all rows that exist at its end rather than its changes."""
         deleted = [interval.row for key, interval in self._open.items() if rows.get(key) != interval.row]
-        self.tell(tick, list(rows.values()), deleted)
+        self.record_changes(tick, list(rows.values()), deleted)
 
     def _close(self, interval: TickInterval, until: int) -> None:
         """End an interval at the tick `until`, and add it to `_brief` or `_long`."""
@@ -132,13 +132,13 @@ class CollectionTimeline:
             self._rows_cache[tick] = rows
         return rows
 
-    def stretch(self, key: Key, tick: int) -> TickInterval | None:
+    def interval_at(self, key: Key, tick: int) -> TickInterval | None:
         """Return the interval of the row that has this key at the end of a tick, or None if there is no such row."""
         return next((interval for interval in reversed(self.by_key.get(key, ())) if interval.holds(tick)), None)
 
     def since(self, key: Key, tick: int) -> int:
         """Look up the row with this key in `tick`, and return the tick in which that row appeared. The row must exist in `tick`."""
-        interval = self.stretch(key, tick)
+        interval = self.interval_at(key, tick)
         assert interval is not None
         return interval.since
 

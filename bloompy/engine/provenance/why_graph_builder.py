@@ -101,7 +101,7 @@ def mirrored_row_derivation(sender: Prover, fact: Fact, message: Message) -> Der
     The premise is the sender's row in the tick that sent the message. If the row had already been deleted, the premise is from the last
     tick that had the row. Return None if the sender did not have the row in or before the sending tick.
     """
-    show = sender.inner.mirrors[fact.collection]
+    show = sender.generated.mirrors[fact.collection]
     # The first column names the other node: the sender in `seen`, and the receiver in `show`.
     row = (fact.node, *fact.row[1:])
     interval = sender.replay.timeline(show).last(row, message.tick)
@@ -127,8 +127,8 @@ def prover_of(machine: Machine) -> Prover:
     if recorder.world is None:
         replay = Replay(machine.program, recorder.environment, recorder.restored, recorder.batches)
         recorder.world = SingleNodeWorld(replay, machine.me)
-    if recorder.renamed:
-        problem = f"names that the rules use changed in tick {recorder.renamed[-1]}"
+    if recorder.name_change_ticks:
+        problem = f"names that the rules use changed in tick {recorder.name_change_ticks[-1]}"
         warnings.warn(f"{problem}: earlier ticks are explained as if these names had always had their present values", stacklevel=3)
     return recorder.world.only
 

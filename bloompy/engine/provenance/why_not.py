@@ -82,7 +82,9 @@ class SingleNodeMessages:
         return ["no such message arrived in this tick"], senders
 
 
-def why_not(prover: Prover, collection: str, row_or_key: Any, tick: int | None = None, post: UndeliveredMessages | None = None) -> WhyNot:
+def why_not(
+    prover: Prover, collection: str, row_or_key: Any, tick: int | None = None, message_source: UndeliveredMessages | None = None
+) -> WhyNot:
     """Explain why a row is missing.
 
     Args:
@@ -90,7 +92,7 @@ def why_not(prover: Prover, collection: str, row_or_key: Any, tick: int | None =
         collection: the full name of the row's collection.
         row_or_key: the row, or its key. `...` stands for a value that does not matter.
         tick: the tick to examine. The default is the last tick.
-        post: the source of information about undelivered messages. By default, other nodes are not known.
+        message_source: the source of information about undelivered messages. By default, other nodes are not known.
 
     Raises:
         UsageError: if the row is there, or if there is no such collection or tick.
@@ -99,10 +101,10 @@ def why_not(prover: Prover, collection: str, row_or_key: Any, tick: int | None =
     if tick is None:
         tick = prover.replay.last
     values = parse_row_or_key(schema_of(prover, collection), collection, row_or_key)
-    search = WhyNotSearch(post or SingleNodeMessages())
+    search = WhyNotSearch(message_source or SingleNodeMessages())
     if (row := search.find_row(prover, collection, values, tick)) is not None:
         raise UsageError(f"{_row_text(prover, collection, row)} is there in tick {tick}", hint="ask why")
-    return search.lacking(prover, collection, values, tick, DEPTH)
+    return search.explain_missing(prover, collection, values, tick, DEPTH)
 
 
 class _Trial(NamedTuple):
@@ -141,29 +143,29 @@ def _row_text(prover: Prover, collection: str, row: PlainRow) -> str:
 
 @frozen
 class WhyNotSearch:
-    """The search for one `why_not` answer, including its nested answers. Create a new instance for each question, and call `lacking`.
+    """The search for one `why_not` answer, including its nested answers. Create one for each question, and call `explain_missing`.
 
     In all methods, `values` describes the missing row: it maps column positions to values. The other columns may have any value.
 
     Attributes:
-        post: the source of information about undelivered messages.
+        message_source: the source of information about undelivered messages.
         seen: the questions asked so far. No question is asked twice.
     """
 
-    post: UndeliveredMessages
+    message_source: UndeliveredMessages
     seen: dict[Any, None] = field(factory=dict)
 
     def find_row(self, prover: Prover, collection: str, values: Mapping[int, Any], tick: int) -> Any:
         """Return some row that has these values at the end of a tick, or None if there is none."""
         return next(iter(prover.replay.at(tick)[collection].find(dict(values))), None)
 
-    def lacking(self, prover: Prover, collection: str, values: dict[int, Any], tick: int, depth: int) -> WhyNot:
+    def explain_missing(self, prover: Prover, collection: str, values: dict[int, Any], tick: int, depth: int) -> WhyNot:
         """Explain why a collection has no row with these values in a tick. The answer has at most `depth` levels."""
         self.seen[_question_key(prover, collection, values, tick)] = None
         reasons = list(_general_reasons(prover, collection, values, tick))
         trials = list(self._try_local_rules(prover, collection, values, tick))
         if prover.program.by_name[collection].kind in ("channel", "loopback"):
-            message_reasons, senders = self.post.undelivered(prover, collection, values, tick)
+            message_reasons, senders = self.message_source.undelivered(prover, collection, values, tick)
             reasons += message_reasons
             trials += self._try_senders(senders, prover, collection, _addressed_to(prover, collection, values))
         # Sort the closest rules first. In a tie, a rule comes last if it failed for lack of a row in an input interface.
@@ -201,14 +203,14 @@ class WhyNotSearch:
             return attempt
         if self.find_row(prover, collection, values, tick) is not None:
             return attempt
-        below = self.lacking(prover, collection, values, tick, depth)
+        below = self.explain_missing(prover, collection, values, tick, depth)
         return Attempt(attempt.rule, attempt.how, attempt.where, attempt.steps, attempt.reached, attempt.missing, below)
 
     # -- attempts
 
     def _try_local_rules(self, prover: Prover, collection: str, values: dict[int, Any], tick: int) -> Iterator[_Trial]:
         """Yield a trial for each of the user's rules that inserts into the collection. `<+` and `<+-` are tried in the previous tick."""
-        for rule in prover.inner.rules.get(collection, ()):
+        for rule in prover.generated.rules.get(collection, ()):
             if rule.operator in ("<=", "=", "<+", "<+-"):
                 how: How = "rule" if rule.operator in ("<=", "=") else "next"
                 rule_tick = tick if how == "rule" else tick - 1
@@ -270,7 +272,7 @@ class WhyNotSearch:
         query = prover.query(rule)
         local_rows = prover.replay.at(tick)
         # A rule that spans several nodes is tried as the user wrote it, on the rows of all nodes together.
-        reads_other_nodes = (rule.label, rule.span) in prover.inner.remote
+        reads_other_nodes = (rule.label, rule.span) in prover.generated.remote
         rows = prover.world.everywhere(prover, tick) if reads_other_nodes else local_rows
         if rows is None:
             return single_step_trial("the other nodes", "their rows are not known here")
@@ -461,7 +463,7 @@ def _lost_premise(prover: Prover, tick: int, premise: Fact) -> tuple[Fact, Prove
     if owner.incarnation != premise.incarnation:
         return premise, None, None
     key = owner.program.schemas[premise.collection].key_of(premise.row)
-    interval = owner.replay.timeline(premise.collection).stretch(key, premise.tick)
+    interval = owner.replay.timeline(premise.collection).interval_at(key, premise.tick)
     if interval is None or interval.until is None or interval.until >= owner_tick:
         return None
     return owner.fact(interval.until, premise.collection, premise.row), owner, interval
@@ -543,7 +545,7 @@ class _AttemptDescriber:
 
     def _condition_failure(self, test: Expression, dead_end: DeadEnd) -> tuple[str, RowPattern | None]:
         """Return a text that says why a condition was false, and the missing row if a failed lookup by key was the cause."""
-        failed_lookup = next((lack for lack in dead_end.reads.lacks if lack.key is not None), None)
+        failed_lookup = next((lack for lack in dead_end.reads.failed_lookups if lack.key is not None), None)
         is_negated = isinstance(test, Member | Exists) and test.negated
         if failed_lookup is not None and not is_negated:
             return self._lookup_failure(failed_lookup)
@@ -552,8 +554,8 @@ class _AttemptDescriber:
             if is_negated:
                 return f"there is {rows}", None
             return f"false with {rows}{self._values_text(test, dead_end, ' and')}", None
-        if dead_end.reads.lacks:
-            return f"there is no {dead_end.reads.lacks[0].text}", None
+        if dead_end.reads.failed_lookups:
+            return f"there is no {dead_end.reads.failed_lookups[0].text}", None
         return f"false{self._values_text(test, dead_end)}", None
 
     def _lookup_failure(self, lookup: FailedLookup) -> tuple[str, RowPattern]:
@@ -583,7 +585,7 @@ class _AttemptDescriber:
         if dead_end.error is not None:
             return f"raises {type(dead_end.error).__name__}: {dead_end.error}", None
         if dead_end.row is None:
-            failed_lookup = next((lack for lack in dead_end.reads.lacks if lack.key is not None), None)
+            failed_lookup = next((lack for lack in dead_end.reads.failed_lookups if lack.key is not None), None)
             if failed_lookup is not None:
                 return self._lookup_failure(failed_lookup)
             return "it looks up a row that does not exist", None
@@ -593,7 +595,7 @@ class _AttemptDescriber:
             # The dead end's row has None in place of each aggregate. Evaluate its whole group to get the real values.
             group_values = {i: value for i, value in enumerate(dead_end.row) if i in self.query.plain_columns}
             group_row = tuple(group_values.get(i) for i in range(len(dead_end.row)))
-            match = next(self.query.found(self.facts, batch, group_row, tuple(group_values)), None)
+            match = next(self.query.matches(self.facts, batch, group_row, tuple(group_values)), None)
             if match is not None:
                 row = match.row
         schema = self.program.schemas[self.rule.head]

@@ -170,7 +170,7 @@ class Naive:
         """Return the rows of a collection at the end of the last tick, by key."""
         return self._state.facts.rows[collection]
 
-    def workings(self) -> EvaluatorInternals:
+    def internals(self) -> EvaluatorInternals:
         """Return the internal state that `explain` describes."""
         from bloompy.engine.explain.plan_description import naive_internals  # imported late, because few programs need it
 
@@ -240,13 +240,13 @@ class Naive:
         self._state = new_state
         if self._tally:
             for number, new_rows in counts.items():
-                self._tally.found[number] += new_rows
+                self._tally.running_counts[number] += new_rows
             self._tally.commit()
         return tick
 
     # -- counting the new rows of each rule
 
-    def rehearse(self, batch: TickBatch, left_out: Set[int]) -> RuleCounts:
+    def dry_run(self, batch: TickBatch, left_out: Set[int]) -> RuleCounts:
         """Return the totals that the tally would have after this tick, if some rules were disabled.
 
         `left_out` holds the positions of those rules.
@@ -631,7 +631,7 @@ def _without_expired(pending: Pending, table: Mapping[Key, PlainRow], changes: M
     places = {}
     for key, (row, origin, upsert) in pending.places.items():
         change = changes.get(key)
-        if not (isinstance(change, Expiry) and change.takes(table.get(key), row)):
+        if not (isinstance(change, Expiry) and change.overrides(table.get(key), row)):
             places[key] = (row, origin, upsert)
     return Pending(places, pending.deletes)
 

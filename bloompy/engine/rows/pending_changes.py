@@ -165,7 +165,7 @@ class PendingChanges:
         Raises:
             KeyConflict: the key would get two different rows.
         """
-        if isinstance(change, Expiry) and change.takes(held, self.places.get(key)):
+        if isinstance(change, Expiry) and change.overrides(held, self.places.get(key)):
             # This row of a soft table is expiring. A pending insert of the same row must not keep it alive, so ignore the pending changes.
             return PendingChanges(self._name, self._schema, ()).after(key, held, KeyChange(change.operations))
         if held is not None and self._is_deleted(key, held):

@@ -43,7 +43,7 @@ _SPECIAL_INDEXES = (DueRowsIndex, PagedIndex)
 """Index classes that have no buckets. Their methods `extend` and `take_out` keep them up to date."""
 
 UNCOUNTED: dict[PlainRow, int] = {}
-"""The value of `Relation.again` for a relation whose derivations are not counted."""
+"""The value of `Relation.extra_derivations` for a relation whose derivations are not counted."""
 
 Conflict: TypeAlias = "Callable[[Relation, PlainRow, PlainRow], Exception]"
 """Returns the error for two different rows with one key. It takes the relation, the existing row and the new row."""
@@ -82,22 +82,22 @@ class Relation:
         deleted: the standing rows that this tick has deleted. Until the tick ends, a row may be in both `inserted` and `deleted`.
         transient: in an OVERLAY, the rows that were derived from the input of this tick.
         base: in a scratch with both standing and transient rows, the relation that holds the standing rows.
-        again: in a view without recursion, the number of extra derivations of each row, beyond the first.
+        extra_derivations: in a view without recursion, the number of extra derivations of each row, beyond the first.
             Rows with one derivation are left out. In other relations, it is `UNCOUNTED`.
         ranks: in a recursive view, a number for each row that says how late it was derived.
             Every row has a derivation from rows of lower ranks.
         wakes: the numbers of the updates in the `TickAgenda` that must run when this relation changes.
         target: if this relation holds the right side of `<+`, `<-` or `<+-`, the number of the update that collects these changes.
-        growing: the schema, if the relation has lattice columns; else None.
+        lattice_schema: the schema, if the relation has lattice columns; else None.
             When a row grows, its old version counts as deleted, and its new version as inserted.
         packed: 0 for an ordinary relation. For a packed relation, it is the number of key columns, which must come first.
             `rows` then becomes a `PackedPages` once it is large.
-        noted: whether the evaluator must call `end` after the tick. If False, it only needs to reset `inserted` and `deleted`.
+        needs_end: whether the evaluator must call `end` after the tick. If False, it only needs to reset `inserted` and `deleted`.
     """
 
     __slots__ = (
-        "_before", "_saved_again", "_saved_ranks", "_saved_rows", "_saved_transient",
-        "again", "base", "deleted", "growing", "indexes", "inserted", "key", "kind", "name", "noted", "packed", "ranks", "rows",
+        "_before", "_saved_extra_derivations", "_saved_ranks", "_saved_rows", "_saved_transient", "base", "deleted",
+        "extra_derivations", "indexes", "inserted", "key", "kind", "lattice_schema", "name", "needs_end", "packed", "ranks", "rows",
         "target", "transient", "wakes",
     )  # fmt: skip
 
@@ -109,9 +109,9 @@ class Relation:
         self.ranks: dict[PlainRow, float] | None = None
         self.wakes: tuple[int, ...] = ()
         self.target: int | None = None
-        self.growing: Schema | None = None
+        self.lattice_schema: Schema | None = None
         self.packed = 0
-        self.noted = True
+        self.needs_end = True
         Relation.reset(self)
 
     def reset(self) -> None:
@@ -121,13 +121,15 @@ class Relation:
         self.inserted: list[PlainRow] = []
         self.deleted: list[PlainRow] = []
         self.transient: dict[PlainRow, None] = {}
-        self.again = UNCOUNTED
+        self.extra_derivations = UNCOUNTED
         self.ranks = None if self.ranks is None else {}
         self._before: RelationBefore | None = None  # the cached result of `before`
         # The remaining attributes hold what `roll_back` needs besides the delta.
-        # `clear` saves the old `rows`, `again` and `ranks` here.
+        # `clear` saves the old `rows`, `extra_derivations` and `ranks` here.
         self._saved_rows: tuple[dict[Key, PlainRow], dict[PlainRow, int], dict[PlainRow, float] | None] | None = None
-        self._saved_again: dict[PlainRow, int] = {}  # the old values of the entries of `again` that this tick has changed
+        self._saved_extra_derivations: dict[
+            PlainRow, int
+        ] = {}  # the old values of the entries of `extra_derivations` that this tick has changed
         self._saved_transient: dict[PlainRow, None] = {}  # the transient rows of the previous tick
         self._saved_ranks: dict[PlainRow, float] = {}  # the old ranks of the rows that this tick has deleted or marked for deletion
 
@@ -159,7 +161,7 @@ class Relation:
             return self
         if self._before is None:
             self._before = RelationBefore(self)
-            self.noted = True
+            self.needs_end = True
         return self._before
 
     # -- changes
@@ -214,7 +216,7 @@ class Relation:
             self._unindex(rows)
         self.deleted += rows
         if self.ranks is not None:
-            self.noted = True
+            self.needs_end = True
             for row in rows:
                 self._saved_ranks.setdefault(row, self.ranks.pop(row))
 
@@ -250,8 +252,8 @@ class Relation:
             RowError: a value does not fit its lattice.
             UnorderableValues: two values cannot be compared.
         """
-        assert self.growing is not None
-        schema = self.growing
+        assert self.lattice_schema is not None
+        schema = self.lattice_schema
         rows_by_key = self.rows
         # Each merge copies the value, so we group the rows by key, and merge each group in one step.
         groups = dict[Key, list[PlainRow]]()
@@ -283,7 +285,7 @@ class Relation:
     @property
     def shrunk(self) -> bool:
         """Whether this tick has really deleted a row. A row that was only replaced by its grown version does not count."""
-        if self.growing is None or not self.deleted:
+        if self.lattice_schema is None or not self.deleted:
             return bool(self.deleted)
         old_and_new = [(row, self.rows.get(self.key(row))) for row in self.deleted]
         return not all(new is not None and self._has_grown(old, new) for old, new in old_and_new)
@@ -298,8 +300,8 @@ class Relation:
             elements: if True, the inserted rows include the grown rows. The lattice values of a grown row then hold only the newly added
                 elements.
         """
-        assert self.growing is not None
-        schema = self.growing
+        assert self.lattice_schema is not None
+        schema = self.lattice_schema
         key_of = self.key
         deleted_by_key = {key_of(row): row for row in self.deleted}
         before_growth = {  # for each key whose row has grown, the old version of the row
@@ -318,35 +320,35 @@ class Relation:
 
     def _has_grown(self, old: PlainRow, new: PlainRow) -> bool:
         """Return whether `new` is a grown version of `old`, which means that merging the two rows gives `new`."""
-        assert self.growing is not None
+        assert self.lattice_schema is not None
         try:
-            return self.growing.merged(self.name, new, old) == new
+            return self.lattice_schema.merged(self.name, new, old) == new
         except UnorderableValues:  # An upsert has replaced the value with a value of another type.
             return False
 
-    def doom(self, row: PlainRow) -> None:
+    def mark_for_deletion(self, row: PlainRow) -> None:
         """Mark a row of a recursive view for deletion. It gets an infinite rank, so that it no longer supports any other row."""
         assert self.ranks is not None
-        self.noted = True
+        self.needs_end = True
         self._saved_ranks.setdefault(row, self.ranks[row])
         self.ranks[row] = math.inf
 
     def count(self, row: PlainRow, change: int) -> None:
         """Add `change` to the number of extra derivations of a row. A negative `change` lowers the number."""
-        self.noted = True
-        old_count = self.again.get(row, 0)
-        self._saved_again.setdefault(row, old_count)
+        self.needs_end = True
+        old_count = self.extra_derivations.get(row, 0)
+        self._saved_extra_derivations.setdefault(row, old_count)
         if old_count + change:
-            self.again[row] = old_count + change
+            self.extra_derivations[row] = old_count + change
         else:
-            self.again.pop(row, None)
+            self.extra_derivations.pop(row, None)
 
     def net(self) -> None:
         """Reduce the delta to the net change: remove each row that is in both `inserted` and `deleted`.
 
         A standing row that was deleted and came back as a transient row stays in both lists, because its lifetime has changed.
         """
-        if self.growing is not None:
+        if self.lattice_schema is not None:
             if self.deleted:
                 self._net_by_key()
         elif self.inserted and self.deleted:
@@ -378,7 +380,7 @@ class Relation:
 
     def begin(self) -> None:
         """Begin a tick in an OVERLAY: drop the transient rows of the previous tick, and keep the standing rows."""
-        self.noted = True
+        self.needs_end = True
         self._saved_transient, self.transient = self.transient, {}
         for row in self._saved_transient:
             key = self.key(row)
@@ -412,12 +414,12 @@ class Relation:
         if self.kind is RelationKind.OVERLAY:
             self.transient = dict.fromkeys(rows.values())
 
-    def end(self, differences: list[Difference], passing: list[Relation]) -> None:
+    def end(self, differences: list[Difference], with_transient_rows: list[Relation]) -> None:
         """End a successful tick: report the delta, and reset it.
 
         Args:
             differences: the list to which this method appends the relation's delta.
-            passing: the relations whose rows the next tick must drop. Only a `TransientRelation` appends itself.
+            with_transient_rows: the relations whose rows the next tick must drop. Only a `TransientRelation` appends itself.
         """
         self.net()
         differences.append(self._overlay_difference() if self.kind is RelationKind.OVERLAY else (self, self.inserted, self.deleted))
@@ -437,17 +439,17 @@ class Relation:
 
     def clear(self) -> None:
         """Empty a view in order to recompute it. After the recomputation, call `settle` to find the delta."""
-        self.noted = True
+        self.needs_end = True
         if self._saved_rows is None:
             # Save the rows as they were when the tick began. To get those rows, first undo this tick's changes.
             self._undo()
             self.inserted = []
             self.deleted = []
-            self._saved_rows = self.rows, self.again, self.ranks
+            self._saved_rows = self.rows, self.extra_derivations, self.ranks
         self.rows = {}
         self.indexes = {}
-        self.again = {}
-        self._saved_again = {}
+        self.extra_derivations = {}
+        self._saved_extra_derivations = {}
         self._saved_ranks = {}
         self.ranks = None if self.ranks is None else {}
 
@@ -473,11 +475,11 @@ class Relation:
         self.inserted = []
         self.deleted = []
         self._before = self._saved_rows = None
-        self._saved_again = {}
+        self._saved_extra_derivations = {}
         self._saved_ranks = {}
         self._saved_transient = {}
         # Transient, packed and lattice relations need a call of `end` after every tick that changes them.
-        self.noted = self.kind is RelationKind.TRANSIENT or self.packed > 0 or self.growing is not None
+        self.needs_end = self.kind is RelationKind.TRANSIENT or self.packed > 0 or self.lattice_schema is not None
         if self.packed:
             self._settle_pages()
 
@@ -499,7 +501,7 @@ class Relation:
     def roll_back(self) -> None:
         """Undo all changes of a failed tick."""
         if self._saved_rows is not None:
-            self.rows, self.again, self.ranks = self._saved_rows
+            self.rows, self.extra_derivations, self.ranks = self._saved_rows
             self.indexes = {}
         else:
             self._undo()
@@ -525,11 +527,11 @@ class Relation:
         self._index(self.deleted)
         if self.ranks is not None:
             self.ranks.update(self._saved_ranks)
-        for row, old_count in self._saved_again.items():
+        for row, old_count in self._saved_extra_derivations.items():
             if old_count:
-                self.again[row] = old_count
+                self.extra_derivations[row] = old_count
             else:
-                self.again.pop(row, None)
+                self.extra_derivations.pop(row, None)
 
     def _index(self, rows: list[PlainRow]) -> None:
         """Add rows to all indexes."""
@@ -574,13 +576,14 @@ class TransientRelation(Relation):
     def __init__(self, name: str, key: Callable[[PlainRow], Key]) -> None:
         super().__init__(name, RelationKind.TRANSIENT, key)
 
-    def end(self, differences: list[Difference], passing: list[Relation]) -> None:
-        """Report the rows of this tick, and append this relation to `passing`.
+    def end(self, differences: list[Difference], with_transient_rows: list[Relation]) -> None:
+        """Report the rows of this tick, and append this relation to `with_transient_rows`.
 
-        The rows stay readable until the next tick empties the relations in `passing`. A relation with a `base` reports its rows through
+        The rows stay readable until the next tick empties the relations in `with_transient_rows`.
+        A relation with a `base` reports its rows through
         `report_new_rows` instead.
         """
-        passing.append(self)
+        with_transient_rows.append(self)
         if self.base is None:
             differences.append((self, self.inserted, self.rows))
 

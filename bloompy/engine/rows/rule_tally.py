@@ -21,36 +21,36 @@ class RuleTally:
 
     Attributes:
         program: the program whose rules are counted.
-        found: the running counts, including the current tick. Generated code holds this list, so it must never be replaced.
+        running_counts: the running counts, including the current tick. Generated code holds this list, so it must never be replaced.
         totals: the counts of all committed ticks. Each commit creates a new list, so a reader may keep an old one.
     """
 
     def __init__(self, program: Program) -> None:
         self.program = program
-        self.found: RuleCounts = [0] * (len(program.rules) + 1)
-        self.totals = self.found.copy()
+        self.running_counts: RuleCounts = [0] * (len(program.rules) + 1)
+        self.totals = self.running_counts.copy()
 
     def commit(self) -> None:
         """Include the rows of the current tick in `totals`."""
-        self.totals = self.found.copy()
+        self.totals = self.running_counts.copy()
 
     def roll_back(self) -> None:
         """Discard the counts of the current tick."""
-        self.found[:] = self.totals
+        self.running_counts[:] = self.totals
 
     def restarted(self) -> RuleTally:
         """Return a new tally that starts at zero.
 
-        The new tally reuses the list `found`, which generated code holds. The `totals` of the old tally stay unchanged.
+        The new tally reuses the list `running_counts`, which generated code holds. The `totals` of the old tally stay unchanged.
         """
         fresh = RuleTally(self.program)
-        self.found[:] = fresh.found
-        fresh.found = self.found
+        self.running_counts[:] = fresh.running_counts
+        fresh.running_counts = self.running_counts
         return fresh
 
     def clear(self) -> None:
         """Set all counts to zero."""
-        self.totals = [0] * len(self.found)
+        self.totals = [0] * len(self.running_counts)
         self.roll_back()
 
 

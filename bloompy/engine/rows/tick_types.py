@@ -128,7 +128,7 @@ class Expiry(KeyChange):
 
     lost: Mapping[str, PlainRow] = Factory(dict)
 
-    def takes(self, held: PlainRow | None, placed: PlainRow | None) -> bool:
+    def overrides(self, held: PlainRow | None, placed: PlainRow | None) -> bool:
         """Return whether the expiry overrides a pending insert of the row `placed`.
 
         This is the case if `placed` equals the current row, `held`.

@@ -21,10 +21,10 @@ def expected_variants(runner: RuleRunner) -> Iterator[FunctionVariant]:
     if not rule.standing:
         yield from _for_transient_rule(runner)
         return
-    # A view with `few` is recomputed while the inputs that `few` names are small. If it names none, the view is always recomputed.
-    if rule.few is not None:
+    # A view with `small_inputs` is recomputed while these inputs are small. If the tuple is empty, the view is always recomputed.
+    if rule.small_inputs is not None:
         yield FunctionVariant(FunctionForm.PASS, rule.driver)
-    if rule.few != ():
+    if rule.small_inputs != ():
         yield from _for_incremental_updates(runner)
 
 

@@ -22,7 +22,7 @@ class FunctionForm(Enum):
         PASS: `(rows, *inputs)` runs the rule in full, and adds its rows to the dict `rows`, by key. `inputs` are the rows of the transient
             relations that the rule reads, in the order of `rule_lowering.taken`. PASS is used for transient rules and to recompute views.
         PUT: `(driven, rows, new, again)` adds the derived rows to the dict `rows`. It appends each new row to `new`. If the head counts
-            derivations, it appends each row that was already there to `again`.
+            derivations, it appends each row that was already there to `rederived`.
         LIST: `(driven, out, before, skip)` appends a row to `out` for each derivation. With aggregates, `out` is a dict that maps each
             group to the lists of the aggregates' arguments. A scan that comes before the driver skips the rows in `skip[i]`, where `i` is
             the scan's position.

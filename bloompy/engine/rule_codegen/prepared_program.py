@@ -81,7 +81,7 @@ class PreparedProgram:
         # Maps (id of a rule, variant, closure) to a list of compiled functions, one for each combination of table sizes seen so far.
         self._templates: dict[Any, list[tuple[_SizesUsed, FunctionTemplate]]] = {}
         for derivation, variant, closure, template in templates:
-            self._templates.setdefault((id(derivation), variant, closure), []).append((dict(template.asked), template))
+            self._templates.setdefault((id(derivation), variant, closure), []).append((dict(template.plan_sizes), template))
         # The same templates in a form that can be saved. The keys of `_templates` contain ids, which mean nothing to another process.
         self._template_list: list[tuple[LoweredRule, FunctionVariant, tuple[str, ...], FunctionTemplate]] = templates
         self._saved_count = self._compiled_count
@@ -117,13 +117,13 @@ class PreparedProgram:
     def compile_tick_function(self) -> CodeType:
         """Return the code that defines the tick function, which evaluates all rules for one tick. The first call generates it."""
         if self._tick_code is None:
-            self._tick_code = TickFunctionWriter(self.lowered).written()
+            self._tick_code = TickFunctionWriter(self.lowered).generate()
         return self._tick_code
 
     @cached_property
     def counting_tick_code(self) -> CodeType:
         """The code that defines a version of the tick function that also counts the new rows of each rule."""
-        return TickFunctionWriter(self.lowered, counting=True).written()
+        return TickFunctionWriter(self.lowered, counting=True).generate()
 
     def layouts(self, parameters: Mapping[str, Any], sizes: Sizes) -> Layouts:
         """Return what the planner needs to know about an instance with these params and table sizes."""
@@ -141,19 +141,19 @@ class PreparedProgram:
             layouts: the types and sizes of the instance that needs the function.
         """
         candidates = self._templates.setdefault((id(derivation), variant, closure), [])
-        for asked, template in candidates:
-            if all(layouts.sizes(relation, columns) == size for (relation, columns), size in asked.items()):
+        for plan_sizes, template in candidates:
+            if all(layouts.sizes(relation, columns) == size for (relation, columns), size in plan_sizes.items()):
                 return template
-        asked = {}
+        plan_sizes = {}
 
         def recording_sizes(relation: str, columns: tuple[int, ...]) -> float:
-            size = asked[relation, columns] = layouts.sizes(relation, columns)
+            size = plan_sizes[relation, columns] = layouts.sizes(relation, columns)
             return size
 
         checked = self.lowered.relations[derivation.head].checked
         generator = FunctionGenerator(derivation, self.schemas, evolve(layouts, sizes=recording_sizes), closure, checked)
-        template = evolve(generator.template(variant), asked=asked)
-        candidates.append((asked, template))
+        template = evolve(generator.template(variant), plan_sizes=plan_sizes)
+        candidates.append((plan_sizes, template))
         self._template_list.append((derivation, variant, closure, template))
         return template
 
@@ -183,7 +183,7 @@ def _packed_relations(lowered: LoweredProgram, tables: Iterable[str]) -> frozens
     for component in lowered.components if packed else ():
         head = component.relations[0]
         rules = component.derivations
-        is_counted_view = all(rule.counted and rule.few is None and not rule.leading for rule in rules)
+        is_counted_view = all(rule.counted and rule.small_inputs is None and not rule.top_ranks for rule in rules)
         if is_counted_view and any(read.scanned and read.collection in packed for rule in rules for read in rule.references):
             packed.add(head)
     return frozenset(name for name in packed if _can_be_packed(lowered.relations[name].schema))

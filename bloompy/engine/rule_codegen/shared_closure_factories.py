@@ -86,13 +86,13 @@ class FunctionTemplate:
         closure: the names of the rule's closure variables, if the user's class is defined inside a function.
             Their values are the factory's first arguments.
         outer: the recipes for the factory's other arguments, in order.
-        asked: the table sizes that the function's query plan depends on. Each key is a pair `(relation, columns)`.
+        plan_sizes: the table sizes that the function's query plan depends on. Each key is a pair `(relation, columns)`.
     """
 
     code: CodeType
     closure: tuple[str, ...]
     outer: tuple[Given, ...]
-    asked: Mapping[tuple[str, tuple[int, ...]], float] = Factory(dict)
+    plan_sizes: Mapping[tuple[str, tuple[int, ...]], float] = Factory(dict)
 
     def bind(self, instance: InstanceContext) -> Derive:
         """Return the function for one instance."""

@@ -50,24 +50,24 @@ class RuleRunner:
         head: the relation that the rule fills.
         required: the relations that must all have rows for the rule to derive anything.
         scans: for each scan (a `for` over a collection), its position in the body and its relation.
-        undriven: the names of the relations that expressions of the rule read, as in `k in self.c`. The rule may also scan them.
+        expression_reads: the names of the relations that expressions of the rule read, as in `k in self.c`. The rule may also scan them.
         workspace: the relations and settings of the instance.
         compile: returns the generated function for a variant of the rule.
         functions: a cache of the generated functions. Each method has its own keys, such as "pass" or `("find", 0)`.
         _kept: the functions whose plans depend on table sizes, under the same keys. `forget_sized_plans` leaves them here.
-        found: the instance's count of new rows for each rule, indexed by rule number. None if counting is off.
+        running_counts: the instance's count of new rows for each rule, indexed by rule number. None if counting is off.
     """
 
     derivation: LoweredRule
     head: Relation
     required: tuple[Relation, ...]
     scans: tuple[tuple[int, Relation], ...]
-    undriven: tuple[str, ...]
+    expression_reads: tuple[str, ...]
     workspace: Workspace
     compile: Callable[[LoweredRule, FunctionVariant], Derive]
     functions: dict[Any, Derive] = field(factory=dict)
     _kept: dict[Any, Derive] = field(factory=dict)
-    found: RuleCounts | None = None
+    running_counts: RuleCounts | None = None
 
     @classmethod
     def of(
@@ -80,9 +80,9 @@ class RuleRunner:
         required_names = {reference.collection: None for reference in derivation.references if reference.required}
         body = enumerate(derivation.query.body)
         scans = tuple((i, workspace.relations[clause.collection]) for i, clause in body if isinstance(clause, Scan))
-        undriven = {reference.collection: None for reference in derivation.references if not reference.scanned}
+        expression_reads = {reference.collection: None for reference in derivation.references if not reference.scanned}
         required = tuple(workspace.relations[name] for name in required_names)
-        return cls(derivation, workspace.relations[derivation.head], required, scans, tuple(undriven), workspace, compile)
+        return cls(derivation, workspace.relations[derivation.head], required, scans, tuple(expression_reads), workspace, compile)
 
     def possible(self) -> bool:
         """Return whether the rule can derive anything now: all its required relations have rows."""
@@ -141,13 +141,13 @@ class RuleRunner:
 
     def count(self, rows: int) -> None:
         """Add a number of new rows to the rule's entry in the tally, if the instance keeps one."""
-        if self.found is not None:
-            self.found[self.derivation.number] += rows
+        if self.running_counts is not None:
+            self.running_counts[self.derivation.number] += rows
 
     # -- running the rule
 
     @property
-    def passing(self) -> Derive:
+    def full_function(self) -> Derive:
         """The rule's PASS function, which runs the rule in full and adds its rows to a dict."""
         return self.functions.get("pass") or self.compiled("pass", FunctionVariant(FunctionForm.PASS, self.derivation.driver))
 
@@ -165,30 +165,31 @@ class RuleRunner:
         names = (reference.collection for reference in self.derivation.references if not reference.scanned)
         return tuple(name for name in dict.fromkeys(names) if name in self.derivation.overlays)
 
-    def pass_on(self, rows: dict[Any, PlainRow]) -> None:
+    def run_in_full(self, rows: dict[Any, PlainRow]) -> None:
         """Run the rule in full, and add its rows to the dict `rows`, by key."""
         try:
-            self.passing(rows, *[relation.rows for relation in self.taken])
+            self.full_function(rows, *[relation.rows for relation in self.taken])
         except Exception as error:
             self.annotate(error)
             raise
 
     def put(
-        self, driver: int | None, driven: Iterable[PlainRow], rows: dict[Any, PlainRow], new: list[PlainRow], again: list[PlainRow]
+        self, driver: int | None, driven: Iterable[PlainRow], rows: dict[Any, PlainRow], new: list[PlainRow], rederived: list[PlainRow]
     ) -> None:
         """Run the rule, and add its rows to the dict `rows`, by key.
 
         A row that was not yet in `rows` is also appended to `new`, which must start empty. If the head counts derivations, a row that was
-        already in `rows` is appended to `again`. If the head has lattice columns, rows only go to `new`, and the caller must merge them.
+        already in `rows` is appended to `rederived`.
+        If the head has lattice columns, rows only go to `new`, and the caller must merge them.
         """
         function = self.functions.get(driver) or self.compiled(driver, FunctionVariant(FunctionForm.PUT, driver))
         try:
-            function(driven, rows, new, again)
+            function(driven, rows, new, rederived)
         except Exception as error:
             self.annotate(error)
             raise
-        if self.found is not None and new:
-            self.found[self.derivation.number] += len(new)
+        if self.running_counts is not None and new:
+            self.running_counts[self.derivation.number] += len(new)
 
     def listed(self, driver: int | None, driven: Iterable[PlainRow], out: Any, before: bool, skip: Mapping[int, Any] | None = None) -> None:
         """Run the rule without changing its head, and append a row to the list `out` for each derivation.
@@ -277,11 +278,11 @@ class RuleRunner:
     def _plan_still_fits(self, function: Any) -> bool:
         """Return whether all sizes that a function's plan depends on are still the same."""
         sizes = self.workspace.layouts.sizes
-        return all(sizes(relation, columns) == size for (relation, columns), size in function.asked.items())
+        return all(sizes(relation, columns) == size for (relation, columns), size in function.plan_sizes.items())
 
     # -- errors
 
-    def explained(self, merge: Callable[[], T]) -> T:
+    def call_annotated(self, merge: Callable[[], T]) -> T:
         """Call `merge`, which processes rows of this rule, and return its result. If it raises, add the rule's name to the error."""
         try:
             return merge()
@@ -296,7 +297,7 @@ class RuleRunner:
 
 def depends_on_sizes(function: Derive) -> bool:
     """Return whether the planner looked at any table size when it planned a generated function. For most rules, it has no need to."""
-    return bool(getattr(function, "asked", None))
+    return bool(getattr(function, "plan_sizes", None))
 
 
 def forget_sized_plans(workspace: Workspace) -> None:

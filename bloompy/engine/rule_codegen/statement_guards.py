@@ -47,7 +47,7 @@ class GuardedStatement:
         needed: the source texts of the conditions that must all be true for the statement to run.
         reads, writes: names for the data that the statement uses. Two statements keep their order if one writes what the other uses.
         causes: a bit mask. The statement can only have work if one of these bits is set in `_on`. 0 means that its causes are unknown.
-        notes: whether the statement sets bits in `_on`.
+        sets_bits: whether the statement sets bits in `_on`.
         number: the `n` in `if _woken[n]:`, for a statement that runs update n of the `TickAgenda`. None for other statements.
             The flag is set when an input of the update changes.
     """
@@ -57,14 +57,14 @@ class GuardedStatement:
     reads: frozenset[str] = frozenset()
     writes: frozenset[str] = frozenset()
     causes: int = 0
-    notes: bool = False
+    sets_bits: bool = False
     number: int | None = None
 
 
 def arranged(statements: Sequence[GuardedStatement]) -> Iterator[str]:
     """Yield the source lines of all statements, reordered and nested under their conditions."""
     for block in _blocks(statements):
-        if block[0].causes and not block[0].notes:
+        if block[0].causes and not block[0].sets_bits:
             yield from _nested(block, frozenset(), -1, "")
             continue
         for are_updates, group in groupby(block, lambda statement: statement.number is not None):
@@ -113,7 +113,7 @@ def _blocks(statements: Sequence[GuardedStatement]) -> Iterator[list[GuardedStat
 
 def _kind(statement: GuardedStatement) -> int:
     """Return the kind of block that a statement belongs in."""
-    if statement.notes:
+    if statement.sets_bits:
         return _SETS_CAUSES
     return _KNOWN_CAUSES if statement.causes else _UNKNOWN_CAUSES
 

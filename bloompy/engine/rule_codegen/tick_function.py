@@ -103,7 +103,7 @@ def _is_persistent_with_transient_rules(component: Component, relations: Mapping
 
 
 class TickFunctionWriter:
-    """Writes the tick function of a program. The constructor chooses variables and cause bits; call `written` once to get the code.
+    """Writes the tick function of a program. The constructor chooses variables and cause bits; call `generate` once to get the code.
 
     The writer numbers updates as the evaluator's agenda does: first the components, then the sinks of invariants, then the targets of
     `<+`, `<-` and `<+-`, and then the channels.
@@ -114,15 +114,15 @@ class TickFunctionWriter:
 
     Attributes:
         names: the variable of each transient relation that has one. All other relations keep their rows in a `Relation`.
-        entering: the relations in `names` that get rows from outside, or from a `<+` of the previous tick.
-        entered: the cause bit of each relation in `entering`, by the name of its variable.
-        passing: the numbers of the components whose relation is a variable.
+        input_relations: the relations in `names` that get rows from outside, or from a `<+` of the previous tick.
+        input_bits: the cause bit of each relation in `input_relations`, by the name of its variable.
+        variable_components: the numbers of the components whose relation is a variable.
         filled: the relations that are computed by rules.
         shared: the relations in `names` that updates of the general path also read. Their rows must be stored in their `Relation` too.
         derivations: all lowered rules. The function calls the rule at position N as `_ruleN`.
         targets: for each collection that `<+`, `<-` or `<+-` changes, the statements that change it.
             A statement is listed once for each of its sinks.
-        asked: the cause bit of each selection test (such as `r.op == "rm"`), by column and test.
+        test_bits: the cause bit of each selection test (such as `r.op == "rm"`), by column and test.
     """
 
     def __init__(self, lowered: LoweredProgram, counting: bool = False) -> None:
@@ -134,7 +134,7 @@ class TickFunctionWriter:
         self.rule_numbers = {id(derivation): i for i, derivation in enumerate(self.derivations)}
         self.relation_numbers = {name: i for i, name in enumerate(self.relations)}
 
-        # `written` fills these four.
+        # `generate` fills these four.
         self.statements: list[GuardedStatement] = []
         self.final_statements: list[GuardedStatement] = []  # updates that nothing depends on, which run at the end
         self.extra_variables: list[str] = []  # variables that hold transient rows until they are inserted into a table or an overlay
@@ -142,41 +142,41 @@ class TickFunctionWriter:
 
         # Choose the relations that become variables.
         components = [*enumerate(lowered.components)]
-        self.passing = frozenset(number for number, component in components if _can_be_variable(component, lowered.relations))
+        self.variable_components = frozenset(number for number, component in components if _can_be_variable(component, lowered.relations))
         self.filled = {name for _, component in components for name in component.relations}
-        not_variables = {name for number, component in components if number not in self.passing for name in component.relations}
+        not_variables = {name for number, component in components if number not in self.variable_components for name in component.relations}
         transient = {name: f"r{i}" for name, i in self.relation_numbers.items() if self.relations[name].kind is RelationKind.TRANSIENT}
         self.names = {name: variable for name, variable in transient.items() if name not in not_variables}
-        self.entering = frozenset(name for name in self.names if name not in self.filled or name in lowered.pending)
+        self.input_relations = frozenset(name for name in self.names if name not in self.filled or name in lowered.pending)
         self.shared = self._shared()
         self.reader_counts = Counter(
             name for derivation in self.derivations for name in {read.collection for read in derivation.references if read.required}
         )
 
         # Assign the cause bits: first one for each relation that gets rows from outside, then one for each selection test.
-        self.entered = {self.names[name]: 1 << number for number, name in enumerate(sorted(self.entering))}
+        self.input_bits = {self.names[name]: 1 << number for number, name in enumerate(sorted(self.input_relations))}
         # Maps a condition's source text to a mask of causes. The condition can only be true if one of these causes is set. 0 means unknown.
-        self.causes = {**self.entered}
-        self.bit_count = len(self.entered)
-        self.asked: dict[Column, dict[SelectionTest, int]] = {}
+        self.causes = {**self.input_bits}
+        self.bit_count = len(self.input_bits)
+        self.test_bits: dict[Column, dict[SelectionTest, int]] = {}
         for derivation in self.derivations:
             for column, test in selections(derivation):
                 relation, _ = column
                 if relation in self.names:
-                    self.asked.setdefault(self._origin(column), {}).setdefault(test, self._new_bit())
-        self.selection_bits = {bit for tests in self.asked.values() for bit in tests.values()}
-        self.asked = {column: tests for column, tests in self.asked.items() if len(tests) >= _MIN_SELECTION_TESTS}
+                    self.test_bits.setdefault(self._origin(column), {}).setdefault(test, self._new_bit())
+        self.selection_bits = {bit for tests in self.test_bits.values() for bit in tests.values()}
+        self.test_bits = {column: tests for column, tests in self.test_bits.items() if len(tests) >= _MIN_SELECTION_TESTS}
 
-    def written(self) -> CodeType:
+    def generate(self) -> CodeType:
         """Generate and compile the code. Executing it defines the function `_tick`."""
         for name in self.names:
             if name not in self.filled:
                 self._set_causes(name)
                 self._publish(name)
         for number, component in enumerate(self.lowered.components):
-            if number in self.passing:
+            if number in self.variable_components:
                 self._fill_variable(component)
-            elif component.derivations[0].few is not None:
+            elif component.derivations[0].small_inputs is not None:
                 self._recompute_view(number, component)
             elif _is_persistent_with_transient_rules(component, self.relations):
                 self._fill_table_or_overlay(number, component)
@@ -190,7 +190,7 @@ class TickFunctionWriter:
         # All variables are parameters, so each starts as `_none` unless the caller passes rows for it.
         parameters = [f"{name}=_none" for name in [*self.names.values(), *self.extra_variables]]
         lines = [
-            *(f"{self.names[name]}_{position} = _passed({name!r}, {position})" for name, position in self.asked),
+            *(f"{self.names[name]}_{position} = _passed({name!r}, {position})" for name, position in self.test_bits),
             *(f"{variable} = _tables[{name!r}]" for name, variable in self.tables.items()),
             f"def _tick(_sent, _asked, _moves, _shown, _on, {', '.join(parameters)}):",
             *(f"    {line}" for line in arranged(self.statements)),
@@ -233,7 +233,7 @@ class TickFunctionWriter:
         """
         name, position = column
         sources = {_copied_column(derivation, position) for derivation in self.derivations if derivation.head == name}
-        if name in self.entering or len(sources) != 1:
+        if name in self.input_relations or len(sources) != 1:
             return column
         source = sources.pop()
         if source is None:
@@ -249,7 +249,7 @@ class TickFunctionWriter:
         """
         variable = self.names[name]
         lines = []
-        tested_columns = [position for relation, position in self.asked if relation == name]
+        tested_columns = [position for relation, position in self.test_bits if relation == name]
         if not self.causes.get(variable) and (tested_columns or self.reader_counts[name] > _MANY_READERS):
             self.causes[variable] = self._new_bit()
             lines.append(f"_on |= {self.causes[variable]}")
@@ -257,7 +257,7 @@ class TickFunctionWriter:
         if lines:
             # The statement claims to write the relation, so that all readers of the relation come after it.
             relation = frozenset((name,))
-            self.statements.append(GuardedStatement(tuple(lines), (variable,), reads=relation, writes=relation, notes=True))
+            self.statements.append(GuardedStatement(tuple(lines), (variable,), reads=relation, writes=relation, sets_bits=True))
 
     # -- components
 
@@ -266,7 +266,7 @@ class TickFunctionWriter:
         (name,) = component.relations
         recursive = [derivation for derivation in component.derivations if _is_recursive(derivation)]
         others = [derivation for derivation in component.derivations if not _is_recursive(derivation)]
-        self._call_rules(self.names[name], name, others, starts_empty=name not in self.entering)
+        self._call_rules(self.names[name], name, others, starts_empty=name not in self.input_relations)
         if recursive:
             self._recursion_loop(name, recursive)
         self._set_causes(name)
@@ -374,8 +374,8 @@ class TickFunctionWriter:
         Tests without a cause bit are skipped.
         """
         for column, test in selections(derivation):
-            if (origin := self._origin(column)) in self.asked:
-                bit = self.asked[origin][test]
+            if (origin := self._origin(column)) in self.test_bits:
+                bit = self.test_bits[origin][test]
                 self.causes[f"_on & {bit}"] = bit
                 yield f"_on & {bit}"
 
@@ -388,10 +388,10 @@ class TickFunctionWriter:
             lines += self._record_size(derivation, "_new")
         renew = [*self._count_new(component.derivations, f"{view}.rows", "_new"), f"_renew({view}, _new)"]
         lines.append(f"if _new != {view}.rows: {'; '.join(renew)}")
-        if small_inputs := component.derivations[0].few:
+        if small_inputs := component.derivations[0].small_inputs:
             # If one of these relations has grown too large, the view is updated incrementally instead.
             too_large = " or ".join(f"len({self._rows(name)}) > _few" for name in small_inputs)
-            lines = [f"    {line}" for line in [*lines, f"{view}.again = _uncounted"]]
+            lines = [f"    {line}" for line in [*lines, f"{view}.extra_derivations = _uncounted"]]
             lines = [f"if {too_large}: _components[{number}].parts[0].follow(False)", "else:", *lines]
         self._if_woken(number, component.inputs, component.relations, "", *(f"    {line}" for line in [*lines, f"_woken[{number}] = 0"]))
 
@@ -549,7 +549,7 @@ class TickFunctionWriter:
         general_components = (
             component
             for number, component in enumerate(self.lowered.components)
-            if number not in self.passing and not _is_persistent_with_transient_rules(component, self.relations)
+            if number not in self.variable_components and not _is_persistent_with_transient_rules(component, self.relations)
         )
         read = {reference.collection for component in general_components for rule in component.derivations for reference in rule.references}
         # If one transient sink of a channel is not a variable, the general path sends on that channel, and reads all its sinks.

@@ -86,11 +86,11 @@ class ComponentFixpoint:
         transient: the transient rules.
         recursive: the rules that read a relation of the component, and so may need several rounds.
         overlays: the relations that hold both standing and transient rows.
-        growing: the relations with lattice columns.
+        lattice_relations: the relations with lattice columns.
         parts: the strategies for standing rows, other than recursion.
         recursion: the strategy for recursive standing rules. It exists even if the component has no such rules, because it also runs the
             transient rules.
-        filling: decides whether numpy fills the views. None if numpy is never used for them.
+        backend_choice: decides whether numpy fills the views. None if numpy is never used for them.
     """
 
     def __init__(
@@ -117,27 +117,27 @@ class ComponentFixpoint:
         copied = [overlay for overlay in self.overlays if overlay.base not in relations]
         self.parts: list[ViewMaintainer] = [OverlayCopier(overlay, touch, conflict) for overlay in copied]
         view_rules = [runner for runner in standing if runner.head not in copied]
-        if view_rules and view_rules[0].derivation.leading:
+        if view_rules and view_rules[0].derivation.top_ranks:
             self.parts.append(TopNView(relations[0], relations[1], view_rules[0], touch, conflict))
         elif view_rules and not component.recursive:
-            view_class = LatticeView if relations[0].growing is not None else CountedView
+            view_class = LatticeView if relations[0].lattice_schema is not None else CountedView
             maintainer_class = DerivedTable if relations[0].kind is RelationKind.TABLE else view_class
             self.parts.append(maintainer_class(relations[0], view_rules, touch, conflict))
         self.recursion = RecursiveViews(relations, view_rules if component.recursive else [], touch, conflict)
 
         # Views that always have only a few rows, and views of top rows, are never filled with numpy.
-        fillable = [runner.derivation for runner in view_rules if not (runner.derivation.few == () or runner.derivation.leading)]
-        self.filling = backend.filling(fillable)
+        fillable = [runner.derivation for runner in view_rules if not (runner.derivation.small_inputs == () or runner.derivation.top_ranks)]
+        self.backend_choice = backend.backend_choice(fillable)
         if component.recursive:
-            self.recursion.filling = self.filling
+            self.recursion.backend_choice = self.backend_choice
         for part in self.parts:
             if type(part) is CountedView:  # This excludes the subclass `LatticeView`.
-                part.filling = self.filling
+                part.backend_choice = self.backend_choice
 
         self.recursive = [*self.recursion.recursive, *(runner for runner in self.transient if self._reads_inside(runner))]
         self.component = component
         self.relations = relations
-        self.growing = [relation for relation in relations if relation.growing is not None]
+        self.lattice_relations = [relation for relation in relations if relation.lattice_schema is not None]
 
         # For speed, in three common cases we replace `update` with a specialised method that skips the general checks.
         if len(self.parts) == 1 and not (self.recursion.runners or self.transient or self.overlays):
@@ -146,7 +146,7 @@ class ComponentFixpoint:
         elif self.recursion.runners and not (self.parts or self.recursion.tables or self.transient or self.overlays):
             self.update = self._update_recursion  # type: ignore[method-assign]
         elif [relation.kind for relation in relations] == [RelationKind.TRANSIENT] and not (
-            standing or self.recursive or self.growing or any(runner.derivation.overlays for runner in self.transient)
+            standing or self.recursive or self.lattice_relations or any(runner.derivation.overlays for runner in self.transient)
         ):
             # Most other components are a single transient relation.
             self.update = self._update_single_transient  # type: ignore[method-assign]
@@ -161,15 +161,15 @@ class ComponentFixpoint:
     @property
     def has_state(self) -> bool:
         """Whether `reset` has anything to forget. Most components are a single transient relation, and keep nothing between ticks."""
-        return bool(self.parts or self.component.recursive or self.recursion.runners) or self.filling is not None
+        return bool(self.parts or self.component.recursive or self.recursion.runners) or self.backend_choice is not None
 
     def reset(self) -> None:
         """Forget all state of the strategies, as in a new instance."""
         for part in self.parts:
             part.reset()
         self.recursion.clock = 0
-        if self.filling is not None:
-            self.filling.reset()
+        if self.backend_choice is not None:
+            self.backend_choice.reset()
 
     @property
     def upkeep(self) -> str:
@@ -182,7 +182,7 @@ class ComponentFixpoint:
     @property
     def bulk(self) -> str:
         """A text for `explain()` that says whether numpy fills the views, or why not. It is "" if numpy is never considered."""
-        return self.filling.description if self.filling is not None else ""
+        return self.backend_choice.description if self.backend_choice is not None else ""
 
     def woken_by(self, order: Mapping[str, int]) -> Iterable[str]:
         """Return the names of the relations whose changes must trigger an `update` of this component.
@@ -218,7 +218,7 @@ class ComponentFixpoint:
             triggers |= dict.fromkeys(self.component.relations)
         return triggers
 
-    def asks(self, runner: RuleRunner) -> bool:
+    def rederives(self, runner: RuleRunner) -> bool:
         """Return whether, after a deletion, this rule is used to check row by row what can still be derived.
 
         `explain()` shows this.
@@ -257,8 +257,8 @@ class ComponentFixpoint:
                 # Skipping the rule also postpones its planning, so the planner sees the table sizes of the first real use.
                 if runner.possible():
                     start = len(head.rows)
-                    runner.pass_on(head.rows)
-                    if runner.found is not None:
+                    runner.run_in_full(head.rows)
+                    if runner.running_counts is not None:
                         runner.count(len(head.rows) - start)
         finally:
             # Even if a rule raises, the rows derived so far must be recorded, so that the rollback removes them.
@@ -297,5 +297,5 @@ class ComponentFixpoint:
         if self.recursion.tables:
             for relation in self.relations:
                 relation.net()
-        for relation in self.growing:
+        for relation in self.lattice_relations:
             relation.net()

@@ -4,8 +4,8 @@ A derivation is one way in which a rule yields a row. For each change of its inp
 gained (`rule_delta.py`), and adjusts its counts. A row appears with its first derivation, and disappears with its last. This is the
 counting algorithm of Gupta, Mumick and Subrahmanian, "Maintaining Views Incrementally" (SIGMOD 1993), section 4.
 
-Most rows have one derivation, so `Relation.again` counts only the additional derivations. If `again` is the marker `UNCOUNTED`, the view
-has no counts at all. Rules with aggregates are maintained group by group (`aggregation.py`).
+Most rows have one derivation, so `Relation.extra_derivations` counts only the additional derivations. If it is the marker
+`UNCOUNTED`, the view has no counts at all. Rules with aggregates are maintained group by group (`aggregation.py`).
 
 If the rules only look up a few rows by key, recomputing the view is faster than an incremental update. Protocols have many such views.
 For example, `leads(B) :- ballot(B), backers(B, A), …` joins tables that have one row each. Other inputs, such as a table of requests in
@@ -34,7 +34,7 @@ It registers the relation for rollback, and schedules an update of everything th
 """
 
 FEW = 4
-"""A view is recomputed, rather than updated incrementally, while each input in `LoweredRule.few` has at most this many rows."""
+"""A view is recomputed, rather than updated incrementally, while each input in `LoweredRule.small_inputs` has at most this many rows."""
 
 
 class CountedView:
@@ -46,7 +46,7 @@ class CountedView:
         touch: must be called with the view whenever the view changes.
         conflict: builds the error for two different rows with the same key.
         grouped: the groups of each rule that aggregates, by the id of the rule's runner.
-        filling: the object that can fill the view with numpy, or None. `ComponentFixpoint` sets this attribute.
+        backend_choice: the object that can fill the view with numpy, or None. `ComponentFixpoint` sets this attribute.
         uncounted: True if numpy has filled the view, and the counts may be too low because numpy does not count.
             Insertions do not need the counts. At the first change of any other kind, the view is recomputed without numpy, which gives
             correct counts.
@@ -60,22 +60,22 @@ class CountedView:
         self.conflict = conflict
         self.grouped = {id(runner): AggregateGroups(runner) for runner in runners if runner.derivation.aggregates}
         self._undo = runners[0].workspace.agenda.undo
-        self.filling: BackendChoice | None = None
-        few = runners[0].derivation.few
+        self.backend_choice: BackendChoice | None = None
+        small_inputs = runners[0].derivation.small_inputs
         # The relations that must be small for the view to be recomputed. None if the view is always updated incrementally.
-        self._small_inputs = None if few is None else [runners[0].workspace.relations[name] for name in few]
+        self._small_inputs = None if small_inputs is None else [runners[0].workspace.relations[name] for name in small_inputs]
         self.uncounted = False
         self.upkeep = "updated incrementally; a row disappears with the last of its derivations"
         if self.grouped:
             self.upkeep += "; only changed groups are aggregated again"
         if self._small_inputs == []:
             self.upkeep = "recomputed after every change, because its rules find only a few rows"
-        elif few is not None:
-            self.upkeep += f"; recomputed while there are at most {FEW} rows in {', '.join(few)}"
+        elif small_inputs is not None:
+            self.upkeep += f"; recomputed while there are at most {FEW} rows in {', '.join(small_inputs)}"
 
     def reset(self) -> None:
         """Forget all counts and groups, as in a new instance."""
-        self.head.again = UNCOUNTED
+        self.head.extra_derivations = UNCOUNTED
         self.uncounted = False
         for groups in self.grouped.values():
             groups.reset()
@@ -90,11 +90,11 @@ class CountedView:
             return
         rows: dict[Key, PlainRow] = {}
         # The tally holds the number of new rows per rule, for monitoring. It is None unless somebody has asked for these numbers.
-        tally = self.runners[0].found
+        tally = self.runners[0].running_counts
         size_after_rule = []
         for runner in self.runners:
             if runner.possible():
-                runner.pass_on(rows)
+                runner.run_in_full(rows)
                 if tally is not None:
                     size_after_rule.append((runner.derivation.number, len(rows)))
         if rows != self.head.rows:
@@ -102,17 +102,17 @@ class CountedView:
                 count_new(tally, self.head.rows, rows, size_after_rule)
             replace_rows(self.touch, self.head, rows)
         # This path does not count derivations. If the inputs grow, `follow` sees `UNCOUNTED` and counts from scratch.
-        self.head.again = UNCOUNTED
+        self.head.extra_derivations = UNCOUNTED
 
     def follow(self, first: bool) -> None:
         """Update the view incrementally, from this tick's changes of its inputs.
 
         If `first` is True, or the view has no counts yet, compute it from scratch instead.
         """
-        if first or self.head.again is UNCOUNTED:
+        if first or self.head.extra_derivations is UNCOUNTED:
             if not self.head.size and not self.grouped and not any(runner.possible() for runner in self.runners):
                 # The view is empty and stays empty, as in most first ticks.
-                self.head.again = {}
+                self.head.extra_derivations = {}
                 self.uncounted = False
                 return
             filled = self._fill_with_numpy()
@@ -140,7 +140,7 @@ class CountedView:
             for runner, changes in changed:
                 start = len(gained)
                 self._collect_changes(runner, changes, lost, gained)
-                if runner.found is not None and len(gained) > start:
+                if runner.running_counts is not None and len(gained) > start:
                     self._tally_gained(runner, gained, start)
             # Only the net change is applied, so a row that loses one derivation and gains another stays in the view.
             delta = dict.fromkeys([*lost, *gained], 0)
@@ -154,11 +154,11 @@ class CountedView:
 
     def _fill_with_numpy(self) -> bool:
         """Fill an empty view with numpy if its inputs are large enough, and return whether that happened. No derivations are counted."""
-        if self.filling is None or self.head.size:
+        if self.backend_choice is None or self.head.size:
             return False
         self.touch(self.head)
         self.head.clear()
-        filled = self.filling.from_inputs(None)
+        filled = self.backend_choice.from_inputs(None)
         if filled:
             count_filled(self.head, self.runners)
         return filled
@@ -241,7 +241,7 @@ class CountedView:
         head = self.head
         rows = head.rows
         key_of = head.key
-        again = head.again
+        extra_derivations = head.extra_derivations
         touched = False
         # Losses come first, because a new row may take over the key of a deleted one.
         for row, change in delta.items():
@@ -250,7 +250,7 @@ class CountedView:
                 touched = True
             if change < 0:
                 # The row had `others + 1` derivations, and loses `-change` of them.
-                others = again.get(row, 0)
+                others = extra_derivations.get(row, 0)
                 if others:
                     head.count(row, -min(others, -change))
                 if others < -change:
@@ -282,7 +282,7 @@ def count_filled(view: Relation, runners: list[RuleRunner]) -> None:
 
     We do not know which rule found which row. So all rows are credited to the last rule whose required inputs have rows.
     """
-    if runners[0].found is not None:
+    if runners[0].running_counts is not None:
         credited = next((runner for runner in reversed(runners) if runner.possible()), runners[-1])
         credited.count(view.size)
 

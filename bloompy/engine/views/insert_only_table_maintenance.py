@@ -49,13 +49,13 @@ class DerivedTable:
         deleted = list(self.head.deleted)
         # A lattice value does not show what it was merged from. So if a value has shrunk or was deleted, we can only restore it by running
         # all rules in full.
-        run_in_full = first or (self.head.growing is not None and self.head.shrunk)
+        run_in_full = first or (self.head.lattice_schema is not None and self.head.shrunk)
         for runner in self.runners:
             if run_in_full:
                 self._put_all(runner)
             else:
                 self._put_gained(runner)
-                if deleted and self.head.growing is None:
+                if deleted and self.head.lattice_schema is None:
                     self._put_back(runner, deleted)
         # A row that was deleted and then restored has not changed.
         self.head.net()
@@ -110,10 +110,10 @@ class DerivedTable:
         The scan at position `driver` gets only the rows `driven`. If `driver` is None, the rule runs in full.
         """
         new: list[PlainRow] = []
-        if self.head.growing is not None:
+        if self.head.lattice_schema is not None:
             # With lattice columns, the rule only lists its rows in `new`. Merging them is a separate step.
             runner.put(driver, driven, self.head.rows, new, [])
-            runner.explained(lambda: self.head.merge(new, self.touch))
+            runner.call_annotated(lambda: self.head.merge(new, self.touch))
             return
         try:
             runner.put(driver, driven, self.head.rows, new, [])
@@ -126,9 +126,9 @@ class DerivedTable:
     def _place(self, runner: RuleRunner, rows: Iterable[PlainRow]) -> None:
         """Insert or merge rows that a rule has derived, and add the new ones to the rule's tally."""
         head = self.head
-        if head.growing is not None:
-            new = runner.explained(lambda: head.merge(rows, self.touch))
+        if head.lattice_schema is not None:
+            new = runner.call_annotated(lambda: head.merge(rows, self.touch))
         else:
             new = head.place(rows, self.touch, self.conflict)
-        if runner.found is not None:
+        if runner.running_counts is not None:
             runner.count(len(new))

@@ -55,7 +55,7 @@ class LatticeView(CountedView):
         rows: list[PlainRow] = []
         runner.listed(driver, driven, rows, False)
         derived = Counter(rows)
-        runner.explained(lambda: self._apply(derived))
+        runner.call_annotated(lambda: self._apply(derived))
         runner.count(len(derived))
 
     def _apply(self, delta: dict[PlainRow, int]) -> None:
@@ -78,7 +78,7 @@ class LatticeView(CountedView):
     def _merge_again(self, keys: Iterable[Key]) -> None:
         """Recompute the view's rows for some keys, by merging all their remaining contributions."""
         head = self.head
-        schema = self.head.growing
+        schema = self.head.lattice_schema
         assert schema is not None
         new: list[PlainRow] = []
         try:

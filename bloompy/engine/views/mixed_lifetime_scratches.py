@@ -38,7 +38,7 @@ class OverlayCopier:
             self.touch(head)
             # A deleted row may come back as a transient row. With this flag set, the overlay's net change is computed at the end of the
             # tick.
-            head.noted = True
+            head.needs_end = True
         for row in base.deleted:
             if head.rows.get(head.key(row)) == row:
                 head.delete(row)

@@ -56,7 +56,7 @@ class ColumnarBackend:
         self.environment = environment
         self._codes: ValueCodes | None = None
 
-    def filling(self, derivations: Sequence[LoweredRule]) -> BackendChoice | None:
+    def backend_choice(self, derivations: Sequence[LoweredRule]) -> BackendChoice | None:
         """Return a `BackendChoice` for the views that the given rules compute.
 
         Return None if debug mode is on or there are no rules. Also return None unless every rule writes to a *standing* view, which is a
@@ -136,7 +136,7 @@ class BackendChoice:
         if bulk.possible:
             start = perf_counter()
             sources = {name: self._backend.source(name) for name in bulk.inputs}
-            columns_by_view = bulk.full(sources, self._backend.codes())
+            columns_by_view = bulk.compute_all(sources, self._backend.codes())
         if columns_by_view is None:
             self.succeeded = False
             self.last_outcome = f"filled row by row, because numpy cannot handle {bulk.reason}"

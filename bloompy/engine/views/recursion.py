@@ -48,12 +48,12 @@ class RecursiveViews:
         persistent: the views and the tables.
         inside: the names of all relations of the component.
         recursive: the rules that read a relation of the component.
-        growing: the relations with lattice columns.
+        lattice_relations: the relations with lattice columns.
         aggregating: the rules with aggregates.
         by_head: for each view, the rules that fill it.
         ranked: whether the views keep ranks. If they do not, a deletion recomputes them.
         clock: the rank for the next new row.
-        filling: the object that can fill the views with numpy, or None. `ComponentFixpoint` sets this attribute.
+        backend_choice: the object that can fill the views with numpy, or None. `ComponentFixpoint` sets this attribute.
     """
 
     def __init__(self, relations: list[Relation], runners: list[RuleRunner], touch: Touch, conflict: Conflict) -> None:
@@ -69,17 +69,17 @@ class RecursiveViews:
             for runner in runners
             if self._expression_reads_inside(runner) or any(relation.name in self.inside for _, relation in runner.scans)
         ]
-        self.growing = [relation for relation in relations if relation.growing is not None]
+        self.lattice_relations = [relation for relation in relations if relation.lattice_schema is not None]
         self.aggregating = [runner for runner in runners if runner.derivation.aggregates]
         self.ranked = (
-            not self.growing
+            not self.lattice_relations
             and not self.tables
             and all(runner.checkable and not self._expression_reads_inside(runner) for runner in runners)
         )
         self.by_head = {view.name: [runner for runner in runners if runner.head is view] for view in self.views}
         self.persistent = (*self.views, *self.tables)
         self.clock = 0
-        self.filling: BackendChoice | None = None
+        self.backend_choice: BackendChoice | None = None
         if self.ranked and runners:
             for view in self.views:
                 view.ranks = {}
@@ -97,11 +97,11 @@ class RecursiveViews:
         """Return the reason why the views cannot use ranks, for `explain()`."""
         if self.tables:
             return f"{self.tables[0].name} is a table, which keeps its rows"
-        if self.growing:
-            return f"a merged value of {self.growing[0].name} does not show what it was merged from"
+        if self.lattice_relations:
+            return f"a merged value of {self.lattice_relations[0].name} does not show what it was merged from"
         reader = next((runner for runner in self.runners if self._expression_reads_inside(runner)), None)
         if reader is not None:
-            return f"an expression of {reader.derivation.rule.label} reads {', '.join(sorted({*reader.undriven} & self.inside))}"
+            return f"an expression of {reader.derivation.rule.label} reads {', '.join(sorted({*reader.expression_reads} & self.inside))}"
         labels = dict.fromkeys(runner.derivation.rule.label for runner in self.runners if not runner.checkable)
         return f"no key or index finds out whether a row still follows from {', '.join(labels)}"
 
@@ -121,7 +121,7 @@ class RecursiveViews:
         must_recompute = (
             first or (may_lose_rows and not self.ranked) or (self.aggregating and any(runner in self.aggregating for runner, _ in changed))
         )
-        if must_recompute or (self.filling is not None and self._worth_refilling(changed, self.filling)):
+        if must_recompute or (self.backend_choice is not None and self._worth_refilling(changed, self.backend_choice)):
             self._recompute(fresh)
         else:
             if may_lose_rows and not self._try_delete_and_rederive(changed, fresh):
@@ -159,10 +159,10 @@ class RecursiveViews:
                         rows = delta[relation.name]
                         # Skip a row if its lattice value has grown since the row entered the delta.
                         # The newer row is processed anyway, in this round or the next.
-                        self.derive(runner, position, rows if relation.growing is None else relation.current(rows), fresh)
+                        self.derive(runner, position, rows if relation.lattice_schema is None else relation.current(rows), fresh)
                 # Only a scan can be restricted to the delta. So if an expression such as `any(…)` reads a changed relation, the rule runs
                 # in full.
-                if runner.undriven and any(name in delta for name in runner.undriven):
+                if runner.expression_reads and any(name in delta for name in runner.expression_reads):
                     self.derive(runner, None, (), fresh)
 
     def _check_divergence(self, runners: list[RuleRunner], round_: int) -> int:
@@ -179,7 +179,7 @@ class RecursiveViews:
         """
         head = runner.head
         new: list[PlainRow] = []
-        if head.growing is not None:
+        if head.lattice_schema is not None:
             # With lattice columns, the rule only lists its rows in `new`. Merging them is a separate step.
             runner.put(driver, driven, head.rows, new, [])
             new = self._merged(runner, new)
@@ -200,7 +200,7 @@ class RecursiveViews:
 
     def _merged(self, runner: RuleRunner, rows: list[PlainRow]) -> list[PlainRow]:
         """Merge rows into the lattice values of a rule's head, and return the rows that are new or have grown."""
-        return runner.explained(lambda: runner.head.merge(rows, self.touch))
+        return runner.call_annotated(lambda: runner.head.merge(rows, self.touch))
 
     def _assign_ranks(self, head: Relation, new: list[PlainRow]) -> None:
         """Give new rows the next ranks, if their view keeps ranks."""
@@ -230,36 +230,36 @@ class RecursiveViews:
 
         If `first` is True, the size of the inputs decides. Otherwise the number of rows in `fresh` decides.
         """
-        filling = self.filling
-        if filling is None:
+        backend_choice = self.backend_choice
+        if backend_choice is None:
             return False
         first_rank = float(self.clock) if self.ranked else None
         if first:
-            filled = filling.from_inputs(first_rank)
+            filled = backend_choice.from_inputs(first_rank)
         else:
             fresh_count = sum(map(len, fresh.values()))
-            filled = worth_numpy(fresh_count) and filling.fill(first_rank)
+            filled = worth_numpy(fresh_count) and backend_choice.fill(first_rank)
         if filled:
             for view in self.views:
                 # If the view had rows before, `_recompute` must compare old and new rows. So the columns are converted to rows now.
                 if isinstance(view, LazyRelation) and not view.was_empty:
-                    view.made()
+                    view.materialize()
                 count_filled(view, self.by_head[view.name])
             # Each numpy round uses up one integer rank. The rows of that round get fractions between this integer and the next.
-            self.clock += filling.rounds + 1
+            self.clock += backend_choice.rounds + 1
             fresh.clear()
         return filled
 
     @staticmethod
-    def _worth_refilling(changed: list[tuple[RuleRunner, RuleInputChanges]], filling: BackendChoice) -> bool:
+    def _worth_refilling(changed: list[tuple[RuleRunner, RuleInputChanges]], backend_choice: BackendChoice) -> bool:
         """Return whether so many input rows have changed that refilling the views with numpy is faster than an incremental update."""
         changed_rows = 0
-        if not filling.succeeded:
+        if not backend_choice.succeeded:
             return False
         for _, changes in changed:
             for _, relation in changes.scans:
                 changed_rows += len(relation.inserted) + len(relation.deleted)
-        return filling.worth_refilling(changed_rows)
+        return backend_choice.worth_refilling(changed_rows)
 
     # -- gains
 
@@ -273,7 +273,7 @@ class RecursiveViews:
             return
         gained: list[PlainRow] = []
         follow(runner, changes, gained, False)
-        if runner.head.growing is not None:
+        if runner.head.lattice_schema is not None:
             if new := self._merged(runner, gained):
                 fresh[runner.head.name] = [*fresh.get(runner.head.name, ()), *new]
         else:
@@ -359,7 +359,7 @@ class RecursiveViews:
         if lost:
             self.touch(head)
             for row in lost:
-                head.doom(row)
+                head.mark_for_deletion(row)
                 doomed.append((head, head.rows[head.key(row)]))
 
     def _rederive(self, fresh: Fresh) -> None:
@@ -375,4 +375,4 @@ class RecursiveViews:
 
     def _expression_reads_inside(self, runner: RuleRunner) -> bool:
         """Return whether a rule reads a relation of the component inside an expression, such as `any(…)`, rather than by a scan."""
-        return any(name in self.inside for name in runner.undriven)
+        return any(name in self.inside for name in runner.expression_reads)

@@ -46,7 +46,7 @@ def changes_of(runner: RuleRunner, ignored: frozenset[str] = frozenset()) -> Rul
         if (relation.inserted or relation.deleted) and relation.name not in ignored:
             scans.append(scan)
     sites = []
-    if runner.undriven:
+    if runner.expression_reads:
         sites = [(number, read) for number, read in runner.read_sites if (read.inserted or read.deleted) and read.name not in ignored]
     if not (scans or sites):
         return None
@@ -101,7 +101,7 @@ def _list_scanned(runner: RuleRunner, scans: list[tuple[int, Relation]], out: An
         rows = relation.deleted if before else relation.inserted
         # A row whose lattice value has grown is both deleted and inserted. If the rule ignores the value, or only reads its
         # elements, nothing is lost, and only the new elements matter.
-        if relation.growing is not None and rows and position in runner.apart:
+        if relation.lattice_schema is not None and rows and position in runner.apart:
             rows = relation.part(before, runner.apart[position])
         if rows:
             # No other input has changed, so the new state can stand in for the old one.

@@ -61,7 +61,7 @@ class TopNView:
         derivation = runner.derivation
         parameters = runner.workspace.environment.parameters
         self.rank_column = next(i for i, column in enumerate(derivation.query.head) if isinstance(column, Aggregate))
-        bounds = [(bound.value if isinstance(bound, Const) else parameters[bound.name], extra) for bound, extra in derivation.leading]
+        bounds = [(bound.value if isinstance(bound, Const) else parameters[bound.name], extra) for bound, extra in derivation.top_ranks]
         # If a bound is not a number, or is NaN, all rows are kept. The rules that read the view then behave exactly as without this
         # optimisation, including any errors that they raise.
         limits = [value + extra if isinstance(value, int | float) else math.inf for value, extra in bounds]
@@ -246,7 +246,7 @@ class LazyRankRelation(Relation):
             """All rows by key."""
             return self.top_n.rows
 
-    def end(self, differences: list[Difference], passing: list[Relation]) -> None:
+    def end(self, differences: list[Difference], with_transient_rows: list[Relation]) -> None:
         """End a successful tick, and append the view's change to `differences`. The change is only computed if somebody reads it."""
         changed = self.top_n.changed()
         # These are not real lists, which is fine because they are only read.

@@ -59,7 +59,9 @@ class LineageFormulaBuilder:
         The derivation's own premises and its conclusion are left out.
         """
         blockers = [
-            fact for absence in derivation.absences for fact in self.cluster.prover(absence.node, absence.incarnation).blocking(absence)
+            fact
+            for absence in derivation.absences
+            for fact in self.cluster.prover(absence.node, absence.incarnation).blocking_rows(absence)
         ]
         return [fact for fact in blockers if fact not in derivation.premises and fact != derivation.fact]
 

@@ -160,7 +160,7 @@ def _running_state(node: SimHost) -> Iterator[Hashable]:
         for key, change in changes.items()
     )
     # The state of the timers and of the soft tables.
-    yield machine.firings
+    yield machine.timer_state
     yield machine.step if _depends_on_step(type(node.program)) else None
     yield node.driver.consequential if node.disk is not None else None
 

@@ -7,7 +7,7 @@ from functools import cache
 from typing import Any, NamedTuple, Protocol, cast
 
 from bloompy.base.limits import Limits
-from bloompy.engine.incremental.evaluator import Codegen
+from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import PlainRow, Tick, TickBatch
 from bloompy.errors import GroupMismatch, StoreError, UsageError
@@ -206,7 +206,7 @@ class ReplicaHost(SimHost):
 
     def leader_ticked(self, batch: TickBatch, tick: Tick) -> None:
         """Keep a tick until its entry has a name."""
-        staged_views = cast(Codegen, machine_of(self.served).evaluator).staged_views
+        staged_views = cast(IncrementalEvaluator, machine_of(self.served).evaluator).staged_views
         self._unproposed.append(LeaderTick(batch, tick, self.address, self._takes_over, self._deploy, staged_views))
         self._takes_over = False
         self._deploy = None

@@ -115,7 +115,7 @@ class WaitCauseFinder:
         while self._is_recent(fact.tick) and not self._is_input(fact):
             is_table = replay.program.by_name[name].kind == "table"
             timeline = replay.timeline(name) if is_table else replay.at(fact.tick).replay.timelines[name]
-            stretch = timeline.stretch(timeline.key_of(fact.row), fact.tick)
+            stretch = timeline.interval_at(timeline.key_of(fact.row), fact.tick)
             if stretch is None or stretch.row != fact.row or stretch.since == fact.tick:
                 break
             fact = self._prover.fact(stretch.since, name, fact.row)

@@ -117,14 +117,14 @@ class RecordsEvaluator:
         """Return the pending changes for the next tick, by collection and key."""
         return cast(LookaheadEvaluator, self.inner).waiting()
 
-    def workings(self) -> EvaluatorInternals:
+    def internals(self) -> EvaluatorInternals:
         """Return the query plans for `explain`. They show the rules as written, without the code that computes the hidden keys."""
         from bloompy.engine.explain.plan_description import naive_internals
 
         # The cast is safe, because the explanation only uses the number of rows.
         rows = cast("Callable[[str], dict[Key, PlainRow]]", self.read)
         plain = naive_internals(self._written, self.environment.parameters, self.environment.debug, rows)
-        real = self.inner.workings()
+        real = self.inner.internals()
         components = {name: component for component in real.lowered.components for name in component.relations}
 
         def upkeep(component: Component) -> str:

@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import cast
 
 from bloompy.base.human_readable_text import counted, printable
-from bloompy.engine.incremental.evaluator import Codegen
+from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.engine.machine import MachineState
 from bloompy.engine.provenance.replay import store_contents
 from bloompy.engine.rows.tick_types import DurableChanges, PlainRow, Tick, TickBatch
@@ -123,7 +123,7 @@ class InputReplay(InputTicks):
         """Raise GroupMismatch if the last tick of the checkpoint, which has just run again, now changes the tables in another way."""
         if self._adopt:
             return  # New rules over tables may well have something to add.
-        moves, _ = cast(Codegen, self.machine.evaluator).outlook()
+        moves, _ = cast(IncrementalEvaluator, self.machine.evaluator).carried_over()
         for name in {**moves, **self.progress.pending}:
             held = self.machine.evaluator.read(name)
             logged = pending_in(self.progress, name, self._codecs)
@@ -179,7 +179,7 @@ class InputReplay(InputTicks):
     def _seal(self) -> None:
         """Keep only the tables, with their pending changes."""
         old = self.progress
-        contents = store_contents(self.machine.program, cast(Codegen, self.machine.evaluator))
+        contents = store_contents(self.machine.program, cast(IncrementalEvaluator, self.machine.evaluator))
         sealed = InputProgress(old.slot, old.now, seals=old.seals + 1, origin=old.origin, sessions=old.sessions, step=self.machine.step)
         self.load(sealed, {name: list(rows.values()) for name, rows in contents.items()})
 
@@ -249,12 +249,12 @@ class InputReplay(InputTicks):
         """Give the whole state to `state`, and leave the machine empty."""
         self.warn()
         machine = self.machine
-        evaluator = cast(Codegen, machine.evaluator)
+        evaluator = cast(IncrementalEvaluator, machine.evaluator)
         catalog, tables = first_tables(state.declared)
         changes = [tables[name].encode_moved(evaluator.read(name)) for name in self._tables]
         for name, dues in machine.dues().items():
             changes.append(tables[lifetimes_of(name)].encode_moved(lifetime_rows(machine.program.schemas[name].key_indexes, dues)))
-        pending, carried = evaluator.outlook()
+        pending, carried = evaluator.carried_over()
         ticks = TickState(
             machine.step,
             self.now,

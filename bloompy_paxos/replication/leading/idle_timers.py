@@ -38,6 +38,6 @@ class IdleTimers:
             return True
         totals = machine.tally().totals
         try:
-            return cast(TallyEvaluator, machine.evaluator).rehearse(batch, frozenset()) != totals
+            return cast(TallyEvaluator, machine.evaluator).dry_run(batch, frozenset()) != totals
         except Exception:  # The real tick will fail in the same way.
             return True

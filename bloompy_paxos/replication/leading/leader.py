@@ -165,7 +165,7 @@ class Leader(InputTicks):
         if not self.has_started:
             self._take_over(now)
         elif self._state.progress.ticks.pending:
-            self._write(self._tables.evaluator.outlook()[0])
+            self._write(self._tables.evaluator.carried_over()[0])
         self.now = now
 
     def _finish(self) -> None:
@@ -173,7 +173,7 @@ class Leader(InputTicks):
         evaluator = self._tables.evaluator
         effects = self._proposal.effects
         carried, mailbox = self._outlast(self._encode_transient_rows) if self.is_unfinished else ([], [])
-        pending, _ = evaluator.outlook()
+        pending, _ = evaluator.carried_over()
         self._write({name: {key: evaluator.read(name).get(key) for key in moved} for name, moved in pending.items()})
         records, effects.forgetting = self.calls.finish(self.now)
         self._write({CALLS: records, **self._tables.renewed_lifetimes()})
@@ -182,7 +182,7 @@ class Leader(InputTicks):
         effects.ticks = TickState(machine.step, self.now, timers, sorted(evaluator.staged_views), changes, carried, mailbox)
 
     def _encode_transient_rows(self) -> tuple[list[Rows], list[Rows]]:
-        _, carried = self._tables.evaluator.outlook()
+        _, carried = self._tables.evaluator.carried_over()
         encode = self._codecs.encode_derived
         return [encode(name, rows) for name, rows in carried.items()], [encode(name, rows) for name, rows in self.mailbox]
 

@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, cast
 
 from bloompy.base.human_readable_text import printable
-from bloompy.engine.incremental.evaluator import Codegen
+from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.engine.incremental.tick_delta import former_standing_rows
 from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import Tick, TickBatch
@@ -84,9 +84,9 @@ class MachineTables(PlainTables):
         self._earlier_rows: Moves = {}  # the cache of `_earlier`
 
     @property
-    def evaluator(self) -> Codegen:
+    def evaluator(self) -> IncrementalEvaluator:
         """The evaluator of the machine."""
-        return cast(Codegen, self._machine.evaluator)
+        return cast(IncrementalEvaluator, self._machine.evaluator)
 
     # -- reading
 
@@ -236,7 +236,7 @@ class MachineTables(PlainTables):
     # -- leading
 
     def lead(self, pending: Moves, carried: Mapping[str, list[PlainRow]]) -> None:
-        """Let the machine run ticks from now on. The arguments are those of `Codegen.lead`."""
+        """Let the machine run ticks from now on. The arguments are those of `IncrementalEvaluator.lead`."""
         if not (self._progress.version and self.warm_up()) and not self._is_warm:
             self._fill_evaluator()  # The first tick derives the views. Its migrations may be just what they lack.
         self._leads = True

@@ -161,13 +161,13 @@ async def test_the_code_that_counts_is_compiled_beside_the_ticks(question: str, 
     async with Node(Fresh(), "127.0.0.1:0") as node, Node(Shelf(), "127.0.0.1:0") as client, watching() as ask:
         for number in range(3):
             await client.call("put", (node.address, client.address, "n", number), reply="done")
-        written, threads = TickFunctionWriter.written, []
+        written, threads = TickFunctionWriter.generate, []
 
         def noted(self: TickFunctionWriter) -> Any:
             threads.append(threading.current_thread())
             return written(self)
 
-        monkeypatch.setattr(TickFunctionWriter, "written", noted)
+        monkeypatch.setattr(TickFunctionWriter, "generate", noted)
         with anyio.fail_after(20):
             while (await ask(node.address, question))["rules" if question == "counts" else "counts"] is None:
                 await anyio.sleep(0.01)
@@ -186,7 +186,7 @@ async def test_a_large_program_counts_only_on_demand(monkeypatch: pytest.MonkeyP
             await client.call("put", (node.address, client.address, "n", number), reply="done")
         assert (await ask(node.address, "tables"))["counts"] is None
         assert "bloompy counts" not in [thread.name for thread in threading.enumerate()]
-        assert node.program._machine.before_tally() is not None
+        assert node.program._machine.tally_preparation() is not None
         with anyio.fail_after(20):
             while (await ask(node.address, "tables", count="1"))["counts"] is None:
                 await anyio.sleep(0.01)
