@@ -58,6 +58,10 @@ class Event:
     error: str = ""
 
 
+# Traces and histories each have a public class of this name. Its public path tells `help()` and other tools which one this is.
+Event.__module__ = "bloompy.testing.histories"
+
+
 @frozen
 class Operation:
     """One operation of a history, from its invocation to its end.

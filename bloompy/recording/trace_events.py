@@ -69,6 +69,10 @@ class Event:
         return line(self)
 
 
+# Traces and histories each have a public class of this name. Its public path tells `help()` and other tools which one this is.
+Event.__module__ = "bloompy.sim"
+
+
 @frozen(eq=False)
 class Partition:
     """A network partition: two groups of nodes whose messages to each other are lost for some time.

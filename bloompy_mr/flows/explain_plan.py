@@ -25,7 +25,7 @@ from bloompy.ir.nodes import Aggregate
 from bloompy.ir.program import plain_name
 from bloompy.ir.walk import walk
 from bloompy.schema import PlainRow
-from bloompy_fs.commands.path_arguments import human
+from bloompy_fs.commands.byte_sizes import human
 from bloompy_mr.data.map_output_files import read_index
 from bloompy_mr.errors import TooLarge
 from bloompy_mr.flows.collection_data import CollectionData, WorkDirectory

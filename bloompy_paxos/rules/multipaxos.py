@@ -11,7 +11,7 @@ from bloompy_paxos.rules.wings.reads import Reads
 class MultiPaxos(Reads):
     """A replicated log. Each member runs one instance, as a module of the replicated program.
 
-    `docs/replicated.md` explains the params. All members need the same `members` and `window`. A node that you will add has no `members`.
+    The class `Messages` explains the params. All members need the same `members` and `window`. A node that you will add has no `members`.
 
     The interface consists of the collections of `Log`, the inputs `reconfigure` and `hung_up`, and the following collections.
 

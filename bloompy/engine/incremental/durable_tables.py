@@ -7,12 +7,7 @@ from collections.abc import Mapping
 from bloompy.engine.planning.rule_lowering import LoweredProgram
 from bloompy.engine.rows.relation import Relation
 from bloompy.engine.rows.table_change_applier import Moved, durable_changes
-from bloompy.engine.rows.tick_types import (
-    Commit,
-    DurableChanges,
-    PlainRow,
-    TickBatch,
-)
+from bloompy.engine.rows.tick_types import Commit, DurableChanges, PlainRow, TickBatch
 from bloompy.ir.nodes import Program
 from bloompy.schema import Key
 

@@ -47,15 +47,7 @@ from bloompy.engine.rows.relation import Difference, Relation, RelationKind, Tra
 from bloompy.engine.rows.rule_tally import RuleCounts, RuleTally
 from bloompy.engine.rows.table_change_applier import Moved, apply_changes
 from bloompy.engine.rows.tick_agenda import TickAgenda, Update
-from bloompy.engine.rows.tick_types import (
-    Commit,
-    Environment,
-    KeyChange,
-    PendingKeyChange,
-    PlainRow,
-    Tick,
-    TickBatch,
-)
+from bloompy.engine.rows.tick_types import Commit, Environment, KeyChange, PendingKeyChange, PlainRow, Tick, TickBatch
 from bloompy.engine.rule_codegen.prepared_program import prepared as prepared_for
 from bloompy.engine.rule_codegen.runtime_support import TickConstants
 from bloompy.engine.rule_codegen.shared_closure_factories import Workspace

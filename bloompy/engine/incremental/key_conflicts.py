@@ -6,9 +6,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from bloompy.engine.rows.relation import Relation, RelationKind
-from bloompy.engine.rows.tick_types import (
-    PlainRow,
-)
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.engine.rule_codegen.prepared_program import PreparedProgram
 from bloompy.engine.views.component_update import ComponentFixpoint
 from bloompy.errors import KeyConflict

@@ -7,9 +7,7 @@ from typing import TypeAlias
 
 from bloompy.engine.planning.rule_lowering import LoweredProgram
 from bloompy.engine.rows.relation import Relation
-from bloompy.engine.rows.tick_types import (
-    PlainRow,
-)
+from bloompy.engine.rows.tick_types import PlainRow
 
 SendParts: TypeAlias = tuple[Relation | None, Relation | None]
 """The two relations of one `<~` statement: its standing rows and its transient rows. Either may be None."""

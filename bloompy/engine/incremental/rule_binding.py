@@ -8,10 +8,7 @@ from typing import TYPE_CHECKING
 from bloompy.engine.incremental.key_conflicts import KeyConflicts
 from bloompy.engine.planning.query_planner import Layouts
 from bloompy.engine.planning.rule_lowering import LoweredRule
-from bloompy.engine.rows.tick_types import (
-    PlainRow,
-    Scope,
-)
+from bloompy.engine.rows.tick_types import PlainRow, Scope
 from bloompy.engine.rule_codegen.expected_variants import expected_variants
 from bloompy.engine.rule_codegen.function_variants import FunctionVariant
 from bloompy.engine.rule_codegen.prepared_program import PreparedProgram
