@@ -3,6 +3,7 @@
 Where to begin:
 
 - `driver.py`: the main loop of a node, from received messages to sent ones. The simulator runs the same code.
+  `driver_timers.py` has its timers, and `batch_bisection.py` finds the row that made a tick fail.
 - `node.py`: `Node`, the public class that connects a driver to a transport, a store and an event loop.
   Its base class in `node_lifecycle.py` starts and stops it, from any thread or task.
 - `clients/`: clients, which exchange messages with nodes but run no rules.

@@ -1,4 +1,4 @@
-"""Splits the input of a tick into units, and builds smaller batches from them.
+"""Finds the input that made a tick fail: splits the input into units, and runs smaller batches of them.
 
 A *unit* is one event row, such as a message, or all staged changes of one key of a table.
 When a tick fails, the driver bisects its units to find the bad unit, and moves only that unit to `dead_letter`.
@@ -7,13 +7,15 @@ See "Batching" in docs/meaning.md.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import TypeAlias
 
 from attrs import frozen
 
 from bloompy.engine.machine import Machine
-from bloompy.engine.rows.tick_types import Expiry, KeyChange, PlainRow, TickBatch
+from bloompy.engine.rows.tick_types import Expiry, KeyChange, PlainRow, Tick, TickBatch
+from bloompy.errors import IncompatibleVersion
+from bloompy.interfaces import StoreFull
 from bloompy.schema import Key
 
 DEAD_LETTER_TABLE = "dead_letter"
@@ -94,3 +96,74 @@ def batch_of(machine: Machine, part: BatchPart) -> TickBatch:
                 for name, row in unit.change.lost.items():
                     events.setdefault(name, []).append(row)
     return machine.batch(events, part.now, changes)
+
+
+class Bisection:
+    """A driver's search for the unit that made a tick fail. The driver runs the parts, and calls `step` whenever a tick fails.
+
+    Args:
+        machine: the running program.
+        tick: runs one tick. If it raises, the tick has been rolled back.
+        queue_results: takes a tick that has succeeded.
+        set_aside: moves a row of a collection to `dead_letter`, with its error.
+
+    Attributes:
+        parts: a stack of the parts of a failed batch that must still run.
+    """
+
+    def __init__(
+        self,
+        machine: Machine,
+        tick: Callable[[TickBatch], Tick],
+        queue_results: Callable[[Tick], None],
+        set_aside: Callable[[str, PlainRow, Exception], None],
+    ) -> None:
+        self._machine = machine
+        self._tick = tick
+        self._queue_results = queue_results
+        self._set_aside = set_aside
+        self.parts: list[BatchPart] = []
+
+    def next_batch(self) -> TickBatch:
+        """Take the next part from the stack, as the input of a tick."""
+        return batch_of(self._machine, self.parts.pop())
+
+    def put_back(self, batch: TickBatch) -> None:
+        """Put a part that could not run back on the stack, so that rows that were staged later cannot overtake it."""
+        self.parts.append(BatchPart(split_into_units(batch), dead_letter_changes(batch), batch.now))
+
+    def step(self, batch: TickBatch, error: Exception) -> None:
+        """Take one step in the search for the input that made a batch fail.
+
+        A batch of several units is split into halves, which run as the next ticks.
+        A single unit is tried once more on its own. If it fails again, it is moved to `dead_letter`.
+
+        Raises:
+            Exception: the error of a tick that fails without any input. No message is at fault then, so the node must end.
+        """
+        suspects = split_into_units(batch)
+        if not suspects:
+            raise error
+        if len(suspects) > 1:
+            middle = len(suspects) // 2
+            # The parts are a stack, so the first half is pushed last.
+            self.parts.append(BatchPart(suspects[middle:], {}, batch.now))
+            self.parts.append(BatchPart(suspects[:middle], dead_letter_changes(batch), batch.now))
+            return
+
+        # First run a tick without the suspect. If that fails too, the suspect is not at fault, and the error ends the node.
+        without_suspect = batch_of(self._machine, BatchPart([], dead_letter_changes(batch), batch.now))
+        self._queue_results(self._tick(without_suspect))
+        try:
+            tick = self._tick(batch_of(self._machine, BatchPart(suspects, {}, batch.now)))
+        except (IncompatibleVersion, StoreFull):
+            raise
+        except Exception as retry_error:
+            culprit = suspects[0]
+            self._set_aside(culprit.collection, culprit.row, retry_error)
+            if isinstance(culprit.change, Expiry):
+                # The expiry of a row made the tick fail, so we restart the row's time to live. Otherwise the row would expire again at
+                # once, and every tick would fail.
+                self._machine.keep(culprit.collection, culprit.key, batch.now)
+        else:
+            self._queue_results(tick)

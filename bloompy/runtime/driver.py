@@ -34,8 +34,8 @@ States
 - Idle: no turn is scheduled. A message, a staged row or a timer wakes the driver.
 - Running: a turn is scheduled or in progress (`_turn_scheduled`). Ticks may be waiting for their fsync (`_needs_sync`).
 - Lingering: the last tick left pending changes, and the driver waits briefly for new input before it applies them (`_linger_until`).
-- Bisecting: a tick has failed. Its input runs again in halves, until the bad row is found and moved to `dead_letter` (`_retry_parts`).
-- Backing off: the disk is full, and the store has rejected a tick, which was rolled back. No tick runs for a moment (`_backoff_timer`).
+- Bisecting: a tick has failed. Its input runs again in halves, until the bad row is found and moved to `dead_letter` (`Bisection`).
+- Backing off: the disk is full, and the store has rejected a tick, which was rolled back. No tick runs for a moment (`Backoff`).
   Then the node continues with other ticks, while `StoreMaintenance` keeps the rejected input.
 - Stalled: the store noticed the full disk only during the fsync, when the ticks could no longer be rolled back (`_stall_error`).
   The node neither ticks nor sends, and reads of its tables fail. It retries the fsync after each backoff, until the fsync succeeds.
@@ -68,10 +68,11 @@ from bloompy.engine.questions import ViewQuestion
 from bloompy.engine.rows.tick_types import Commit, DurableChanges, Expiry, PlainRow, Tick, TickBatch
 from bloompy.errors import IncompatibleVersion
 from bloompy.groups.routing_channels import ROUTE, ROUTING_CHANNELS, WHERE, Route
-from bloompy.interfaces import Clock, Codec, Store, StoreFull, TendedStore, Timer, Transport
+from bloompy.interfaces import Clock, Codec, Store, StoreFull, TendedStore, Transport
 from bloompy.recording.recorder import Recorder
-from bloompy.runtime.batch_bisection import BatchPart, InputUnit, batch_of, dead_letter_changes, split_into_units
+from bloompy.runtime.batch_bisection import Bisection, InputUnit, split_into_units
 from bloompy.runtime.counters import Counters
+from bloompy.runtime.driver_timers import Backoff, DelayedSync, TurnTimer
 from bloompy.runtime.erasure_and_full_disk import StoreMaintenance
 from bloompy.runtime.mailbox import Mailbox
 from bloompy.runtime.outbox import Outbox
@@ -85,13 +86,6 @@ if TYPE_CHECKING:
     from bloompy.runtime.observing.self_monitor import SelfMonitor
 
 _LOG = traceback_logger("bloompy.node")
-_TIMER_SLACK_S = 0.01
-"""A timer that is already set is kept if it fires at most this many seconds too early."""
-
-# When the store has no room, the node backs off for ten times as long as the failed attempt took, within these bounds.
-_BACKOFF_FACTOR = 10
-_MIN_BACKOFF_S = 0.1
-_MAX_BACKOFF_S = 2.0
 
 
 class TickFollower(Protocol):
@@ -190,9 +184,8 @@ class Driver:
         self._first = True  # the first tick has not run yet; it runs even without input
         self._turn_scheduled = False
         self._transport_paused = False  # the mailbox is full, so the transport does not read
-        self._timer: Timer | None = None  # starts the next turn of an idle driver
-        self._timer_at = 0.0
-        self._retry_parts: list[BatchPart] = []  # a stack of the parts of a failed batch that must still run
+        self._turn_timer = TurnTimer(self, clock, self.turn)
+        self._bisection = Bisection(machine, self._tick, self._queue_results, self.set_aside)
 
         # The current group commit.
         self._unreleased_ticks: list[Tick] = []  # finished ticks whose messages and callbacks are still held back
@@ -209,15 +202,14 @@ class Driver:
         self._linger_until: float | None = None  # pending changes wait for input until this time
 
         # Delayed tables.
-        self._delayed_since: float | None = None  # the time of the oldest change that has not been fsynced
-        self._delay_timer: Timer | None = None  # forces the fsync of these changes
+        self._delayed_sync = DelayedSync(self, clock, partial(self._run_guarded, self._sync_delayed), limits.delay_s)
 
         # A full disk.
         self._maintenance: StoreMaintenance | None = None
         # `isinstance` with a protocol is slow, and a simulation starts thousands of nodes. So `hasattr` rules out their stores first.
         if hasattr(store, "upkeep") and isinstance(store, TendedStore):
             self._maintenance = StoreMaintenance(store, machine, clock, limits, self._maintain_store, self._requeue)
-        self._backoff_timer: Timer | None = None  # no tick runs until this timer fires
+        self._backoff = Backoff(self, clock, self._backoff_over)
         self._stall_error: StoreFull | None = None  # why the fsync failed, while the driver is stalled
         self._unstored_error: StoreFull | None = None  # why the table changes that a caller staged could not be stored yet
 
@@ -335,13 +327,13 @@ class Driver:
 
     def _take_turn(self) -> None:
         """Do the work of `turn`. During a backoff, the driver runs no ticks. During a stall, it also sends nothing."""
-        if self._backoff_timer is None:
+        if not self._backoff.is_active:
             self._run_group_commit()
         # This flush sends the rows that `Node.send` and `Node.call` have added without a tick.
         # It must not run during a stall, when the outbox also holds rows of ticks that are not durable.
         if self._stall_error is None:
             self.outbox.flush()
-        if self._backoff_timer is None:
+        if not self._backoff.is_active:
             self._plan_next_turn()
 
     def _run_guarded(self, work: Callable[[], None]) -> None:
@@ -378,8 +370,8 @@ class Driver:
         """Run one tick if one is due. Return False if none was due, or if the store had no room for it."""
         machine = self.machine
         # The parts of a failed batch run before any new input, which keeps the input in order.
-        if self._retry_parts:
-            return self._run_batch(batch_of(machine, self._retry_parts.pop()), is_part=True)
+        if self._bisection.parts:
+            return self._run_batch(self._bisection.next_batch(), is_part=True)
         now = self._clock.now()
         machine.shorten_timers(now)
         maintenance = self._maintenance
@@ -430,7 +422,7 @@ class Driver:
         """Schedule a turn at once if work is waiting. Otherwise set the timer for the next deadline, if there is one."""
         machine = self.machine
         has_notices = self._maintenance is not None and self._maintenance.notices
-        has_input = self._retry_parts or has_notices or self.mailbox.size or machine.has_input()
+        has_input = self._bisection.parts or has_notices or self.mailbox.size or machine.has_input()
         if has_input or (machine.pending() and not self._may_linger()):
             self.wake()
             return
@@ -440,21 +432,7 @@ class Driver:
         if self._linger_until is not None:
             due = self._linger_until if due is None else min(due, self._linger_until)
         if due is not None:
-            self._set_timer(due)
-
-    def _set_timer(self, due: float) -> None:
-        """Schedule a turn for the time `due`, or slightly earlier."""
-        if self._timer is not None:
-            # A turn that comes too early finds nothing to do. That costs less than setting a new timer after each tick.
-            if self._timer_at <= due <= self._timer_at + _TIMER_SLACK_S:
-                return
-            self._timer.cancel()
-        self._timer = self._clock.call_at(due, self._timer_over)
-        self._timer_at = due
-
-    def _timer_over(self) -> None:
-        self._timer = None
-        self.turn()
+            self._turn_timer.set(due)
 
     def _may_linger(self) -> bool:
         """Let the pending changes wait for input, if that is allowed. Return whether they are now waiting."""
@@ -478,20 +456,17 @@ class Driver:
     def stop(self) -> None:
         """Stop for good. First process the rows that are already staged, fsync delayed tables, and send what is in the outbox."""
         # Cut a backoff short, so that the store gets one last attempt.
-        if self._backoff_timer is not None:
-            self._backoff_timer.cancel()
-            self._backoff_over()
+        self._backoff.cut_short()
         if not self.stopped and self.machine.has_input():
             self.turn()
-        while not self.stopped and self._retry_parts and self._backoff_timer is None:
+        while not self.stopped and self._bisection.parts and not self._backoff.is_active:
             self.turn()
         if not self.stopped:
             self._run_guarded(self._flush_before_stop)
         self.stopped = True
         self.outbox.close()
-        for timer in (self._timer, self._delay_timer, self._backoff_timer):
-            if timer is not None:
-                timer.cancel()
+        for timer in (self._turn_timer, self._delayed_sync, self._backoff):
+            timer.cancel()
         if self._maintenance is not None:
             self._maintenance.stop()
 
@@ -519,7 +494,7 @@ class Driver:
             except (IncompatibleVersion, StoreFull):
                 raise  # the message is not at fault, and moving it to `dead_letter` would skip valid input
             except Exception as error:
-                self._bisect(batch, error)
+                self._bisection.step(batch, error)
             else:
                 self._queue_results(tick)
         except StoreFull as full_error:
@@ -592,13 +567,20 @@ class Driver:
             self.follower.write_with(change, self._store.write)
         self._tick_wrote = True
         if self._undelayed_tables.isdisjoint(change.upserted) and self._undelayed_tables.isdisjoint(change.deleted):
-            self._schedule_delayed_sync()
+            self._delayed_sync.schedule()
         else:
             self._needs_sync = self._tick_needs_sync = True
 
     def _sync_if_needed(self) -> None:
         if self._needs_sync:
             self._synchronise()
+
+    def _sync_delayed(self) -> None:
+        """Fsync now if changes of delayed tables are waiting, unless the driver is stalled."""
+        if self._delayed_sync.since is not None and self._stall_error is None:
+            # With the lock, a reader runs entirely before or after the fsync. After a failed fsync, its read raises.
+            with self.machine.lock:
+                self._synchronise()
 
     def _synchronise(self) -> None:
         """Fsync the store, so that all ticks so far are durable.
@@ -623,7 +605,7 @@ class Driver:
         counters.syncs += 1
         counters.sync_s += counters.clock() - start
         self._needs_sync = False
-        self._delayed_since = None
+        self._delayed_sync.since = None
         if self._maintenance is not None:
             self._maintenance.synced()
 
@@ -649,11 +631,10 @@ class Driver:
         if self._maintenance is None:
             raise error
         # For a part of a failed batch, `batch.now` is the time of the original batch. So we cannot tell how long this attempt took.
-        self._back_off(0.0 if is_part else self._clock.now() - batch.now)
+        self._backoff.begin(0.0 if is_part else self._clock.now() - batch.now)
         self._maintenance.synced()
         if is_part:
-            # The part goes back on the stack, so that rows that were staged later cannot overtake it.
-            self._retry_parts.append(BatchPart(split_into_units(batch), dead_letter_changes(batch), batch.now))
+            self._bisection.put_back(batch)
         else:
             self._maintenance.put_off(batch)
         self._unstored_error = error if any(_is_staged(unit) for unit in split_into_units(batch)) else None
@@ -668,19 +649,11 @@ class Driver:
         """Stall after an fsync that found the disk full: make reads fail, and back off. The fsync took `attempt_s` seconds."""
         self._stall_error = error
         self.machine.withhold(error)
-        self._back_off(attempt_s)
+        self._backoff.begin(attempt_s)
         maintenance.synced()
 
-    def _back_off(self, attempt_s: float) -> None:
-        """Run no ticks for a while, after a failed attempt to write that took `attempt_s` seconds."""
-        if self._backoff_timer is not None:
-            self._backoff_timer.cancel()
-        backoff_s = min(max(_BACKOFF_FACTOR * attempt_s, _MIN_BACKOFF_S), _MAX_BACKOFF_S)
-        self._backoff_timer = self._clock.call_at(self._clock.now() + backoff_s, self._backoff_over)
-
     def _backoff_over(self) -> None:
-        """End the backoff. If the driver is stalled, retry the fsync."""
-        self._backoff_timer = None
+        """Go on after a backoff. If the driver is stalled, retry the fsync."""
         if self._stall_error is not None and not self.stopped:
             self._run_guarded(self._retry_sync)
         self.wake()
@@ -695,37 +668,6 @@ class Driver:
         if self._stall_error is None:
             self._release()
             self._maintain_store()
-
-    # -- changes of delayed tables
-
-    def _schedule_delayed_sync(self) -> None:
-        """Make sure that the changes of delayed tables are fsynced within `Limits.delay_s`."""
-        if self._delayed_since is None:
-            self._delayed_since = self._clock.now()
-            # The timer of older changes may still be running, because an fsync does not cancel it. Then we need no second timer.
-            if self._delay_timer is None:
-                self._delay_timer = self._clock.call_at(self._delayed_since + self._limits.delay_s, self._delay_over)
-
-    def _delay_over(self) -> None:
-        """Fsync the changes of delayed tables if they are due. If they are not due yet, set the timer again."""
-        self._delay_timer = None
-        since = self._delayed_since
-        now = self._clock.now()
-        if self.stopped or since is None:
-            return
-        self._delayed_since = min(since, now)  # the clock may have been set back
-        due = self._delayed_since + self._limits.delay_s
-        if due > now:
-            self._delay_timer = self._clock.call_at(due, self._delay_over)
-        else:
-            self._run_guarded(self._sync_delayed)
-
-    def _sync_delayed(self) -> None:
-        """Fsync now if changes of delayed tables are waiting, unless the driver is stalled."""
-        if self._delayed_since is not None and self._stall_error is None:
-            # With the lock, a reader runs entirely before or after the fsync. After a failed fsync, its read raises.
-            with self.machine.lock:
-                self._synchronise()
 
     # -- releasing durable ticks
 
@@ -775,43 +717,7 @@ class Driver:
         except (OSError, ValueError) as error:  # the pipe was closed, or the terminal cannot encode the characters
             _LOG.warning("not printed: %s", error)
 
-    # -- finding the row that made a tick fail
-
-    def _bisect(self, batch: TickBatch, error: Exception) -> None:
-        """Take one step in the search for the input that made a batch fail.
-
-        A unit is one event row, or all staged changes of one key. A batch of several units is split into halves, which run as the next
-        ticks. A single unit is tried once more on its own. If it fails again, it is moved to `dead_letter`.
-
-        Raises:
-            Exception: the error of a tick that fails without any input. No message is at fault then, so the node must end.
-        """
-        suspects = split_into_units(batch)
-        if not suspects:
-            raise error
-        if len(suspects) > 1:
-            middle = len(suspects) // 2
-            # The parts are a stack, so the first half is pushed last.
-            self._retry_parts.append(BatchPart(suspects[middle:], {}, batch.now))
-            self._retry_parts.append(BatchPart(suspects[:middle], dead_letter_changes(batch), batch.now))
-            return
-
-        # First run a tick without the suspect. If that fails too, the suspect is not at fault, and the error ends the node.
-        without_suspect = batch_of(self.machine, BatchPart([], dead_letter_changes(batch), batch.now))
-        self._queue_results(self._tick(without_suspect))
-        try:
-            tick = self._tick(batch_of(self.machine, BatchPart(suspects, {}, batch.now)))
-        except (IncompatibleVersion, StoreFull):
-            raise
-        except Exception as retry_error:
-            culprit = suspects[0]
-            self.set_aside(culprit.collection, culprit.row, retry_error)
-            if isinstance(culprit.change, Expiry):
-                # The expiry of a row made the tick fail, so we restart the row's time to live. Otherwise the row would expire again at
-                # once, and every tick would fail.
-                self.machine.keep(culprit.collection, culprit.key, batch.now)
-        else:
-            self._queue_results(tick)
+    # -- dead letters
 
     def set_aside(self, channel: str, row: PlainRow, error: Exception) -> None:
         """Move a row to `dead_letter`, with its error.

@@ -334,7 +334,7 @@ class ReplicaDriver(Driver):
         if self.askers.waiting:  # A snapshot has skipped the entry with their answers, or the leader's view has other columns.
             self.askers.close(RequestFailed(f"{self.machine.member} has missed the leader's answer to a question", hint="ask again"))
         if (due := self._replica.advance(self._clock.now())) is not None:
-            self._set_timer(due)
+            self._turn_timer.set(due)
 
     # -- the leader's ticks
 

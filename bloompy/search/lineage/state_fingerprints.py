@@ -185,7 +185,8 @@ def _describe_call(call: Call, sim: BranchingSimulation) -> Hashable:
         return _describe_frame(callback.frame), sim.is_decided(callback.frame)
     if isinstance(callback, PlannedCall):
         return callback.name
-    # Any other call is a method of a node's driver. If the node has crashed since, the driver is stopped and does nothing.
+    # Any other call is a method of a node's driver, or of one of its timers.
+    # If the node has crashed since, the driver is stopped and does nothing.
     return None if callback.__self__.stopped else callback.__name__
 
 

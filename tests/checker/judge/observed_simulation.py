@@ -89,7 +89,7 @@ class ObservedSimulation(Simulation):
 
     def is_splitting(self, address: str) -> bool:
         """Return whether a node has still to run some parts of a tick that has failed."""
-        return self.is_up(address) and bool(self.hosts[address].driver._retry_parts)
+        return self.is_up(address) and bool(self.hosts[address].driver._bisection.parts)
 
     def give(self, position: int) -> None:
         """Stage the input at this position of `Scenario.inputs`, or make its timer due."""
@@ -230,7 +230,7 @@ class ObservedSimulation(Simulation):
         address = node.address
         waiting, self.waiting[address] = self.waiting[address], Waiting()
         crash = Move(address, self.clocks(), False, self.tables_of(address), +waiting.taken, steps=1 + waiting.taken.total())
-        if node.driver._retry_parts or any(move.is_part or move.raised for _, move in self._turn):
+        if node.driver._bisection.parts or any(move.is_part or move.raised for _, move in self._turn):
             # The failed tick ran in this event, or else it is a part of the node's latest move.
             split = next((move for _, move in self._turn if move.raised and not move.is_part), None) or self._latest[address]
             split.leaves |= {UNFINISHED_SPLIT}
