@@ -9,7 +9,7 @@ At such a point, the host raises `Crashed`. The exception propagates through the
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from inspect import iscoroutine, signature
 from types import FrameType
@@ -25,7 +25,7 @@ from bloompy.engine.provenance.replay import store_contents
 from bloompy.engine.rows.tick_types import DurableChanges, PlainRow, Tick, TickBatch
 from bloompy.errors import DeadLetter, InvariantViolation, NodeStopped, StoreError, UsageError, WireError
 from bloompy.groups.shape import GroupShape, shape_of
-from bloompy.interfaces import Codec, Letters, Receiver, Refuse, Store, Transport, Unsendable
+from bloompy.interfaces import Codec, Store, Transport
 from bloompy.ir.nodes import Program
 from bloompy.program import Bloom, machine_of
 from bloompy.runtime.batch_option import Batching, limits_for_batching
@@ -39,6 +39,7 @@ from bloompy.sim.coroutines.insert_sites import InsertSites
 from bloompy.sim.coroutines.running_node import RunningNode
 from bloompy.sim.disk import Disk, DiskStore
 from bloompy.sim.network import SimFrame
+from bloompy.sim.node_transport import SimCodec, SimTransport
 from bloompy.sim.tasks import Task
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.transports.frame_codec import FrameCodec
@@ -222,8 +223,8 @@ class SimHost:
             return
         limits = limits_for_batching(self.sim.limits, self.batch)
         counters = Counters(clock=self.own_clock.now, pace=Pace(self.own_clock.now))
-        transport = _SimTransport(self, limits)
-        self._create_drivers(_SimCodec(self._codec(limits), transport), transport, store, limits, counters)
+        transport = SimTransport(self, limits, self.sim.layouts)
+        self._create_drivers(SimCodec(self._codec(limits), transport), transport, store, limits, counters)
         transport.receiver = self.front
         self.transport = transport
         self.runtime_counters = counters
@@ -327,12 +328,21 @@ class SimHost:
         elif frame.whole:
             self.sim.notes.frame("deliver", frame, "")
             try:
-                self.transport.take(frame)
+                self.transport.take(frame.source, frame.data)
             except Crashed as crashed:  # News of another leader makes a node resend its rows at once, and it may crash while it sends.
                 self.crashed(crashed.down)
         else:
             self.sim.notes.frame("refuse", frame, "damaged on the way")
             self.driver.refuse(frame.source, "malformed", WireError("the frame does not have its checksum"))
+
+    def send_frame(self, transport: SimTransport, address: str, frame: bytes) -> None:
+        """Give a frame from the transport of an incarnation to the network. The node may crash just before that."""
+        if self.transport is not transport or not self.up:
+            # A callback of the test has crashed this incarnation while its driver was still running.
+            return
+        self.send_count += 1
+        self.crash_point("send", self.send_count)
+        self.sim.network.send(self.address, address, frame, transport.channels)
 
     def post(self, address: str, rows: Mapping[str, Sequence[PlainRow]]) -> None:
         """Send messages that no simulated tick has derived, such as the recorded messages of an incident.
@@ -639,78 +649,3 @@ class SimDriver(Driver):
         """Write the lines that the program prints into the trace, instead of standard output."""
         for row in rows:
             self._node.sim.notes.node("operation", self._node, f"prints {str(row[0])!r}")
-
-
-class _SimCodec:
-    """Wraps a codec, and tells the transport which channels each encoded frame contains. This lets a fault target one channel."""
-
-    def __init__(self, codec: FrameCodec, transport: _SimTransport) -> None:
-        self._codec = codec
-        self._transport = transport
-
-    def encode(self, letters: Letters, frame_bytes: int, unsendable: Unsendable) -> Iterator[bytes]:
-        """Encode messages into frames, and note their channels in the transport."""
-        self._transport.channels = letters
-        return self._codec.encode(letters, frame_bytes, unsendable)
-
-    def decode(self, frame: bytes, refuse: Refuse) -> list[tuple[str, list[PlainRow]]]:
-        """Decode a frame with the wrapped codec."""
-        return self._codec.decode(frame, refuse)
-
-
-class _SimTransport:
-    """The `Transport` of one incarnation of a node. It connects the driver to the simulated network."""
-
-    def __init__(self, node: SimHost, limits: Limits) -> None:
-        self.frame_bytes = limits.frame_bytes
-        self.dropped = 0
-        self.receiver: Receiver | None = None
-        self.channels: Collection[str] = ()  # the channels of the frames that `send` gets next; `_SimCodec` sets this
-        self.layout_of = node.sim.layouts.get  # tells the outbox which addresses are groups
-        self._node = node
-        self._paused = False
-        self._waiting: list[SimFrame] = []
-
-    @property
-    def seed(self) -> str:
-        """The seed from which the outbox draws the numbers of its calls. It differs for each start of each node."""
-        return f"{self._node.address} {self._node.incarnation}"
-
-    async def open(self) -> str:
-        """Return the address of the node. There is no socket to open."""
-        return self._node.address
-
-    async def start(self, receiver: Receiver) -> None:
-        """Pass arriving frames to `receiver` from now on."""
-        self.receiver = receiver
-
-    def send(self, address: str, frame: bytes) -> None:
-        """Give a frame to the network. The node may crash just before that."""
-        node = self._node
-        if node.transport is not self or not node.up:
-            # A callback of the test has crashed this incarnation while its driver was still running.
-            return
-        node.send_count += 1
-        node.crash_point("send", node.send_count)
-        node.sim.network.send(node.address, address, frame, self.channels)
-
-    def take(self, frame: SimFrame) -> None:
-        """Pass an arriving frame to the receiver, or queue it while the transport is paused."""
-        if self._paused:
-            self._waiting.append(frame)
-        elif self.receiver is not None:
-            self.receiver.receive(frame.source, frame.data)
-
-    def pause(self) -> None:
-        """Queue arriving frames from now on. The driver uses this for backpressure."""
-        self._paused = True
-
-    def resume(self) -> None:
-        """Pass the queued frames to the receiver. If the receiver pauses again meanwhile, the rest stays queued."""
-        self._paused = False
-        waiting, self._waiting = self._waiting, []
-        for frame in waiting:
-            self.take(frame)
-
-    async def close(self) -> None:
-        """Do nothing, because there is no socket to close."""

@@ -1,0 +1,90 @@
+"""The transport and the codec through which the driver of a simulated node sends and receives frames."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from typing import Protocol
+
+from bloompy.base.limits import Limits
+from bloompy.engine.rows.tick_types import PlainRow
+from bloompy.interfaces import Letters, Receiver, Refuse, Unsendable
+from bloompy.transports.frame_codec import FrameCodec
+
+
+class TransportHost(Protocol):
+    """A simulated node, as its transport sees it."""
+
+    address: str
+    incarnation: int
+
+    def send_frame(self, transport: SimTransport, address: str, frame: bytes) -> None:
+        """Give a frame from a transport to the network."""
+
+
+class SimCodec:
+    """Wraps a codec, and tells the transport which channels each encoded frame contains. This lets a fault target one channel."""
+
+    def __init__(self, codec: FrameCodec, transport: SimTransport) -> None:
+        self._codec = codec
+        self._transport = transport
+
+    def encode(self, letters: Letters, frame_bytes: int, unsendable: Unsendable) -> Iterator[bytes]:
+        """Encode messages into frames, and note their channels in the transport."""
+        self._transport.channels = letters
+        return self._codec.encode(letters, frame_bytes, unsendable)
+
+    def decode(self, frame: bytes, refuse: Refuse) -> list[tuple[str, list[PlainRow]]]:
+        """Decode a frame with the wrapped codec."""
+        return self._codec.decode(frame, refuse)
+
+
+class SimTransport:
+    """The `Transport` of one incarnation of a node. It connects the driver to the simulated network."""
+
+    def __init__(self, node: TransportHost, limits: Limits, layouts: Mapping[str, object]) -> None:
+        self.frame_bytes = limits.frame_bytes
+        self.dropped = 0
+        self.receiver: Receiver | None = None
+        self.channels: Collection[str] = ()  # the channels of the frames that `send` gets next; `SimCodec` sets this
+        self.layout_of = layouts.get  # tells the outbox which addresses are groups
+        self._node = node
+        self._paused = False
+        self._waiting: list[tuple[str, bytes]] = []  # (sender, frame)
+
+    @property
+    def seed(self) -> str:
+        """The seed from which the outbox draws the numbers of its calls. It differs for each start of each node."""
+        return f"{self._node.address} {self._node.incarnation}"
+
+    async def open(self) -> str:
+        """Return the address of the node. There is no socket to open."""
+        return self._node.address
+
+    async def start(self, receiver: Receiver) -> None:
+        """Pass arriving frames to `receiver` from now on."""
+        self.receiver = receiver
+
+    def send(self, address: str, frame: bytes) -> None:
+        """Send a frame through the node's host."""
+        self._node.send_frame(self, address, frame)
+
+    def take(self, source: str, frame: bytes) -> None:
+        """Pass an arriving frame to the receiver, or queue it while the transport is paused."""
+        if self._paused:
+            self._waiting.append((source, frame))
+        elif self.receiver is not None:
+            self.receiver.receive(source, frame)
+
+    def pause(self) -> None:
+        """Queue arriving frames from now on. The driver uses this for backpressure."""
+        self._paused = True
+
+    def resume(self) -> None:
+        """Pass the queued frames to the receiver. If the receiver pauses again meanwhile, the rest stays queued."""
+        self._paused = False
+        waiting, self._waiting = self._waiting, []
+        for source, frame in waiting:
+            self.take(source, frame)
+
+    async def close(self) -> None:
+        """Do nothing, because there is no socket to close."""
