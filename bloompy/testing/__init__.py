@@ -5,6 +5,7 @@ Where to begin in the source:
 - `decorators.py` turns a function that drives a simulation into a test that runs it many times.
 - `pytest_plugin.py` connects these tests to pytest.
 - `confluence.py`, `networks.py`, `laws.py` and `incidents.py` are ready-made checks. Only `laws.py` and `strategies.py` need hypothesis.
+  `confluence_execution.py` makes each of the runs that `confluence.py` compares.
 
 The searches for failing runs are in `bloompy/search/`, and the checkers of histories are in `bloompy/histories/`. Neither depends on this
 package. Here, `histories/` and `clients.py` only export their public names.
