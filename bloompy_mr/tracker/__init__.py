@@ -3,6 +3,6 @@
 The TaskTracker's Bloom rules are in `bloompy_mr.rules.slots`.
 
 - `tasktracker`: the TaskTracker itself. Begin here.
-- `worker_pool`: runs attempts in worker processes.
+- `worker_pool`: runs attempts in worker processes. It works in a `pool_thread`, and reports `attempt_events`.
 - `process_handles`: controls one worker process.
 """

@@ -42,9 +42,10 @@ from bloompy_mr.jobs.client_protocol import FINAL, OLDEST_SERVER
 from bloompy_mr.jobs.job_signing import is_signed
 from bloompy_mr.jobs.jobfile import JobSettings, settings_of
 from bloompy_mr.rules.slots import Slots
+from bloompy_mr.tracker.attempt_events import AttemptEvent
 from bloompy_mr.tracker.fork_server_launcher import ForkServerProcess
 from bloompy_mr.tracker.tasklogs import Key
-from bloompy_mr.tracker.worker_pool import AttemptEvent, Limits, PoolAttempt, WorkerPool
+from bloompy_mr.tracker.worker_pool import Limits, PoolAttempt, WorkerPool
 from bloompy_mr.worker import tracker_protocol
 
 DISCARD_S = 5.0

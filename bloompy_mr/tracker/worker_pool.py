@@ -12,8 +12,6 @@ The process runs these maps without waiting for the pool. Before each map, it mu
 written to a pipe. To take unstarted maps back, the pool removes the unused tickets from the pipe. It does so when a slot is free, when an
 assigned map is killed, and at each periodic check.
 
-While attempts are queued, the pool delivers events in batches. Otherwise it delivers each event at once.
-
 A session is a group of jobs, such as all jobs of one executor. The jobs of a session share processes, so a job can reuse the imports of the
 previous job.
 """
@@ -23,9 +21,8 @@ from __future__ import annotations
 import asyncio
 import itertools
 import queue
-import threading
 import time
-from collections import OrderedDict, deque
+from collections import OrderedDict
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
@@ -41,8 +38,10 @@ from bloompy.tools.serving.private_directories import private_directory
 from bloompy_mr.credentials import ClusterSecret
 from bloompy_mr.io.file_systems import FS_SCHEME
 from bloompy_mr.io.resource_error_context import memory_notes
+from bloompy_mr.tracker.attempt_events import AttemptEvent, EventBuffer
 from bloompy_mr.tracker.crash_reports import breadcrumb_path
 from bloompy_mr.tracker.fork_server_launcher import ForkServerProcess
+from bloompy_mr.tracker.pool_thread import PoolThread
 from bloompy_mr.tracker.process_handles import ForkServerClient, TaskWorkerProcess
 from bloompy_mr.tracker.tasklogs import Key, TaskLogStore, log_tail_text
 from bloompy_mr.worker import tracker_protocol
@@ -53,10 +52,6 @@ CHECK_S = 0.1
 """The time between two checks for dead and unresponsive workers."""
 WEIGH_S = 1.0
 """The time between two checks of the workers' memory use."""
-HOLD_S = 0.25
-"""The longest time for which events are buffered."""
-SHORT_HOLD_S = 0.005
-"""Events are buffered only for this long, instead of `HOLD_S`, when there are more buffered events than waiting attempts."""
 SESSION_IDLE_S = 10.0
 """A session's worker is killed after it has been idle for this long."""
 CLOSE_TIMEOUT_S = 5.0
@@ -114,14 +109,6 @@ class PoolAttempt:
     def kin(self) -> str | int:
         """The attempt's session, or its job id if it has no session. Attempts with the same value may share a process."""
         return self.session or self.start.jobid
-
-
-@frozen
-class AttemptEvent:
-    """A message about an attempt. It comes from the attempt's worker, or from the pool itself."""
-
-    key: Key
-    message: tracker_protocol.FromWorker
 
 
 @define(eq=False)
@@ -190,10 +177,6 @@ class WorkerPool:
         private_directory(directory)
         self._hello = tracker_protocol.Hello(secret, fs_secret, str(directory), data_address, self.limits.memory_bytes)
         self._events: queue.SimpleQueue[list[AttemptEvent] | BaseException | None] = queue.SimpleQueue()
-        self._pending_events: list[AttemptEvent] = []
-        self._flush_timer: asyncio.TimerHandle | None = None
-        self._queued_calls: deque[tuple[Callable[..., object], tuple[object, ...]]] = deque()  # Calls queued by other threads.
-        self._wakeup_scheduled = False  # Whether the event loop is already scheduled to run the queued calls.
         # For each kind of attempt, this holds the attempts that wait for a slot, oldest first.
         self._waiting: dict[str, OrderedDict[Key, _QueuedAttempt]] = {kind: OrderedDict() for kind in KINDS}
         self._workers: list[_PooledWorker] = []
@@ -202,12 +185,13 @@ class WorkerPool:
         self._worker_numbers = itertools.count()
         self._closed = False
         self._loop = asyncio.new_event_loop()
+        self._event_buffer = EventBuffer(self._loop, self._events.put)
         self._fork_server = ForkServerClient(self._loop, launched)
         self._loop.call_soon(self._start_fork_server)
         self._loop.call_soon(self._check)
         if self.limits.memory_bytes and not os_compat.LIMITS_MEMORY:
             self._loop.call_soon(self._check_memory)
-        self._thread = threading.Thread(target=self._run_loop, name="pool", daemon=True)
+        self._thread = PoolThread(self._loop, self._events.put)
         self._thread.start()
 
     # -- calls from other threads
@@ -218,16 +202,16 @@ class WorkerPool:
         Every attempt that is not killed produces a final event in bounded time. That event is `Committed`, `Failed`, or `Done` if the
         attempt has nothing to commit.
         """
-        attempt.tell = partial(self._soon, self._send_to_attempt, attempt.key)
-        self._soon(self._launch, attempt)
+        attempt.tell = partial(self._thread.call_soon, self._send_to_attempt, attempt.key)
+        self._thread.call_soon(self._launch, attempt)
 
     def kill(self, key: Key) -> None:
         """Kill an attempt and its child processes, and return once the signal is sent. The attempt produces no more events."""
-        self._wait(self._kill, key)
+        self._thread.call_and_wait(self._kill, key)
 
     def forget(self, jobid: int) -> None:
         """Kill all attempts of a job, and also the idle workers that were kept only for this job."""
-        self._wait(self._forget, jobid)
+        self._thread.call_and_wait(self._forget, jobid)
 
     def events(self) -> Iterator[list[AttemptEvent]]:
         """Yield batches of events in order until `end_events` or `close`. Only one thread may call this.
@@ -246,13 +230,12 @@ class WorkerPool:
 
     def close(self) -> None:
         """Kill all workers and stop the pool. Wait up to `CLOSE_TIMEOUT_S` for the processes to exit."""
-        self._wait(self._close)
+        self._thread.call_and_wait(self._close)
         deadline = time.monotonic() + CLOSE_TIMEOUT_S
         while any(not process.gone() for process in self._killed) and time.monotonic() < deadline:
             time.sleep(0.005)
-        self._soon(self._fork_server.close)
-        self._soon(self._loop.stop)
-        self._thread.join(CLOSE_TIMEOUT_S)
+        self._thread.call_soon(self._fork_server.close)
+        self._thread.stop(CLOSE_TIMEOUT_S)
         self._loop.close()
         self.end_events()
 
@@ -261,45 +244,7 @@ class WorkerPool:
         """The process id of each running attempt."""
         return {worker.key: worker.process.pid for worker in list(self._workers) if worker.running and worker.process.pid}
 
-    def _soon(self, function: Callable[..., object], *arguments: object) -> None:
-        """Queue a call for the pool's thread. Calls run in order, and one wakeup serves many calls."""
-        self._queued_calls.append((function, arguments))
-        if not self._wakeup_scheduled:
-            self._wakeup_scheduled = True
-            with suppress(RuntimeError):  # The pool is closed.
-                self._loop.call_soon_threadsafe(self._run_queued_calls)
-
-    def _wait(self, function: Callable[..., object], *arguments: object) -> None:
-        """Run a call in the pool's thread, and block until the call has finished or the thread has stopped."""
-        done = threading.Event()
-        self._soon(function, *arguments)
-        self._soon(done.set)
-        while self._thread.is_alive() and not done.wait(CHECK_S):
-            pass
-
     # -- methods that run in the pool's thread
-
-    def _run_loop(self) -> None:
-        """Run the event loop until `close` stops it. This is the main function of the pool's thread."""
-        try:
-            self._loop.run_forever()
-        except BaseException as error:
-            self._events.put(error)
-            # `close` still needs the loop to kill the workers. The error may have left queued calls behind.
-            self._loop.call_soon(self._run_queued_calls)
-            self._loop.run_forever()
-
-    def _run_queued_calls(self) -> None:
-        """Run all calls that other threads have queued."""
-        # The flag is cleared before the queue is drained, so a call that arrives meanwhile is never missed.
-        self._wakeup_scheduled = False
-        while self._queued_calls:
-            function, arguments = self._queued_calls.popleft()
-            try:
-                function(*arguments)
-            except Exception:
-                # Continue with the next call, because the node's thread may be waiting for it.
-                _log.exception("the pool of worker processes failed to carry out an order")
 
     def _start_fork_server(self) -> None:
         """Start the fork server before the first attempt needs it."""
@@ -560,36 +505,9 @@ class WorkerPool:
     # -- delivery of events, and periodic checks
 
     def _emit(self, key: Key, message: tracker_protocol.FromWorker) -> None:
-        """Buffer an event. Deliver the buffer at once if the event is a `FetchProblem`, or if no attempt is waiting."""
-        self._pending_events.append(AttemptEvent(key, message))
+        """Report an event. The number of waiting attempts decides how long it may be buffered."""
         waiting_count = sum(map(len, self._waiting.values())) + sum(len(worker.ahead) for worker in self._workers)
-        if isinstance(message, tracker_protocol.FetchProblem) or not waiting_count:
-            self._flush_events()
-        else:
-            self._flush_within(SHORT_HOLD_S if len(self._pending_events) > waiting_count else HOLD_S)
-
-    def _flush_within(self, seconds: float) -> None:
-        """Make sure that the buffered events are delivered within `seconds`."""
-        due = self._loop.time() + seconds
-        if self._flush_timer is None or self._flush_timer.when() > due:
-            if self._flush_timer is not None:
-                self._flush_timer.cancel()
-            self._flush_timer = self._loop.call_at(due, self._flush_events)
-
-    def _flush_events(self) -> None:
-        """Deliver the buffered events as one batch. Skip a `Progress` event if the batch has a later event of the same attempt."""
-        if self._flush_timer is not None:
-            self._flush_timer.cancel()
-            self._flush_timer = None
-        if self._pending_events:
-            latest_by_attempt = {event.key: event for event in self._pending_events}
-            batch = [
-                event
-                for event in self._pending_events
-                if latest_by_attempt[event.key] is event or not isinstance(event.message, tracker_protocol.Progress)
-            ]
-            self._events.put(batch)
-            self._pending_events = []
+        self._event_buffer.add(key, message, waiting_count)
 
     def _check(self) -> None:
         """Run the periodic checks.

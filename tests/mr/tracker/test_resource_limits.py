@@ -51,7 +51,7 @@ def test_an_order_that_fails_holds_up_no_other(bench: Bench, monkeypatch: pytest
     monkeypatch.setattr(WorkerPool, "_forget", short)
     go_on, done = threading.Event(), threading.Event()
     for order in (go_on.wait, bench.pool._forget, done.set):  # all three are in the queue before the second one fails
-        bench.pool._soon(order)
+        bench.pool._thread.call_soon(order)
     go_on.set()
     assert done.wait(60)
     bench.wait(bench.start(wordcount.make()), tracker_protocol.Done)

@@ -57,7 +57,7 @@ def launched(bench: Bench, directory: Path, deeds: list[str]) -> list[Key]:
     file = jobfile.make(Job(map=map, reduce=lambda key, values: ()), splits, str(directory / "out"), SECRET)
     job, signed = bench.job(), (file.code, file.settings, file.signature)
     attempts = [worker_pool.PoolAttempt(tracker_protocol.Start(job, number, 0, "map", number, len(deeds), *signed)) for number in range(len(deeds))]
-    bench.pool._wait(lambda: [bench.pool._launch(one) for one in attempts])
+    bench.pool._thread.call_and_wait(lambda: [bench.pool._launch(one) for one in attempts])
     return [one.key for one in attempts]
 
 

@@ -25,9 +25,10 @@ from bloompy_mr.examples import wordcount
 from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs import jobfile
 from bloompy_mr.jobs.failure_messages import MAX_CHARACTERS
+from bloompy_mr.tracker.attempt_events import AttemptEvent
 from bloompy_mr.tracker.process_handles import TaskWorkerProcess
 from bloompy_mr.tracker.tasklogs import Key
-from bloompy_mr.tracker.worker_pool import AttemptEvent, Limits, PoolAttempt, WorkerPool
+from bloompy_mr.tracker.worker_pool import Limits, PoolAttempt, WorkerPool
 from bloompy_mr.worker import tracker_protocol
 from tests.mr.common import SECRET, until
 
