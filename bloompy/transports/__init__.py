@@ -9,6 +9,7 @@ A frame is a block of bytes that one node sends to another as a unit. Where to b
 - `client_transport.py` is TCP for a client without a port, and `return_paths.py` is how a server answers it.
 - `authentication_handshake.py` is the handshake of a connection. It checks the secrets of `credentials.py`, and exchanges a `Greeting`.
 - `tls.py` has the settings, `certificate_subjects.py` reads whom a certificate belongs to, and `tls_session.py` encrypts one connection.
+  `blocking_tls.py` drives such a session over a blocking socket, for the data ports.
 - `tls_files.py` reads a directory of certificates, `tls_renewal.py` follows its changes, and `revocations.py` lists withdrawn ones.
 - `side_ports.py` plans the further ports of a server.
 - `user_authorization.py` checks the rows that users send.

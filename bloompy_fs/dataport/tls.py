@@ -7,11 +7,10 @@ it down.
 from __future__ import annotations
 
 import socket
-import ssl
 from collections import deque
-from contextlib import suppress
 
-from bloompy.transports.tls_session import TlsSession, certificate_error
+from bloompy.transports import blocking_tls
+from bloompy.transports.tls_session import TlsSession
 from bloompy_fs.dataport.packets import Buffer, PacketStream
 
 _PIECE_BYTES = 256 * 1024
@@ -36,9 +35,8 @@ class TlsStream(PacketStream):
         """Run the TLS handshake. `peer` names the other side in error messages."""
         self._encryption = encryption
         self._peer = peer
-        self._decrypt(b"")  # This starts the handshake: a client sends its first message here.
-        while not encryption.is_ready:
-            self._decrypt(self._receive_ciphertext())
+        if plain := blocking_tls.shake_hands(encryption, self._receive_ciphertext, super()._send, peer):
+            self._decrypted.append(memoryview(plain))
 
     def _send(self, *parts: Buffer) -> None:
         if self._encryption is None:
@@ -56,7 +54,8 @@ class TlsStream(PacketStream):
         parts = []
         while count:
             while not self._decrypted:
-                self._decrypt(self._receive_ciphertext())
+                if plain := blocking_tls.decrypt(self._encryption, self._receive_ciphertext(), super()._send, self._peer):
+                    self._decrypted.append(memoryview(plain))
             first = self._decrypted.popleft()
             if len(first) > count:
                 self._decrypted.appendleft(first[count:])
@@ -78,17 +77,3 @@ class TlsStream(PacketStream):
     def _receive_ciphertext(self) -> bytes:
         """Wait for encrypted input, and return as much as has arrived, up to `_PIECE_BYTES`."""
         return self._receive(_PIECE_BYTES, flags=0)
-
-    def _decrypt(self, data: bytes) -> None:
-        """Feed received bytes to the TLS session, send any reply that it produces, and queue the plaintext."""
-        assert self._encryption is not None
-        try:
-            plain = self._encryption.decrypt(data)
-        except ssl.SSLError as error:
-            with suppress(OSError):  # Try to send the TLS alert, which tells the peer what went wrong.
-                super()._send(self._encryption.take_output())
-            raise certificate_error(error, self._peer) from None
-        if output := self._encryption.take_output():
-            super()._send(output)
-        if plain:
-            self._decrypted.append(memoryview(plain))

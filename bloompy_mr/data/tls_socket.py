@@ -9,10 +9,10 @@ from __future__ import annotations
 import io
 import socket
 import ssl
-from contextlib import suppress
 from typing import Any
 
-from bloompy.transports.tls_session import TlsSession, certificate_error
+from bloompy.transports import blocking_tls
+from bloompy.transports.tls_session import TlsSession
 
 PIECE_BYTES = 256 << 10
 
@@ -40,20 +40,14 @@ class BlockingTlsSocket(io.RawIOBase):
         self._peer = peer
         self._encryption = TlsSession(context, server_side=server_side, host=host)
         self.session = self._encryption.session
-        self._plain = memoryview(b"")
-        # Decrypting empty input starts the handshake: a client sends its first message here.
-        self._decrypt(b"")
-        while not self._encryption.is_ready:
-            if not (data := connection.recv(PIECE_BYTES)):
-                raise ConnectionError(f"{peer} closed the connection during the handshake of TLS")
-            self._decrypt(data)
+        self._plain = memoryview(blocking_tls.shake_hands(self._encryption, self._receive_handshake, connection.sendall, peer))
 
     def recv(self, max_bytes: int) -> bytes:
         """Wait for data, and return at most `max_bytes` of it. Return b"" when the other end has closed the connection."""
         while not self._plain:
             if not (data := self._connection.recv(PIECE_BYTES)):
                 return b""
-            self._decrypt(data)
+            self._plain = memoryview(blocking_tls.decrypt(self._encryption, data, self._connection.sendall, self._peer))
         taken = self._plain[:max_bytes]
         self._plain = self._plain[max_bytes:]
         return bytes(taken)
@@ -64,17 +58,10 @@ class BlockingTlsSocket(io.RawIOBase):
         for begin in range(0, len(view), PIECE_BYTES):
             self._connection.sendall(self._encryption.encrypt(view[begin : begin + PIECE_BYTES]))
 
-    def _decrypt(self, data: bytes) -> None:
-        """Pass received bytes to TLS, keep the plaintext for `recv`, and send any reply that TLS produces."""
-        try:
-            self._plain = memoryview(self._encryption.decrypt(data))
-        except ssl.SSLError as error:
-            with suppress(OSError):
-                # Send the TLS alert, which tells the peer what went wrong.
-                self._connection.sendall(self._encryption.take_output())
-            raise certificate_error(error, self._peer) from None
-        if output := self._encryption.take_output():
-            self._connection.sendall(output)
+    def _receive_handshake(self) -> bytes:
+        if not (data := self._connection.recv(PIECE_BYTES)):
+            raise ConnectionError(f"{self._peer} closed the connection during the handshake of TLS")
+        return data
 
     # -- as a raw file
 
