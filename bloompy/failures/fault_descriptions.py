@@ -10,9 +10,7 @@ from bloompy.base.markup.value_format import rows_text
 from bloompy.pictures.mirror_payloads import MirrorPayloads
 from bloompy.sim.core.simulation import SimulationCore
 from bloompy.sim.schedule import Decision, Point, Schedule
-
-_FRAME_FAULTS = frozenset({"corrupt", "delay", "drop", "duplicate"})
-"""The kinds of faults that hit a single frame."""
+from bloompy.sim.sent_frames import FRAME_FAULTS, SentFrames
 
 
 def describe_faults(schedule: Schedule, sim: SimulationCore) -> tuple[str, ...]:
@@ -27,16 +25,16 @@ def describe_faults(schedule: Schedule, sim: SimulationCore) -> tuple[str, ...]:
         for collection in program.collections
         if collection.kind == "channel"
     }
-    hit_frames = {decision.at for decision in schedule.decisions if decision.kind in _FRAME_FAULTS}
-    messages_by_frame: dict[Point, list[str]] = {}
-    for event in sim.trace.events if hit_frames else ():
-        if event.kind == "send" and event.frame_point in hit_frames:
-            messages_by_frame[event.frame_point] = rows_text(payloads.rows(event.rows), address_columns)
+    has_frame_faults = any(decision.kind in FRAME_FAULTS for decision in schedule.decisions)
+    frames = SentFrames(sim.trace.events if has_frame_faults else ())
 
     def describe(decision: Decision) -> str:
-        messages = messages_by_frame.get(decision.at, []) if decision.kind in _FRAME_FAULTS else []
-        if decision.kind in _FRAME_FAULTS and decision.at not in messages_by_frame and len(sim.trace):
+        if decision.kind not in FRAME_FAULTS or not len(sim.trace):
+            return decision.words
+        frame = frames.hit_by(decision)
+        if frame is None:
             return decision.words + _folded_frame_text(sim, decision.at)
+        messages = rows_text(payloads.rows(frame.rows), address_columns)
         first_message = f": {messages[0]}" if messages else ""
         other_messages = f" and {len(messages) - 1:,} more" if len(messages) > 1 else ""
         return decision.words + first_message + other_messages

@@ -20,8 +20,9 @@ from bloompy.search.pages.step_limit import limit_steps
 from bloompy.search.running import DECORATED, Outcome, Test, run_once, traced
 from bloompy.search.time_travel import before, fork
 from bloompy.sim.schedule import Schedule, is_change
+from bloompy.sim.sent_frames import FRAME_FAULTS
 from bloompy.sim.simulation import Simulation
-from bloompy.ui.run.fault_descriptions import FRAMES, FaultDescriptions
+from bloompy.ui.run.fault_descriptions import FaultDescriptions
 from bloompy.ui.run.page_json_structs import FrameOnLink, Moment, UndoFork
 from bloompy.ui.run.run_outcome import RunOutcome
 
@@ -53,7 +54,9 @@ class WhatIfRuns:
         forks = []
         for number, decision in enumerate(self.outcome.schedule.decisions):
             if is_change(decision) and decision.kind != "link":
-                frame = FrameOnLink(str(decision.at[0]), str(decision.at[1]), int(decision.at[2])) if decision.kind in FRAMES else None
+                frame = (
+                    FrameOnLink(str(decision.at[0]), str(decision.at[1]), int(decision.at[2])) if decision.kind in FRAME_FAULTS else None
+                )
                 forks.append(UndoFork(f"undo/{number}", _BUTTONS.get(decision.kind, "Without it"), frame))
         return forks
 

@@ -9,9 +9,7 @@ from bloompy.base.markup.value_format import row_text
 from bloompy.ir.nodes import Program
 from bloompy.recording.trace_events import Event
 from bloompy.sim.schedule import Decision
-
-FRAMES = ("drop", "delay", "duplicate", "corrupt")
-"""The kinds of fault that affect a single frame."""
+from bloompy.sim.sent_frames import FRAME_FAULTS, SentFrames
 
 
 class FaultDescriptions:
@@ -24,26 +22,21 @@ class FaultDescriptions:
 
     def __init__(self, events: Iterable[Event], programs: Mapping[str, Program]) -> None:
         self._programs = programs
-        self._sent: dict[tuple[str, str], dict[int, Event]] = {}
-        for event in events:
-            if event.kind == "send":
-                source, destination, ordinal = event.frame_point
-                self._sent.setdefault((source, destination), {})[ordinal] = event
+        self._sent = SentFrames(events)
 
     def fault(self, decision: Decision) -> str:
         """Describe one fault, such as "go(lamp) from shop to depot is lost"."""
-        return decision.words_of(self.frame(decision)) if decision.kind in FRAMES else decision.words
+        return decision.words_of(self.frame(decision)) if decision.kind in FRAME_FAULTS else decision.words
 
     def frame(self, decision: Decision) -> str:
         """Describe the frame that a fault hit, such as "go(lamp) from shop to depot". Add the time if the same rows were sent twice."""
         source = str(decision.at[0])
         target = str(decision.at[1])
         ordinal = int(decision.at[2])
-        sent = self._sent.get((source, target), {})
-        frame = sent.get(ordinal)
+        frame = self._sent.hit_by(decision)
         if frame is None or not frame.rows:
             return f"message {ordinal} from {source} to {target}"
-        is_repeated = sum(event.rows == frame.rows for event in sent.values()) > 1
+        is_repeated = self._sent.is_repeated(frame)
         return f"{self._content_text(frame)} from {source} to {target}" + (f", sent at {time_text(frame.time)}," if is_repeated else "")
 
     def _content_text(self, frame: Event) -> str:
