@@ -19,7 +19,6 @@ from bloompy.errors import BloomError
 from bloompy.explainer import introspection_rpc
 from bloompy.program import Bloom
 from bloompy.runtime.clients.peer import ProtocolPeer
-from bloompy.schema import PlainRow
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret, credentials_of
@@ -27,7 +26,7 @@ from bloompy_paxos.backups.errors import BackupFailed
 from bloompy_paxos.backups.log_replay import Entry, replayed
 from bloompy_paxos.backups.snapshot_data_types import Backup, BackupOrigin, last_change_s, unknown_tables
 from bloompy_paxos.restore_fencing import ANY_GROUP
-from bloompy_paxos.snapshot_chunks import rows_of
+from bloompy_paxos.snapshot_download import SnapshotDownload
 from bloompy_paxos.status import Status
 
 _CHANNELS = ("log.fetch", "log.learn", "log.piece", "log.more")
@@ -188,8 +187,7 @@ class _StateDownload:
         self._peer = peer
         self._source = source
         self._patience_s = patience_s
-        self._piece: Any = None  # the last accepted piece of the snapshot
-        self._tables: dict[str, list[PlainRow]] = {}  # the rows of the snapshot so far
+        self._snapshot = SnapshotDownload(peer, "log", source)
         self._entries: dict[int, Entry] = {}  # the received log entries, by slot
         self._progress = asyncio.Event()  # set when a new piece or entry arrives
         peer.listen("log.piece", self._take_piece)
@@ -198,7 +196,7 @@ class _StateDownload:
     async def run(self, slot: int) -> bool:
         """Fetch the state at least up to `slot`. Return True on success, and False if the member has stopped sending."""
         last_progress_s = time.monotonic()
-        while not self._has_snapshot() or self._last_slot() < slot:
+        while not self._snapshot.is_complete or self._last_slot() < slot:
             self._ask()
             self._progress.clear()
             with suppress(TimeoutError):
@@ -210,11 +208,8 @@ class _StateDownload:
 
     def _ask(self) -> None:
         """Request the next missing part: a snapshot, its next piece, or the entries after the snapshot."""
-        if self._piece is None:
-            # No log has a slot 0, so the member answers with a snapshot.
-            self._peer.send("log.fetch", (self._source, self._peer.address, 0))
-        elif not self._has_snapshot():
-            self._peer.send("log.more", (self._source, self._peer.address, self._piece.stamp, self._piece.following))
+        if not self._snapshot.is_complete:
+            self._snapshot.request_piece()
         else:
             # The snapshot is complete, but too old: the member reused a snapshot that it had taken for another receiver.
             # Fetch the log entries after the snapshot.
@@ -222,45 +217,35 @@ class _StateDownload:
 
     def _take_piece(self, piece: Any) -> None:
         """Accept a piece if it begins a new snapshot or continues the current one. Ignore duplicates and pieces out of order."""
-        last = self._piece
+        last = self._snapshot.last_piece
         # A new snapshot may arrive even after we have a complete one. That happens if the member no longer has the entries that we asked
         # for.
-        if last is None or piece.stamp != last.stamp:
-            if piece.place != 0:
-                return
-            self._tables = {}
-        elif piece.place != last.following or self._has_snapshot():
-            return
-        for name, rows in rows_of(piece.data):
-            self._tables.setdefault(name, []).extend(rows)
-        self._piece = piece
-        self._progress.set()
+        if last is not None and piece.stamp != last.stamp and piece.place == 0:
+            self._snapshot = SnapshotDownload(self._peer, "log", self._source)
+        if self._snapshot.accept(piece):
+            self._progress.set()
 
     def _take_entry(self, learned: Any) -> None:
         if learned.slot not in self._entries:
             self._entries[learned.slot] = learned.value
             self._progress.set()
 
-    def _has_snapshot(self) -> bool:
-        """Return whether all pieces of the snapshot have arrived."""
-        return self._piece is not None and self._piece.following == self._piece.size
-
     def _last_slot(self) -> int:
         """Return the last slot that the snapshot and the received entries cover without a gap."""
-        slot: int = self._piece.slot
+        slot: int = self._snapshot.last_piece.slot
         while slot + 1 in self._entries:
             slot += 1
         return slot
 
     def backup(self, group: RunningGroup, origin: BackupOrigin) -> Backup:
         """Return the downloaded state as a backup. Raise BackupFailed if the state has unknown tables from a newer version."""
-        if unknown := unknown_tables(self._tables, tables_of(group.program)):
+        if unknown := unknown_tables(self._snapshot.tables, tables_of(group.program)):
             message = f"{self._source} has tables that are not in a {group.system} of bloompy {version()}: {unknown}"
             raise BackupFailed(message, hint="use the version of bloompy that the servers have")
-        piece = self._piece
+        piece = self._snapshot.last_piece
         last = self._last_slot()
         entries = [self._entries[slot] for slot in range(piece.slot + 1, last + 1)]
         log = {"log.applied": [(piece.slot, piece.index)], "log.config": [piece.config[:3]]}
-        state = replayed(group.program, self._tables | log, entries)
+        state = replayed(group.program, self._snapshot.tables | log, entries)
         index = piece.index + sum(count for _, _, count, _ in entries)
         return Backup(evolve(origin, slot=last, index=index, changed_s=last_change_s(state)), state)

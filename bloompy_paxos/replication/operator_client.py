@@ -23,7 +23,7 @@ from bloompy.tools.route_query import route_query
 from bloompy.transports.credentials import Secret
 from bloompy_paxos.replication.errors import GroupUnavailable
 from bloompy_paxos.rules.sequencer import LOG, ReplicaLog
-from bloompy_paxos.snapshot_chunks import rows_of
+from bloompy_paxos.snapshot_download import SnapshotDownload
 
 _ANSWER_S = 1.0
 """How long the client waits for one answer."""
@@ -175,25 +175,21 @@ class OperatorClient:
 
     async def _download(self, source: str, slot: int) -> list[PlainRow] | None:
         """Fetch a snapshot with at least this slot from one replica, as a replica that lags does. Return None if the transfer stalls."""
-        chunks: list[PlainRow] = []
-        last = None  # the latest piece
+        download = SnapshotDownload(self._peer, LOG, source)
         deadline = time.monotonic() + self._timeout_s
-        while last is None or last.following < last.size:
+        while not download.is_complete:
             if time.monotonic() > deadline:
                 return None
-            if last is None:
-                status = await self.order(source, "snapshot", slot)
-                if status is not None and status.applied >= slot:
-                    self._peer.send(f"{LOG}.fetch", (source, self._peer.address, 0))
-            else:
-                self._peer.send(f"{LOG}.more", (source, self._peer.address, last.stamp, last.following))
+            has_begun = download.last_piece is not None
+            if has_begun or await self._prepare_snapshot(source, slot):
+                download.request_piece()
             with suppress(TimeoutError):
                 piece = await asyncio.wait_for(self._pieces.get(), _PAUSE_S)
-                is_first = last is None and piece.place == 0 and piece.slot >= slot
-                if piece.source == source and (
-                    is_first or (last is not None and (piece.stamp, piece.place) == (last.stamp, last.following))
-                ):
-                    chunks += [(number, name, data) for name, rows in rows_of(piece.data) for number, data in rows]
-                    last = piece
+                if piece.source == source and (has_begun or piece.slot >= slot) and download.accept(piece):
                     deadline = time.monotonic() + self._timeout_s
-        return chunks
+        return [(number, name, data) for name, rows in download.tables.items() for number, data in rows]
+
+    async def _prepare_snapshot(self, source: str, slot: int) -> bool:
+        """Order a snapshot with at least this slot from a replica. Return whether the replica has applied the slot."""
+        status = await self.order(source, "snapshot", slot)
+        return status is not None and status.applied >= slot
