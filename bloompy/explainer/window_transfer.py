@@ -1,6 +1,6 @@
 """Lets a client download everything that a node recorded between two times. The request for this download is named `window`.
 
-A *window* is the recording of consecutive ticks of one node. The node's explainer, which serves the request, compresses the windows into
+The node's explainer, which serves the request, compresses the windows into
 one *parcel*. The client fetches the parcel piece by piece. `WindowDownloads` is the explainer's side, and `windows_of_node` is the client's
 side.
 """

@@ -1,6 +1,6 @@
 """A consistent cut through an incident: the last tick of each node at one moment, and the messages that were in flight then.
 
-A *window* is the recording of consecutive ticks of one node. A *frame* is a batch of messages that were sent together.
+A *frame* is a batch of messages that were sent together.
 
 A cut is consistent if no node has processed a message that its sender has not yet produced
 (Chandy and Lamport, "Distributed snapshots", 1985). In the merged events of an incident, every cause comes before its effects.

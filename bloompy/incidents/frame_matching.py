@@ -1,7 +1,7 @@
 """Matches the sender's record of each frame with the receiver's record.
 
 A *frame* is a batch of messages that were sent together. The sender's and the receiver's record of a frame have the same frame number.
-Each record is in a *window*, the recording of consecutive ticks of one node.
+Each record is in a `Window`.
 """
 
 from __future__ import annotations

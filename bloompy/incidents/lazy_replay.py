@@ -1,6 +1,6 @@
 """Replays only those recorded ticks that a "why" question needs, and checks each of them against its record.
 
-A *window* is the recording of consecutive ticks of one node. It is divided into *stretches* of `STRETCH_TICKS` ticks.
+A `Window` is divided into *stretches* of `STRETCH_TICKS` ticks.
 Each stretch is replayed on its own, from the recorded tables.
 """
 

@@ -1,7 +1,6 @@
 """Infers when killed nodes went down, and what happened to the frames that no node received.
 
-No node could record these facts. A *frame* is a batch of messages that were sent together. A *window* is the recording of consecutive ticks
-of one node.
+No node could record these facts. A *frame* is a batch of messages that were sent together.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Merges the windows of several nodes into one list of events, in the same form as the trace of a simulation.
 
-A *window* is the recording of consecutive ticks of one node. A *frame* is a batch of messages that were sent together.
+A *frame* is a batch of messages that were sent together.
 
 Times are in seconds since the incident began, by one shared clock. The function `merge_windows` does the work.
 """

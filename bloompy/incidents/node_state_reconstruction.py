@@ -1,7 +1,5 @@
 """Reconstructs the full state of a recorded node between two ticks, so that a simulation can continue from there.
 
-A *window* is the recording of consecutive ticks of one node.
-
 The recording contains the tables. It lacks the timers, the expiry times of soft-state rows, and the messages that the node sent to itself.
 This module infers all three from the recorded ticks.
 """

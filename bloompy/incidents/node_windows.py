@@ -1,7 +1,4 @@
-"""Groups the windows of an incident by server, orders them by time, and gives each server a name.
-
-A *window* is the recording of consecutive ticks of one node.
-"""
+"""Groups the windows of an incident by server, orders them by time, and gives each server a name."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """Decides which class and which params each node of an incident gets when the incident runs again.
 
 "Today's class" is the class in the current code, which may have changed since the recording.
-A *window* is the recording of consecutive ticks of one node.
 """
 
 from __future__ import annotations

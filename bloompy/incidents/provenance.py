@@ -1,6 +1,6 @@
 """Answers "why" and "why not" for the rows of an incident, and follows messages from node to node.
 
-A *window* is the recording of consecutive ticks of one node. "Today's class" is the node's class in the current code.
+"Today's class" is the node's class in the current code.
 
 The simulator's `CrossNodeProvenance` does the search. This module provides it with a replay of each recorded window.
 """

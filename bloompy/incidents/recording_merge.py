@@ -1,7 +1,4 @@
-"""Builds one incident from several sources: directories with recordings, and other incidents.
-
-A *window* is the recording of consecutive ticks of one node.
-"""
+"""Builds one incident from several sources: directories with recordings, and other incidents."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """Reruns a node's recorded ticks with today's rules, and stops at the first tick that differs from its record.
 
 "Today's rules" are the rules in the current code. Ticks that failed in the recording are rerun too.
-A *window* is the recording of consecutive ticks of one node.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Converts recorded rows for a program whose collections have changed since the recording. Columns are matched by name.
 
-"Today's program" is the current version of the program. A *window* is the recording of consecutive ticks of one node.
+"Today's program" is the current version of the program.
 """
 
 from __future__ import annotations

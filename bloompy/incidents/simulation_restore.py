@@ -1,6 +1,6 @@
 """Puts the nodes of an incident into a simulation, as they were at one moment. This implements `sim.resume`.
 
-The chosen moment is called the *cut*. A *window* is the recording of consecutive ticks of one node.
+The chosen moment is called the *cut*.
 
 A test that tries many different faults resumes from the same moment many times. So we prepare the nodes' states once, in a `RestorePoint`,
 and cache it. A peer whose state is unknown, such as a client, is replaced by a *stand-in*: a node without rules that resends the recorded

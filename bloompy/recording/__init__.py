@@ -2,7 +2,7 @@
 
 A recording is a directory of files. Each file begins with a *checkpoint*, which is a copy of all tables.
 The rest of the file consists of *notes*. A note is a plain tuple that records one tick, one frame of messages, or one wait for the disk or
-the garbage collector. A reader turns the checkpoint and the notes into a `Window`: a range of ticks that can be replayed.
+the garbage collector. A reader turns the checkpoint and the notes into a `Window`, which `replayable_tick_range.py` defines.
 
 Where to begin:
 

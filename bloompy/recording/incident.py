@@ -1,6 +1,6 @@
 """`Incident`, which holds the recorded windows of several nodes, and the format of its file.
 
-A *window* is the recording of consecutive ticks of one node. The file consists of the line `MAGIC`, followed by one zlib stream.
+The file consists of the line `MAGIC`, followed by one zlib stream.
 The stream holds a dict that `values.dumps` has encoded. Inside the dict, each window is encoded separately.
 This lets a reader import the programs before it decodes any row, since rows may hold instances of a program's classes.
 Later versions may add keys to the dict, but must not change or remove any.

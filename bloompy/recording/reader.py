@@ -1,8 +1,8 @@
 """Reads the files of a recording, even while the node appends to them and deletes them.
 
 Each file has a *checkpoint* (a copy of all tables), followed by *notes* (one tuple for each event, such as a tick or a frame of messages).
-A *stretch* is a list of files whose ticks follow each other without a gap. The reader turns each stretch into one `Window`, a range of
-ticks that can be replayed. A damaged block splits the window.
+A *stretch* is a list of files whose ticks follow each other without a gap. The reader turns each stretch into one `Window`.
+A damaged block splits the window.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Prepares the replay of a recorded window, and compares a replayed tick with its record.
 
-A window is a range of consecutive ticks of one node. A window that begins with the node's first tick is replayed from the start.
+A window that begins with the node's first tick is replayed from the start.
 Any other window is *resumed* after its first tick. To resume, the evaluator loads the tables as they were after that tick, and recomputes
 the views from that tick's input.
 """

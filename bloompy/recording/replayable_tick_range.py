@@ -1,7 +1,4 @@
-"""Defines `Window`, a range of consecutive recorded ticks of one node.
-
-A window also has the tables as they were before its first tick, so a replay needs nothing else.
-"""
+"""Defines `Window`, the unit in which a recording is read, transferred and replayed."""
 
 from __future__ import annotations
 
@@ -22,8 +19,9 @@ Tables: TypeAlias = dict[str, dict[Key, PlainRow]]
 
 @define
 class Window:
-    """Consecutive ticks of one node, and everything else that the node recorded meanwhile.
+    """A *window* is the recording of consecutive ticks of one node, with everything else that the node recorded meanwhile.
 
+    A window also has the tables as they were before its first tick, so a replay needs nothing else.
     Times are seconds since 1970, by the node's own clock.
 
     Attributes:

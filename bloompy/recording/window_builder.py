@@ -1,7 +1,7 @@
 """Builds a `Window` from a checkpoint and the notes that follow it.
 
 A checkpoint is a copy of all tables. A note is a tuple that records one event, such as a tick or a frame of messages.
-A window is a range of ticks that can be replayed. Notes before the window only bring the tables up to date.
+Notes before the window only bring the tables up to date.
 Notes inside the window become records. The note of a frame does not say which tick sent or processed the frame's rows.
 The builder finds that tick by looking at the rows of the ticks. `event_tuple_format.py` lists the fields of each kind of note.
 """

@@ -150,7 +150,7 @@ def replayed(
 
 
 def _replay_all(today: SubstitutedIncident, ignore: Collection[str]) -> Replayed:
-    """Replay each recorded window of each node, and collect the results. A window is a stretch of one node's ticks without a gap."""
+    """Replay each recorded window of each node, and collect the results."""
     ticks = 0
     differences = dict[str, Difference]()
     failing = list[str]()

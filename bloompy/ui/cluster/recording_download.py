@@ -53,7 +53,7 @@ async def fetch_incident(servers: Sequence[DownloadTarget], ask: Ask, since: flo
     missing: dict[str, str] = {}
 
     async def download(server: DownloadTarget) -> list[Window]:
-        """Fetch one server's windows, which are stretches of its recording. Store its name in `names`, and any failure in `missing`."""
+        """Fetch one server's windows. Store its name in `names`, and any failure in `missing`."""
         try:
             async with slots:
                 windows = await _windows(server, ask, since - server.behind_s, until - server.behind_s)
@@ -82,7 +82,7 @@ async def _windows(server: DownloadTarget, ask: Ask, since: float, until: float)
         windows = []
     if why_not_recording and not windows:
         raise UsageError(f"{NOT_RECORDING} ({why_not_recording})")
-    # The last window (stretch of the recording) may come from the process that has just answered. If so, mark that process as still
+    # The last window may come from the process that has just answered. If so, mark that process as still
     # running, even if its last tick is old.
     for last in windows[-1:]:
         last.goes_on |= last.ended is None and last.header.address == server.address and last.header.began > began - 0.1

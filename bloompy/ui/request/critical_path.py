@@ -3,8 +3,6 @@
 The search starts at the answer, and follows its derivation back to the request. At each rule it follows the input that arrived last.
 
 (Yang and Miller, "Critical path analysis for the execution of parallel and distributed programs", ICDCS 1988.)
-
-In this module, a window is one continuous stretch of a server's recording.
 """
 
 from __future__ import annotations
