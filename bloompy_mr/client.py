@@ -377,7 +377,7 @@ class Client:
         while True:
             status = self.status(jobid)
             if watcher:
-                watcher.look()
+                watcher.poll()
             if progress is not None:
                 progress(status)
             if status.over:

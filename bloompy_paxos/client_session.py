@@ -90,7 +90,7 @@ class ReplicaSession(ClientSession):
 
     def target_of(self, request: SessionRequest) -> str:
         """Return the replica to send a request to: the presumed leader, or a random replica for a stale read."""
-        return self.target if request.led else random.choice(self.replicas)
+        return self.target if request.needs_leader else random.choice(self.replicas)
 
     def transfer_time_s(self, request: SessionRequest) -> float:
         """Return the minimum time before a retry, which grows with the size of the command.
@@ -99,7 +99,7 @@ class ReplicaSession(ClientSession):
         """
         return size_of(request.content) / COMMITTED_BYTES_PER_S
 
-    def met(self, replica: str) -> None:
+    def note_leader(self, replica: str) -> None:
         """Send future requests to the replica that has just answered.
 
         That replica may be a new member that is not in this client's list.

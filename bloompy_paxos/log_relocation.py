@@ -57,7 +57,7 @@ def moved_log(tables: Mapping[str, Sequence[PlainRow]], move: AddressChange, log
         return DurableChanges()
     members = {member for before, coming, _ in tables[f"{log}config"] for member in (*before, *coming)}
     members |= _members_being_added(tables, log)
-    if missing := sorted(members - set(move.places)):
+    if missing := sorted(members - set(move.new_addresses)):
         raise WrongMove(f"{', '.join(missing)} is also a member, but has no new address", hint="name all members: OLD=NEW,OLD=NEW,…")
     ballot = max((ballot for (ballot,) in tables[f"{log}promised"]), default=LOWEST)
     new_rows: dict[str, list[Any]] = {

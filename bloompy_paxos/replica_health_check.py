@@ -63,8 +63,8 @@ class ReplicaHealth:
         These messages show the leader's progress, and reveal nodes of other groups. The rules do not store this information, so the health
         check must collect it itself.
         """
-        about.overhears["log.heartbeat"] = self._hear_heartbeat
-        about.overhears["log.canvass"] = self._hear_canvass
+        about.row_observers["log.heartbeat"] = self._hear_heartbeat
+        about.row_observers["log.canvass"] = self._hear_canvass
 
     def __call__(self) -> Health:
         """Return the health.

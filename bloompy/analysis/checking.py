@@ -108,15 +108,15 @@ def check(program: type[Any] | Program, allow: Iterable[str] | Mapping[str, str]
     about = _subjects(ir, analysis)
     allowlist = _Allowlist(reasons, about)
     points = tuple(point for point in analysis.points if not allowlist.takes(point))
-    linted = lint(ir, analysis.natures, None if isinstance(program, Program) else program)
+    linted = lint(ir, analysis.behaviors, None if isinstance(program, Program) else program)
     findings = tuple(finding for finding in linted if finding.level == "note" or not allowlist.takes(finding))
     filled = {rule.head for rule in ir.rules}
     tables = [table.name for table in ir.collections if table.kind == "table" and table.name != "dead_letter"]
     loaded = tuple(name for name in tables if name not in filled and name not in changing)
     rules = tuple(_judged(ir))
     unused = tuple(name for name in reasons if name not in allowlist.used)
-    unaffected = tuple(_unaffected_tables(ir, points, analysis.natures)) if points else ()
-    return Report(ir, rules, points, findings, tuple(allowlist.accepted), loaded, unaffected, unused, analysis.natures, about)
+    unaffected = tuple(_unaffected_tables(ir, points, analysis.behaviors)) if points else ()
+    return Report(ir, rules, points, findings, tuple(allowlist.accepted), loaded, unaffected, unused, analysis.behaviors, about)
 
 
 def _judged(program: Program) -> Iterator[Judged]:
@@ -175,8 +175,8 @@ def _subjects(program: Program, analysis: OrderAnalysis) -> dict[int, str]:
     sources: dict[str, list[str]] = {collection.name: [] for collection in program.collections}
     for rule in program.rules:
         if rule.head and rule.operator != "<~":
-            sources[rule.head] += [read.reference.collection for read in analysis.natures.reads(rule)]
-    return {id(point): _subject(point, program, analysis.natures, sources) for point in analysis.points}
+            sources[rule.head] += [read.reference.collection for read in analysis.behaviors.reads(rule)]
+    return {id(point): _subject(point, program, analysis.behaviors, sources) for point in analysis.points}
 
 
 def _subject(point: Point, program: Program, natures: CollectionBehaviors, sources: Mapping[str, list[str]]) -> str:

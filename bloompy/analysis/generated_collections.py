@@ -29,8 +29,8 @@ class GeneratedNames:
 
     Attributes:
         hidden: the names of all generated collections.
-        twins: maps each helper `…_best`, `…_ways` or `…_given` to its view (a derived collection). These helpers hold rows before they
-            enter the view.
+        view_by_helper: maps each helper `…_best`, `…_ways` or `…_given` to its view (a derived collection).
+            These helpers hold rows before they enter the view.
         copies: maps each helper that holds rows from other nodes (`…_copy`) to the collection that it copies.
         mirrors: maps the `seen` collection of each mirror to its `show` collection.
         rules: the rules as they were written, by the name of their head. Invariants are left out.
@@ -38,7 +38,7 @@ class GeneratedNames:
     """
 
     hidden: frozenset[str]
-    twins: Mapping[str, str]
+    view_by_helper: Mapping[str, str]
     copies: Mapping[str, str]
     mirrors: Mapping[str, str]
     rules: Mapping[str, tuple[Rule, ...]]

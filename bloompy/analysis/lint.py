@@ -54,15 +54,15 @@ class Finding:
     rule: str = ""
 
 
-def lint(program: Program, natures: CollectionBehaviors | None = None, cls: type | None = None) -> list[Finding]:
+def lint(program: Program, behaviors: CollectionBehaviors | None = None, cls: type | None = None) -> list[Finding]:
     """Return the findings for a program, warnings first. Inner modules are skipped, since their classes can be checked separately.
 
     Args:
         program: the program to check.
-        natures: how each collection's contents behave during a run. Pass this if you have already computed it.
+        behaviors: how each collection's contents behave during a run. Pass this if you have already computed it.
         cls: the program's class, which is needed to find private params.
     """
-    linter = _Linter(program, natures or CollectionBehaviors(program))
+    linter = _Linter(program, behaviors or CollectionBehaviors(program))
     findings = [*linter.reading_and_filling(), *linter.firing(), *linter.tables(), *linter.sends(), *linter.recursion()]
     findings += [*linter.resting(), *linter.counts()]
     findings += _privacy_findings(PrivacyAnalysis(program, cls)) if has_private(program, cls) else ()
@@ -81,7 +81,7 @@ class _Linter:
     """Runs the checks on one program. Each check is a method that yields findings."""
 
     program: Program
-    natures: CollectionBehaviors
+    behaviors: CollectionBehaviors
     _reads: dict[int, list[Reference]] = field(factory=dict)  # Maps `id(rule)` to everything that the rule reads.
     _read_collections: set[str] = field(factory=set)  # The names of the collections that any rule reads.
     _fills: dict[str, list[Rule]] = field(factory=dict)  # Maps a collection to the written rules that have it as their head.
@@ -212,7 +212,7 @@ class _Linter:
         for table in self.own():
             rules = self._fills.get(table.name, [])
             # A table without key columns has at most one row.
-            grows = self.natures.of[table.name] != CONSTANT and bool(table.schema.key_indexes)
+            grows = self.behaviors.of[table.name] != CONSTANT and bool(table.schema.key_indexes)
             if table.kind == "table" and table.ttl_s is None and grows and rules and not any(rule.operator == "<-" for rule in rules):
                 message = "no rule deletes from it, so it needs more and more memory"
                 yield _collection_finding(table, "note", "only-grows", message, _deletion_hint(dead_rows.get(table.name)))
@@ -224,11 +224,11 @@ class _Linter:
 
         The rule is not reported if a timer-driven rule sends on the same channel.
         """
-        repeated = {rule.head for rule in self.program.rules if rule.operator == "<~" and "repeats" in self.natures.derived(rule)}
+        repeated = {rule.head for rule in self.program.rules if rule.operator == "<~" and "repeats" in self.behaviors.derived(rule)}
         for rule in self.program.rules:
             if rule.operator != "<~" or rule.module or self.program.by_name[rule.head].kind != "channel" or rule.head in repeated:
                 continue
-            if not self.natures.derived(rule) & TRANSIENT_TRAITS and rule.kind != "bootstrap" and not any(clocks(rule, self.program)):
+            if not self.behaviors.derived(rule) & TRANSIENT_TRAITS and rule.kind != "bootstrap" and not any(clocks(rule, self.program)):
                 message = f"this rule sends each row on {rule.head} only once, so a lost message is never resent"
                 hint = "to resend it, add a rule that joins with a periodic"
                 yield Finding("note", "sent-once", rule.head, message, hint, rule.span, rule.label)

@@ -36,11 +36,11 @@ class _IntactRecords:
 
     Attributes:
         log: the name of the log.
-        places: the columns that hold a record's position. Empty if the collection keeps duplicates without such columns.
+        position_columns: the columns that hold a record's position. Empty if the collection keeps duplicates without such columns.
     """
 
     log: str
-    places: tuple[str, ...]
+    position_columns: tuple[str, ...]
 
 
 def find_lost_duplicates(program: Program) -> dict[str, LostDuplicates]:
@@ -109,6 +109,6 @@ def _copied_position_columns(rule: Rule, scan: Scan, records: _IntactRecords, he
     row = RowVariable(str(scan.target), scan.collection)
     columns = zip(rule.query.head, head.schema.names, strict=False)
     head_name_of = {field.name: name for field, name in columns if isinstance(field, Field) and field.row == row}
-    if records.places and head_name_of.keys() >= set(records.places):
-        return tuple(head_name_of[name] for name in records.places)
+    if records.position_columns and head_name_of.keys() >= set(records.position_columns):
+        return tuple(head_name_of[name] for name in records.position_columns)
     return ()

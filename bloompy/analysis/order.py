@@ -92,11 +92,11 @@ class OrderAnalysis:
     """The result of `order`.
 
     Attributes:
-        natures: how the contents of each collection behave during a run.
+        behaviors: how the contents of each collection behave during a run.
         points: the points of order, sorted by the position of their rules in the program.
     """
 
-    natures: CollectionBehaviors
+    behaviors: CollectionBehaviors
     points: tuple[Point, ...]
 
 
@@ -110,7 +110,7 @@ def order(program: Program, changing: Collection[str] = (), remote: Collection[t
         remote: (label, span) of each rule that needs rows of other nodes.
     """
     finder = _PointFinder(program, CollectionBehaviors(program, changing, remote))
-    return OrderAnalysis(finder.natures, tuple(finder.points()))
+    return OrderAnalysis(finder.behaviors, tuple(finder.points()))
 
 
 @frozen
@@ -118,7 +118,7 @@ class _PointFinder:
     """Finds the immediate, latent and key points of one program. `points` returns them all, and the other methods are its steps."""
 
     program: Program
-    natures: CollectionBehaviors
+    behaviors: CollectionBehaviors
     # Maps a collection to the rules that change it locally, that is, with any operator but `<~`.
     _fills: dict[str, list[Rule]] = field(factory=dict)
 
@@ -155,7 +155,7 @@ class _PointFinder:
 
     def immediate_points(self, rule: Rule) -> Iterator[Point]:
         """Yield a rule's immediate points. They always matter, whatever other rules do with the rule's result."""
-        reads = self.natures.reads(rule)
+        reads = self.behaviors.reads(rule)
         for clock in clocks(rule, self.program):
             yield Point("clock", rule, clock.collection, clock.span)
         for read in reads:
@@ -246,7 +246,7 @@ class _PointFinder:
 
     def has_other_writers(self, rule: Rule) -> bool:
         """Return whether another rule changes this rule's head collection with rows that are not constant."""
-        return any(other is not rule and self.natures.derived(other) != CONSTANT for other in self._fills[rule.head])
+        return any(other is not rule and self.behaviors.derived(other) != CONSTANT for other in self._fills[rule.head])
 
     # -- latent points
 
@@ -255,7 +255,7 @@ class _PointFinder:
 
         They matter only if an intermediate result is stored or sent.
         """
-        reads = self.natures.reads(rule)
+        reads = self.behaviors.reads(rule)
         if rule.operator == "<-":
             if self.deletes_by_tombstone(rule, reads):
                 yield Point("deletion", rule, rule.head, _head_span(rule), self.path_to_rule(rule))
@@ -272,7 +272,7 @@ class _PointFinder:
 
         These sources are rows of other nodes, rows that expire, and the counters of the stage `traced`.
         """
-        if (rule.label, rule.span) in self.natures.remote:
+        if (rule.label, rule.span) in self.behaviors.remote:
             yield Point("remote", rule, rule.head, rule.query.span)
         for read in reads:
             name = read.reference.collection
@@ -308,7 +308,7 @@ class _PointFinder:
         queue = [start]
         for name in queue:
             for rule in self.program.rules:
-                if not rule.head or not any(read.reference.collection == name for read in self.natures.reads(rule)):
+                if not rule.head or not any(read.reference.collection == name for read in self.behaviors.reads(rule)):
                     continue
                 if rule.operator in ("<-", "<+-") or self.joins_transient_rows(rule):
                     continue  # This rule is reported with its own point, unless it is a harmless deletion by tombstone.
@@ -320,7 +320,7 @@ class _PointFinder:
 
     def joins_transient_rows(self, rule: Rule) -> bool:
         """Return whether the rule joins transient rows with another collection that is not constant."""
-        reads = self.natures.reads(rule)
+        reads = self.behaviors.reads(rule)
         return len(reads) > 1 and any("passes" in read.nature for read in reads)
 
     def stores_or_sends(self, rule: Rule) -> bool:
@@ -340,7 +340,7 @@ class _PointFinder:
         kind = self.program.by_name[name].kind
         if schema.all_key or schema.lattices or kind in OUTSIDE or rule.operator in ("<-", "<+-") or not self.conflicts_matter(name):
             return
-        nature = self.natures.derived(rule)
+        nature = self.behaviors.derived(rule)
         # A table keeps the rows of earlier ticks. So the collections that feed it must have only one row for each key during the whole run.
         if nature != CONSTANT and (span := ambiguous(rule, self.program, lambda read: self.has_one_row_per_key(read, kind == "table"))):
             yield Point("key", rule, name, span, self.path_to_rule(rule))
@@ -349,7 +349,7 @@ class _PointFinder:
             if other is rule:
                 return  # Only earlier rules are compared, so that a pair of rules is not reported twice.
             may_collide = other.operator not in ("<-", "<+-") and not have_disjoint_keys(rule, other, self.program)
-            if may_collide and (nature != CONSTANT or self.natures.derived(other) != CONSTANT):
+            if may_collide and (nature != CONSTANT or self.behaviors.derived(other) != CONSTANT):
                 yield Point("key", rule, name, _head_span(rule), self.path_to_rule(rule) or self.path_to_rule(other), other=other)
                 return
 
@@ -360,7 +360,7 @@ class _PointFinder:
         """
         if self.program.by_name[name].kind == "table":
             return True
-        nature = self.natures.of[name]
+        nature = self.behaviors.of[name]
         return bool(nature & PERSISTENT_TRAITS) or "later" in nature
 
     def has_one_row_per_key(self, name: str, for_ever: bool) -> bool:
@@ -368,7 +368,7 @@ class _PointFinder:
 
         With `for_ever`, this must hold for the whole run, and not only within a tick.
         """
-        return not for_ever or self.natures.of[name] <= {"grows"} or self.program.schemas[name].all_key
+        return not for_ever or self.behaviors.of[name] <= {"grows"} or self.program.schemas[name].all_key
 
     # -- dataflow paths, which reports show for each point
 
@@ -377,7 +377,7 @@ class _PointFinder:
 
         Transient reads are tried first. Return () if there is no path.
         """
-        reads = self.natures.reads(rule)
+        reads = self.behaviors.reads(rule)
         ordered = [*(read for read in reads if read.moves), *reads]
         return next((path for read in ordered if (path := self.path_to(read.reference.collection))), ())
 
@@ -393,14 +393,14 @@ class _PointFinder:
         for name in queue:
             if (
                 self.program.by_name[name].kind in OUTSIDE
-                and self.natures.of[name] & TRANSIENT_TRAITS
+                and self.behaviors.of[name] & TRANSIENT_TRAITS
                 and not self._is_input_filled_by_rules(name)
             ):
                 return self._steps(name, next_step)
-            if name in self.natures.changing:
+            if name in self.behaviors.changing:
                 return self._steps(name, next_step)
             for rule in self._fills.get(name, ()):
-                for read in self.natures.reads(rule):
+                for read in self.behaviors.reads(rule):
                     if read.reference.collection not in next_step:
                         next_step[read.reference.collection] = (name, rule)
                         queue.append(read.reference.collection)

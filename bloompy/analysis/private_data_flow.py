@@ -113,14 +113,14 @@ class PrivateValueUse:
     Attributes:
         rule: the rule.
         span: the position of the use in the source.
-        how: a description of the use, with {} for the name of the private values.
+        description: a description of the use, with {} for the name of the private values.
         of: the locations of the values that are used.
         result: the location of the value that is computed from them, if any.
     """
 
     rule: nodes.Rule
     span: Span
-    how: str
+    description: str
     of: tuple[ValueLocation, ...]
     result: ValueLocation | None = None
 
@@ -163,10 +163,10 @@ class PrivacyAnalysis:
         """Yield (rule, span, reason) for each rule that may derive different rows when hashes replace the private values."""
         reported = set[int]()
         # Each rule is reported once. Uses of constants come last, so that they are reported only if the rule has no other reason.
-        for use in sorted(self._uses, key=lambda use: use.how == _CONSTANT):
+        for use in sorted(self._uses, key=lambda use: use.description == _CONSTANT):
             if id(use.rule) not in reported and (name := _private_source(use.of)):
                 reported.add(id(use.rule))
-                yield use.rule, use.span, use.how.format(f"private values (of {name})")
+                yield use.rule, use.span, use.description.format(f"private values (of {name})")
 
     def unmarked(self) -> Iterator[tuple[nodes.Collection, str, str]]:
         """Find the channel columns that carry private values but are not marked private.
@@ -363,7 +363,7 @@ class PrivacyAnalysis:
 
         If a computation has a private result but no private input, all its inputs become private.
         """
-        uses = (use for use in self._uses if use.how == _COMPUTES and use.of)
+        uses = (use for use in self._uses if use.description == _COMPUTES and use.of)
         to_hide = [(use.of, name) for use in uses if use.result and (name := use.result.holds()) and not _private_source(use.of)]
         for places, name in to_hide:
             for place in places:

@@ -60,7 +60,7 @@ class Explainer:
         self._closed = False
 
     @property
-    def lacks(self) -> str:
+    def program_problem(self) -> str:
         """The reason why the child cannot get the program, or "" if it can.
 
         Without the program, the child still answers the question `window`, which downloads a part of the recording.

@@ -134,7 +134,9 @@ def leader_in(rows: Mapping[Key, PlainRow]) -> str:
     return str(row[0])
 
 
-def tables(program: Program, read: Read, recent: RecentChanges, now: float, wanted: str, veil: Redactor | None = None) -> dict[str, Any]:
+def tables(
+    program: Program, read: Read, recent: RecentChanges, now: float, wanted: str, redactor: Redactor | None = None
+) -> dict[str, Any]:
     """Return a list of all tables, and some rows of one of them.
 
     Args:
@@ -143,7 +145,7 @@ def tables(program: Program, read: Read, recent: RecentChanges, now: float, want
         recent: their latest changes.
         now: the time in seconds.
         wanted: the table whose rows are shown. If it is not in the list, the first table of the list is shown.
-        veil: hides private values.
+        redactor: hides private values.
 
     Returns:
         A dict with two keys. `tables` has (name, number of rows, seconds since the last change or None) for each table.
@@ -161,7 +163,7 @@ def tables(program: Program, read: Read, recent: RecentChanges, now: float, want
     if not names:
         return {"tables": summaries, "table": None}
     shown_name = wanted if wanted in names else names[0]
-    return {"tables": summaries, "table": _table_window(program, read, recent, now, shown_name, veil)}
+    return {"tables": summaries, "table": _table_window(program, read, recent, now, shown_name, redactor)}
 
 
 def _display_order(summary: tuple[str, int, float | None]) -> tuple[bool, bool, float, int]:
@@ -210,7 +212,7 @@ def find(schema: Schema, rows: Collection[PlainRow], text: str) -> dict[str, Any
     return {"total": total, "of": len(rows), "rows": shown}
 
 
-def _table_window(program: Program, read: Read, recent: RecentChanges, now: float, name: str, veil: Redactor | None) -> dict[str, Any]:
+def _table_window(program: Program, read: Read, recent: RecentChanges, now: float, name: str, redactor: Redactor | None) -> dict[str, Any]:
     """Return the `name`, `columns` and `total` size of a table, and up to `ROWS` of its `rows`, recently changed ones first.
 
     Each row is a dict. `how` is "+" for inserted, "-" for deleted, or "" if no change is known. `ago` is the seconds since that change.
@@ -220,7 +222,7 @@ def _table_window(program: Program, read: Read, recent: RecentChanges, now: floa
     rows = read(name)
     shown = []
     for changed_at, how, real_row in recent.window(name, rows, now, ROWS):
-        row = veil.row(name, real_row) if veil else real_row
+        row = redactor.row(name, real_row) if redactor else real_row
         shown.append({"how": how, "ago": _seconds_ago(changed_at, now), "cells": _cells(row), "key": _json_key(schema, row)})
     return {"name": name, "columns": schema.names, "total": len(rows), "rows": shown}
 

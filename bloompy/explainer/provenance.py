@@ -207,8 +207,8 @@ def _describe(mismatch: TickMismatch) -> str:
     def format_row(name: str, row: Any) -> str:
         return row_text(name, (), [*map(value_text, row)])
 
-    extra = [format_row(name, rows[0]) for name, rows in mismatch.more.items()]
-    missing = [format_row(name, rows[0]) for name, rows in mismatch.fewer.items()]
+    extra = [format_row(name, rows[0]) for name, rows in mismatch.extra_rows.items()]
+    missing = [format_row(name, rows[0]) for name, rows in mismatch.missing_rows.items()]
     clauses = []
     if extra:
         clauses.append(f"now gives {extra[0]}")

@@ -45,7 +45,7 @@ class ExplainerHandler:
         reader = self._reader = self._reader or RecordingReader(request.directory)
         reader.wait_for_checkpoint()
         if request.question == "window":
-            return as_json(self._downloads.piece(reader, request.given))
+            return as_json(self._downloads.piece(reader, request.arguments))
         try:
             answer = self._query(request)
         except Unreadable:
@@ -65,9 +65,9 @@ class ExplainerHandler:
             self._queries = RecordingQueries(
                 RecordingReader(request.directory), lambda header: recipe.instance_for(header, header.life == request.life)
             )
-        return self._queries.answer(request.question, request.given)
+        return self._queries.answer(request.question, request.arguments)
 
 
 def _has_values(request: ExplainerRequest) -> bool:
     """Return whether the answer to a request contains the values of rows, and not only the rows formatted as text."""
-    return request.question == "rows" or request.given.get("form") == "data"
+    return request.question == "rows" or request.arguments.get("form") == "data"

@@ -15,7 +15,7 @@ class ExplainerRequest(NamedTuple):
 
     Attributes:
         question: the name of the question, such as "why".
-        given: the arguments of the question, as the client sent them.
+        arguments: the arguments of the question, as the client sent them.
         directory: the directory of the node's recording.
         life: identifies the current run of the node, as `RecordingHeader.life` does.
         program: the node's program from `pack_program`. It is empty if the program cannot be pickled.
@@ -23,7 +23,7 @@ class ExplainerRequest(NamedTuple):
     """
 
     question: str
-    given: dict[str, str]
+    arguments: dict[str, str]
     directory: str
     life: tuple[str, float]
     program: bytes

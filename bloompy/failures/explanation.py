@@ -98,7 +98,7 @@ def _questions_for_error(sim: SimulationCore, error: BaseException | None) -> It
         yield "why", (node, view, surplus[0])
     else:
         yield from (
-            (question.asked, (question.node, question.collection, question.row)) for question in _questions_for_condition(sim, error)
+            (question.method_name, (question.node, question.collection, question.row)) for question in _questions_for_condition(sim, error)
         )
 
 

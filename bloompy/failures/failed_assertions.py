@@ -47,12 +47,12 @@ class RowQuestion:
     """A question for the simulation: why does a row exist, or why is it missing?
 
     Attributes:
-        asked: the name of the method of `Simulation` that answers the question.
+        method_name: the name of the method of `Simulation` that answers the question.
         node, collection: where the row is, or should be.
         row: the row, with `...` for values that do not matter.
     """
 
-    asked: Literal["why", "why_not"]
+    method_name: Literal["why", "why_not"]
     node: str
     collection: str
     row: tuple[Any, ...]

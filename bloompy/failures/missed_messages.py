@@ -62,7 +62,7 @@ def with_unread_message(cluster: CrossNodeProvenance, why_not: WhyNot, row: Any)
     # Do not mention the message twice.
     if f"sent {message_text}" in str(why_not):
         return why_not
-    reason = f"{message_text} from {unread.letter.sent.node} would have added it, but {fate}"
+    reason = f"{message_text} from {unread.frame.sent.node} would have added it, but {fate}"
     return evolve(why_not, reasons=(reason, *why_not.reasons))
 
 
@@ -74,10 +74,10 @@ def _annotated_absence(cluster: CrossNodeProvenance, absence: Absence) -> Absenc
 
 def _describe(cluster: CrossNodeProvenance, message: MissedMessage) -> str:
     """Describe a missed message: its row, its sender, and what happened to it."""
-    text = f"{_message_text(cluster, message)} from {message.letter.sent.node} {_FATES[message.fate].format(time_text(message.time))}"
+    text = f"{_message_text(cluster, message)} from {message.frame.sent.node} {_FATES[message.fate].format(time_text(message.time))}"
     return f"{text} ({time_text(message.late_s)} late)" if message.late_s else text
 
 
 def _message_text(cluster: CrossNodeProvenance, message: MissedMessage) -> str:
     """Format the row of a message, such as `ack(3)`."""
-    return pattern_text(cluster.program_of(message.letter.sent.peer), message.channel, dict(enumerate(message.row)))
+    return pattern_text(cluster.program_of(message.frame.sent.peer), message.channel, dict(enumerate(message.row)))

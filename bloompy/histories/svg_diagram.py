@@ -35,7 +35,7 @@ class HistoryPicture:
     Attributes:
         operations: the operations, in the order in which they began.
         marked: the operations that are wrong.
-        wished: the preferred width of the picture. The picture gets wider if there are many processes.
+        preferred_width: the preferred width of the picture. The picture gets wider if there are many processes.
         _lanes: the index of each process's column.
         _lane: the width of a column.
         _gutter: the width of the left margin.
@@ -45,7 +45,7 @@ class HistoryPicture:
 
     operations: Sequence[Operation]
     marked: Sequence[Operation] = ()
-    wished: float = WIDTH
+    preferred_width: float = WIDTH
     _lanes: dict[str | int, int] = field(init=False)
     _lane: float = field(init=False)
     _gutter: float = field(init=False)
@@ -56,7 +56,7 @@ class HistoryPicture:
     def __attrs_post_init__(self) -> None:
         self._lanes = {process: i for i, process in enumerate(dict.fromkeys(operation.process for operation in self.operations))}
         self._gutter = 24 + CHARACTER * max((len(seconds(operation.start_s)) for operation in self.operations), default=4)
-        self._lane = min(max((self.wished - self._gutter) / max(len(self._lanes), 1), _MIN_COLUMN_WIDTH), _MAX_COLUMN_WIDTH)
+        self._lane = min(max((self.preferred_width - self._gutter) / max(len(self._lanes), 1), _MIN_COLUMN_WIDTH), _MAX_COLUMN_WIDTH)
         self._top = 14.0 + _LINE_HEIGHT * max((len(self._name_lines(process)) for process in self._lanes), default=1)
         self._bottom = self._place_events() + 10
 

@@ -52,10 +52,10 @@ class ConsistentCut:
 
     Attributes:
         at: the moment, in seconds since the incident began.
-        lives: one window for each server whose rows are known. We take the server's last window that began at or before `at`.
+        windows: one window for each server whose rows are known. We take the server's last window that began at or before `at`.
             If all its windows began later, we take its first window.
         steps: maps each window to the number of its last tick at or before `at`. Windows without such a tick are omitted.
-        doubts: a warning for each server whose state is unknown.
+        warnings: a warning for each server whose state is unknown.
 
     Raises:
         UsageError: the incident does not cover the moment.
@@ -67,16 +67,16 @@ class ConsistentCut:
         events = takewhile(lambda event: event.time <= self.at, trace.events)
         last_steps = {(event.node, event.incarnation): event.step for event in events if event.kind == "tick"}
         self.steps = {
-            node: last_steps[node.address, node.incarnation] for node in trace.lives if (node.address, node.incarnation) in last_steps
+            node: last_steps[node.address, node.incarnation] for node in trace.windows if (node.address, node.incarnation) in last_steps
         }
         # A server's windows are in chronological order, so its latest matching window wins.
-        latest = {node.name: node for node in trace.lives if node.incarnation == 1 or node in self.steps or self._has_begun(node)}
+        latest = {node.name: node for node in trace.windows if node.incarnation == 1 or node in self.steps or self._has_begun(node)}
         # The rows of a window are known after any of its ticks. Before its first tick, they are known only if the window begins at the
         # node's startup.
-        self.lives = [node for node in latest.values() if not node.window.header.left_out and (node in self.steps or not node.base)]
-        self.doubts = [f"{trace.incident.name_of(address)} has no recording ({why})" for address, why in trace.incident.missing.items()]
-        self.doubts += [f"{node.name} recorded no rows then" for node in latest.values() if node not in self.lives]
-        self._by_address = {node.address: node for node in self.lives}
+        self.windows = [node for node in latest.values() if not node.window.header.left_out and (node in self.steps or not node.base)]
+        self.warnings = [f"{trace.incident.name_of(address)} has no recording ({why})" for address, why in trace.incident.missing.items()]
+        self.warnings += [f"{node.name} recorded no rows then" for node in latest.values() if node not in self.windows]
+        self._by_address = {node.address: node for node in self.windows}
         self._outran_recording = set(self._find_outrun_recordings())
         self._check_recordings_reach_cut()
 
@@ -102,14 +102,14 @@ class ConsistentCut:
         We can tell because another node received a frame from it between the window's end and the cut, and the window has no record of that
         frame.
         """
-        for match in self._trace.passages.values():
+        for match in self._trace.frames.values():
             sender = self._by_address.get(match.source)
             if sender is not None and match.sent is None and sender.clock(sender.until) < match.arrived_at <= self.at:
                 yield sender
 
     def _check_recordings_reach_cut(self) -> None:
         """Raise UsageError if a node kept running past the end of its window, so that its state at the cut is unknown."""
-        for node in self.lives:
+        for node in self.windows:
             if node in self._outran_recording and node.goes_on:
                 until = time_text(node.clock(node.until))
                 raise UsageError(f"the recording of {node.name} ends at {until}, before {time_text(self.at)}", hint="resume earlier")
@@ -123,15 +123,15 @@ class ConsistentCut:
         We know of them because they sent frames, or because the incident lists them as servers without a recording.
         """
         names = self._trace.names
-        names_with_state = {node.name for node in self.lives}
-        peers = [*(match.source for match in self._trace.passages.values()), *self._trace.incident.missing]
+        names_with_state = {node.name for node in self.windows}
+        peers = [*(match.source for match in self._trace.frames.values()), *self._trace.incident.missing]
         return [address for address in dict.fromkeys(peers) if names.get(address) not in names_with_state]
 
     def in_flight(self) -> list[InFlightMessages]:
         """Return the messages that were sent or derived before the cut, but not yet processed at the cut."""
-        matches = (match for match in self._trace.passages.values() if self._is_sent_before_cut(match) and self._arrives_after_cut(match))
+        matches = (match for match in self._trace.frames.values() if self._is_sent_before_cut(match) and self._arrives_after_cut(match))
         in_network = [InFlightMessages(0.0, match.source, match.target, match.rows, match.rows_are_received) for match in matches]
-        in_outboxes = [messages for node in self.lives if self.is_up(node) and node in self.steps for messages in self._unsent(node)]
+        in_outboxes = [messages for node in self.windows if self.is_up(node) and node in self.steps for messages in self._unsent(node)]
         return in_network + in_outboxes
 
     def later(self, outsiders: set[str]) -> Iterator[InFlightMessages]:
@@ -139,9 +139,9 @@ class ConsistentCut:
 
         Such a frame either comes from one of the `outsiders`, or is a request made with `Node.call`.
         """
-        for match in self._trace.passages.values():
+        for match in self._trace.frames.values():
             # A recorded frame without a tick was sent by plain Python code.
-            is_call = match.sent is not None and not match.sent.frame.step and match.sent.life in self.lives
+            is_call = match.sent is not None and not match.sent.frame.step and match.sent.life in self.windows
             if not self._is_sent_before_cut(match) and (is_call or match.source in outsiders):
                 yield InFlightMessages(max(0.0, match.sent_at - self.at), match.source, match.target, match.rows, match.rows_are_received)
 
@@ -160,7 +160,7 @@ class ConsistentCut:
         if match.received is None:
             return match.fate == "under way" or match.sent_at > self.at - _FLIGHT_S
         receiver, frame = match.received
-        if receiver not in self.lives:
+        if receiver not in self.windows:
             return match.arrived_at > self.at
         if receiver not in self.steps:
             return True
@@ -195,7 +195,9 @@ class ConsistentCut:
 def _resolve_moment(trace: MergedTrace, at: float | None) -> float:
     """Check the argument `at` of `ConsistentCut`, and convert it to seconds since the incident began."""
     # These servers were already running before their first window. Their state is known only from the start of that window.
-    already_running = {(node.address, 1) for node in trace.lives if node.incarnation == 1 and node.base and not node.window.header.left_out}
+    already_running = {
+        (node.address, 1) for node in trace.windows if node.incarnation == 1 and node.base and not node.window.header.left_out
+    }
     starts = [event for event in trace.events if event.kind == "start"]
     earliest = max((start.time for start in starts if (start.node, start.incarnation) in already_running), default=0.0)
     hint = f"give seconds from {earliest:.6g} to {trace.end_s:.6g}, or negative ones to count from the end"

@@ -27,7 +27,7 @@ class FrameEndpoint(NamedTuple):
 class MatchedFrame:
     """One frame, with what its sender and its receiver recorded about it.
 
-    `lost_frames.py` sets `fate` and `why`. `merged_trace.py` sets `no`, `sent_at` and `arrived_at`.
+    `lost_frames.py` sets `fate` and `loss_reason`. `merged_trace.py` sets `no`, `sent_at` and `arrived_at`.
 
     Attributes:
         source, target: the addresses of the sender and the receiver.
@@ -38,7 +38,7 @@ class MatchedFrame:
             the other end.
         fate: what happened to the frame. It is "under way" if the frame was still in flight when the receiver's window ended.
             It is "unknown" if the receiver has no recording of that time.
-        why: for a lost frame, the reason.
+        loss_reason: for a lost frame, the reason.
     """
 
     source: str
@@ -49,7 +49,7 @@ class MatchedFrame:
     sent_at: float = 0.0
     arrived_at: float = 0.0
     fate: Literal["arrived", "lost", "under way", "unknown"] = "arrived"
-    why: str = ""
+    loss_reason: str = ""
 
     @property
     def rows(self) -> Rows:

@@ -76,14 +76,14 @@ def _infer_fate(
         match.fate = "unknown"
     elif receiver.down is not None and receiver.down <= sent_at and not _has_restarted(receiver, sent_at):
         match.fate = "lost"
-        match.why = f"{match.target} was down"
+        match.loss_reason = f"{match.target} was down"
     elif not frame.number:
         match.fate = "lost"
-        match.why = f"{match.source} dropped it"
+        match.loss_reason = f"{match.source} dropped it"
     elif last_delivered.get((sender, receiver), -math.inf) > frame.time:
         # A later frame on the same link did arrive.
         match.fate = "lost"
-        match.why = "lost"
+        match.loss_reason = "lost"
     elif receiver.next is None and receiver.window.goes_on:
         match.fate = "under way"
     else:

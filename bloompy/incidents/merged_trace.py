@@ -36,8 +36,8 @@ class MergedTrace:
 
     Attributes:
         incident: the incident that was merged.
-        lives: the incident's windows, each with its clock correction.
-        passages: all frames, by number. An event refers to a frame by this number, in its `frame` field.
+        windows: the incident's windows, each with its clock correction.
+        frames: all frames, by number. An event refers to a frame by this number, in its `frame` field.
         events: all events in chronological order, with causes before their effects. Events name nodes by their addresses.
             Each window begins with a "start" or "restart" event. If the node was already running, the `step` of that event is the window's
             first tick, from which a replay starts. The event for that tick comes next, with the same timestamp.
@@ -46,15 +46,15 @@ class MergedTrace:
     """
 
     incident: Incident
-    lives: Sequence[NodeWindow]
-    passages: dict[int, MatchedFrame]
+    windows: Sequence[NodeWindow]
+    frames: dict[int, MatchedFrame]
     events: Sequence[Event]
     names: dict[str, str]
     began: float
 
     def life(self, node: str, incarnation: int) -> NodeWindow | None:
         """Return the window that has this address and incarnation number. Return None if there is no such window."""
-        return next((window for window in self.lives if window.incarnation == incarnation and window.address == node), None)
+        return next((window for window in self.windows if window.incarnation == incarnation and window.address == node), None)
 
     @property
     def end_s(self) -> float:
@@ -240,7 +240,7 @@ class _WindowMerger:
         match.sent_at = match.arrived_at = self._now
         self._add_frame_event("send", match, match.source, match.target, match.sent)
         if match.fate == "lost":
-            self._add("drop", match.source, 0, peer=match.target, frame=match.no, rows=match.rows, text=match.why)
+            self._add("drop", match.source, 0, peer=match.target, frame=match.no, rows=match.rows, text=match.loss_reason)
         elif match.fate == "unknown":
             self._add_frame_event("deliver", match, match.target, match.source, None)
         if (index := self._waiting.pop(match, None)) is not None:

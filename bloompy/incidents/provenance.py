@@ -44,12 +44,12 @@ class IncidentProvers(CrossNodeProvenance):
     NOT_SENT = "no node recorded such a message in this incident"
 
     def __init__(self, joined: MergedTrace, refusal: UsageError | None = None) -> None:
-        super().__init__(joined.events, dict.fromkeys(node.address for node in joined.lives))
+        super().__init__(joined.events, dict.fromkeys(node.address for node in joined.windows))
         self.joined = joined
-        self._groups = {node.address: node.window.header.group for node in joined.lives}
+        self._groups = {node.address: node.window.header.group for node in joined.windows}
         self.instances: dict[NodeWindow, Bloom] = {}
         self.unexplained: dict[NodeWindow, BloomError] = {}
-        for node in joined.lives:
+        for node in joined.windows:
             if not node.window.header.left_out and node.window.ticks:
                 self._load(node, refusal)
         self._explained = {(node.address, node.incarnation): node for node in self.instances}
@@ -73,7 +73,7 @@ class IncidentProvers(CrossNodeProvenance):
         """
         programs = {}
         for address in self._nodes:
-            windows = [node for node in self.joined.lives if node.address == address]
+            windows = [node for node in self.joined.windows if node.address == address]
             instances = [self.instances[node] for node in windows if node in self.instances]
             if instances and not any(node in self.unexplained for node in windows):
                 programs[address] = machine_of(instances[-1]).program
@@ -98,7 +98,7 @@ class IncidentProvers(CrossNodeProvenance):
 
         Rows that the receiver itself recorded already have that order.
         """
-        return event if self.joined.passages[event.frame].rows_are_received else super().as_received(event, source, target)
+        return event if self.joined.frames[event.frame].rows_are_received else super().as_received(event, source, target)
 
     def as_sent(self, fact: Fact, sent: Event) -> PlainRow:
         """Return a received row in the sender's order of columns.
@@ -106,7 +106,7 @@ class IncidentProvers(CrossNodeProvenance):
         If both ends recorded the same rows, the row is returned unchanged. This matters for recordings from earlier releases of bloompy.
         Those releases never reordered columns, even if sender and receiver named them differently.
         """
-        match = self.joined.passages[sent.frame]
+        match = self.joined.frames[sent.frame]
         channel = fact.collection
         if match.sent and match.received and match.sent.frame.rows.get(channel) == match.received.frame.rows.get(channel):
             return fact.row
@@ -136,8 +136,8 @@ def _check_unchanged(header: RecordingHeader, program: Bloom) -> None:
     version_text = f", with bloompy {header.version}" if header.version else ""
     hint = f"use the version that recorded it{version_text}"
     if rule_changes := rule_changes_since(header, type(program)):
-        first = (rule_changes.then or rule_changes.now)[0]
-        count = max(len(rule_changes.then), len(rule_changes.now))
+        first = (rule_changes.only_recorded or rule_changes.only_current)[0]
+        count = max(len(rule_changes.only_recorded), len(rule_changes.only_current))
         summary = f"{counted(count, 'rule')} changed, first in {first.label} ({first.place})"
         raise UsageError(f"the rules of {name} are not those that ran: {summary}", hint=hint)
     today = RecordingHeader.of(program).shapes

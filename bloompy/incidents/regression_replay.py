@@ -26,18 +26,18 @@ _DISK_ERRORS = ("StoreError", "OSError")
 class Deviation:
     """How a replayed tick differs from its record.
 
-    If `more` and `fewer` are empty and `error` is None, then the tick failed in the recording and succeeds today.
+    If `extra_rows` and `missing_rows` are empty and `error` is None, then the tick failed in the recording and succeeds today.
 
     Attributes:
         recorded: the record of the tick.
-        more: the rows that today's rules send or leave in a table, but the recorded tick did not.
-        fewer: the rows that the recorded tick sent or left in a table, but today's rules do not.
+        extra_rows: the rows that today's rules send or leave in a table, but the recorded tick did not.
+        missing_rows: the rows that the recorded tick sent or left in a table, but today's rules do not.
         error: the error that the tick raises today, if any.
     """
 
     recorded: TickRecord | FailedTickRecord
-    more: Rows = Factory(dict)
-    fewer: Rows = Factory(dict)
+    extra_rows: Rows = Factory(dict)
+    missing_rows: Rows = Factory(dict)
     error: Exception | None = None
 
 
@@ -68,7 +68,7 @@ class WindowRerun:
         self._evaluator = IncrementalEvaluator(machine.program, evolve(machine.environment, debug=False, profile=False))
         self._evaluator.on_violation = self._on_violation
         # An invariant is a rule without a head. The trailing space keeps a label from matching a longer one in `startswith`.
-        self._new_invariants = tuple(f"{rule.label} " for rule in self.changes.now if not rule.head)
+        self._new_invariants = tuple(f"{rule.label} " for rule in self.changes.only_current if not rule.head)
         self._is_failed_tick = False  # whether the tick that is now running failed in the recording
         self.ticks = 0
         self.failed = list[FailedTickRecord]()
@@ -123,7 +123,7 @@ class WindowRerun:
         if isinstance(recorded, FailedTickRecord):
             return Deviation(recorded)
         mismatch = compare_tick(recorded, tick, self._tables)
-        return None if mismatch is None else self._deviation_unless_ignored(recorded, mismatch.more, mismatch.fewer)
+        return None if mismatch is None else self._deviation_unless_ignored(recorded, mismatch.extra_rows, mismatch.missing_rows)
 
     def _deviation_unless_ignored(self, tick: TickRecord, extra: Rows, missing: Rows) -> Deviation | None:
         """Return a deviation with the extra and missing rows outside the ignored collections, or None if there are no such rows."""

@@ -115,11 +115,11 @@ class Blamer:
         directly or through views. The nearest such rule wins. The last resort is the first suspect.
         """
         for suspect in suspects:
-            for changed in self._changes.now:
+            for changed in self._changes.only_current:
                 if (changed.label, changed.place) == (suspect.label, suspect.short_place):
                     return Blame(changed, "new or changed", answer)
         for name in _upstream_views(self._prover.program, collection):
-            for rules, state in ((self._changes.now, "new or changed"), (self._changes.then, "removed")):
+            for rules, state in ((self._changes.only_current, "new or changed"), (self._changes.only_recorded, "removed")):
                 for changed in rules:
                     if changed.head == name:
                         return Blame(changed, state, answer)

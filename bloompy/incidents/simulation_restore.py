@@ -100,19 +100,21 @@ class RestorePoint:
                 raise UsageError(message, hint="open the incident with `bloompy ui`, or run its ticks again with bloompy.testing.replayed")
         trace = merge_windows(today.incident)
         cut = ConsistentCut(trace, at)
-        if not cut.lives:
-            raise UsageError("the incident has the state of no node at that moment", hint="; ".join(cut.doubts) or "save it again")
-        self._warnings = [f"{doubt}: a stand-in repeats its messages" for doubt in cut.doubts]
-        self._servers = [self._restore_server(cut, node, today.class_for(node.window.header), trace.began) for node in cut.lives]
+        if not cut.windows:
+            raise UsageError("the incident has the state of no node at that moment", hint="; ".join(cut.warnings) or "save it again")
+        self._warnings = [f"{doubt}: a stand-in repeats its messages" for doubt in cut.warnings]
+        self._servers = [self._restore_server(cut, node, today.class_for(node.window.header), trace.began) for node in cut.windows]
         self._outsiders = cut.outsiders
         self._stand_in = _stand_in_class([server.cls.program_ir for server in self._servers])
-        addresses = {*self._outsiders, *(node.address for node in cut.lives)}
+        addresses = {*self._outsiders, *(node.address for node in cut.windows)}
         self._address_by_name = {trace.names[address]: address for address in trace.names if address in addresses}
         self._in_flight = [messages for messages in cut.in_flight() if messages.source in addresses]
         self._later_messages = list(self._not_sent_by_rules(cut.later(set(self._outsiders))))
         programs = {server.header.address: server.cls.program_ir for server in self._servers}
         self._later_inputs = [
-            (node.address, after_s, batch) for node in cut.lives for after_s, batch in _inputs_after_cut(cut, node, programs[node.address])
+            (node.address, after_s, batch)
+            for node in cut.windows
+            for after_s, batch in _inputs_after_cut(cut, node, programs[node.address])
         ]
 
     def _restore_server(self, cut: ConsistentCut, node: NodeWindow, cls: type[Bloom], began: float) -> _RestoredServer:

@@ -31,12 +31,12 @@ class Equality:
     """One requirement of a selection: a column must equal a value.
 
     Attributes:
-        place: the index of the column.
+        column_index: the index of the column.
         value: the compiled value.
         at: the syntax of the argument, which gives errors their source position.
     """
 
-    place: int
+    column_index: int
     value: nodes.Expression
     at: ast.AST
 
@@ -108,7 +108,7 @@ def name_compared_columns(query: QueryBindings, source: nodes.Collection, target
     """
     if isinstance(target, str):
         return query.names.fresh(source.name) if target == "_" else target
-    compared = {equality.place for equality in required}
+    compared = {equality.column_index for equality in required}
     return tuple(
         query.names.fresh(source.schema.names[i]) if element == "_" and i in compared else element for i, element in enumerate(target)
     )
@@ -118,7 +118,7 @@ def conditions(query: QueryBindings, source: nodes.Collection, target: nodes.Tar
     """Yield the condition `column == value` for each Equality. `target` is the variable or pattern of the `for`."""
     for equality in required:
         span = query.span(equality.at)
-        yield equal(_column(query, source, target, equality.place, equality.at), equality.value, span)
+        yield equal(_column(query, source, target, equality.column_index, equality.at), equality.value, span)
 
 
 def _column(query: QueryBindings, source: nodes.Collection, target: nodes.Target, place: int, at: ast.AST) -> nodes.Expression:

@@ -111,7 +111,7 @@ class MonitorHandler:
 
         The lock of the program does not reveal every hang: a callback can block the thread without holding that lock.
         """
-        heartbeat = self._node.about.pulse
+        heartbeat = self._node.about.heartbeat
         if heartbeat is None:
             return 0.0
         _, last_free = heartbeat
@@ -119,7 +119,7 @@ class MonitorHandler:
 
     def _diagnose_hang(self) -> Health:
         """Return the diagnosis of a node that hangs."""
-        thread_id, _ = self._node.about.pulse or (None, None)
+        thread_id, _ = self._node.about.heartbeat or (None, None)
         return diagnose_hang(thread_id, max(self._busy_s(), PATIENCE_S))
 
     @contextmanager

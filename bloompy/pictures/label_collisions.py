@@ -26,7 +26,7 @@ class LabelBox:
         text: the label's text.
         x, y: the anchor, around which the rectangle is rotated.
         left, top, right, bottom: the edges before rotation, relative to the anchor.
-        turn: the clockwise rotation in radians.
+        rotation: the clockwise rotation in radians.
     """
 
     text: str
@@ -36,13 +36,13 @@ class LabelBox:
     top: float
     right: float
     bottom: float
-    turn: float = 0.0
+    rotation: float = 0.0
 
     @property
     def corners(self) -> list[Point]:
         """The four corners, in the picture's coordinates."""
-        cos = math.cos(self.turn)
-        sin = math.sin(self.turn)
+        cos = math.cos(self.rotation)
+        sin = math.sin(self.rotation)
         edges = ((self.left, self.top), (self.right, self.top), (self.right, self.bottom), (self.left, self.bottom))
         return [(self.x + cos * x - sin * y, self.y + sin * x + cos * y) for x, y in edges]
 
@@ -78,8 +78,8 @@ class LabelBox:
         """Convert a point from the picture's coordinates to the box's coordinates."""
         x = point[0] - self.x
         y = point[1] - self.y
-        cos = math.cos(self.turn)
-        sin = math.sin(self.turn)
+        cos = math.cos(self.rotation)
+        sin = math.sin(self.rotation)
         return cos * x + sin * y, cos * y - sin * x
 
 

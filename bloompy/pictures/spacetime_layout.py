@@ -54,7 +54,7 @@ class SpaceTimeLayout:
         notes: the x coordinate where the notes begin. It equals `width` if there are no notes.
         top, bottom: the y coordinates where the lifelines begin and end.
         names: the name of each node, wrapped to fit its lane.
-        said: the wrapped note of each line.
+        wrapped_notes: the wrapped note of each line.
     """
 
     story: DiagramModel
@@ -69,7 +69,7 @@ class SpaceTimeLayout:
     top: float = field(init=False)
     bottom: float = field(init=False)
     names: dict[str, list[str]] = field(init=False)
-    said: list[list[str]] = field(init=False)
+    wrapped_notes: list[list[str]] = field(init=False)
     _middles: list[float] = field(init=False, factory=list)
 
     def __attrs_post_init__(self) -> None:
@@ -88,7 +88,7 @@ class SpaceTimeLayout:
         self.names = {node: name_lines(node, int((self.lane - 6) / CHARACTER)) for node in self.story.lanes}
         self.top = 26.0 + _TEXT_LINE * max(map(len, self.names.values()), default=1)
         characters = int((notes_px - 12) / CHARACTER)
-        self.said = [self._failure_text(line) or (self._note(line, characters) if characters > 3 else []) for line in self.lines]
+        self.wrapped_notes = [self._failure_text(line) or (self._note(line, characters) if characters > 3 else []) for line in self.lines]
         self._stack()
 
     def x(self, node: str) -> float:
@@ -102,8 +102,8 @@ class SpaceTimeLayout:
     def height(self, line: DiagramLine) -> float:
         """Return the height of a line, including its note."""
         if line.failed:
-            return self.below(line) + 3 + _TEXT_LINE * len(self.said[line.index])
-        return max(self.high, _TEXT_LINE * len(self.said[line.index]) + 8)
+            return self.below(line) + 3 + _TEXT_LINE * len(self.wrapped_notes[line.index])
+        return max(self.high, _TEXT_LINE * len(self.wrapped_notes[line.index]) + 8)
 
     def below(self, line: DiagramLine) -> float:
         """Return the offset of a failure's text from the top of its line. For a failure at one node, the text is below the mark."""

@@ -44,10 +44,10 @@ class MessageArrow:
         begin: the moment that sent the frame, or None if the trace does not have that moment.
         end: the moment when the frame arrived or was lost, or None while it is in flight.
         fate: what happened to the frame.
-        again: whether this copy is a duplicate.
+        is_duplicate: whether this copy is a duplicate.
         was_held: whether the frame was held back for a while.
         why: the reason why the frame was lost or rejected.
-        about: whether the frame's travel time is unknown.
+        has_unknown_delay: whether the frame's travel time is unknown.
     """
 
     frame: int
@@ -58,10 +58,10 @@ class MessageArrow:
     begin: DiagramMoment | None = field(default=None, repr=False)
     end: DiagramMoment | None = field(default=None, repr=False)
     fate: Fate = "under way"
-    again: bool = False
+    is_duplicate: bool = False
     was_held: bool = False
     why: str = ""
-    about: bool = False
+    has_unknown_delay: bool = False
 
 
 @define(eq=False)
@@ -153,14 +153,14 @@ class DiagramModel:
     Attributes:
         lanes: the addresses of nodes and clients, in order of appearance.
         moments: all moments in order of time, causes before effects.
-        cuts: the network partitions.
+        partitions: the network partitions.
         addresses: the index of each channel's address column, for the channels whose schema is known.
     """
 
     lanes: list[str]
     moments: list[DiagramMoment]
     arrows: list[MessageArrow]
-    cuts: list[PartitionSpan]
+    partitions: list[PartitionSpan]
     operations: list[ClientCallSpan]
     addresses: Mapping[str, int | None]
 
@@ -181,7 +181,7 @@ class DiagramModel:
         facts = self.facts(arrow)
         shown = _MODULES.sub("", facts[0]) if facts else f"frame {arrow.frame}"
         suffix = f" +{len(facts) - 1}" if len(facts) > 1 else ""
-        return f"{'again ' if arrow.again else ''}{shown}{suffix}"
+        return f"{'again ' if arrow.is_duplicate else ''}{shown}{suffix}"
 
     def about(self, moment: DiagramMoment) -> str:
         """Return the tooltip of a moment: its node and time, and the rows that it received, changed and sent."""
@@ -196,14 +196,14 @@ class DiagramModel:
             details.append(f"and {number(len(facts) - SHOWN_FACTS, 'more row')}")
         return "\n".join([head, *details])
 
-    def told(self, arrow: MessageArrow) -> str:
+    def tooltip(self, arrow: MessageArrow) -> str:
         """Return the tooltip of a message: its sender and receiver, its fate, and its rows."""
         begin = arrow.begin
         sent = ""
         if begin:
             sent = f"sent at {time_text(begin.time)}" + (f" in tick {begin.step}" if begin.step else "")
         end = f" at {time_text(arrow.end.time)}" if arrow.end is not None else ""
-        copy = "a second copy, " if arrow.again else ""
+        copy = "a second copy, " if arrow.is_duplicate else ""
         held = " after it was held back" if arrow.was_held and arrow.fate == "arrived" else ""
         why = f" ({one_line(arrow.why)})" if arrow.why else ""
         way = f"{one_line(arrow.source)} → {one_line(arrow.target)}"
@@ -260,7 +260,7 @@ class DiagramBuilder:
         open: the arrows of all copies of each frame, by frame number.
         arrived: the arrivals at each node since its last tick.
         addresses: the index of each channel's address column.
-        carried: unpacks the messages of the mirror protocol.
+        mirror_payloads: unpacks the messages of the mirror protocol.
         tables: the pairs (node, collection name) whose changes are shown.
     """
 
@@ -275,7 +275,7 @@ class DiagramBuilder:
         self.operations: list[ClientCallSpan] = []
         collections = [collection for program in programs.values() for collection in program.collections]
         self.addresses = {collection.name: collection.schema.address for collection in collections if collection.kind == "channel"}
-        self.carried = MirrorPayloads(programs.values())
+        self.mirror_payloads = MirrorPayloads(programs.values())
         self.tables = {(node, collection.name) for node, program in programs.items() for collection in of_interest(program)}
 
     def story(self, failure: str | None, cuts: list[PartitionSpan]) -> DiagramModel:
@@ -369,7 +369,7 @@ class DiagramBuilder:
 
     def rows(self, event: Event) -> dict[str, Sequence[Any]]:
         """Return the rows of a frame that the diagram shows, by channel."""
-        return {name: rows for name, rows in self.carried.rows(event.rows).items() if name not in self.without}
+        return {name: rows for name, rows in self.mirror_payloads.rows(event.rows).items() if name not in self.without}
 
     def send(self, event: Event) -> None:
         """Start an arrow for a frame, unless all of its rows are left out."""
@@ -398,7 +398,7 @@ class DiagramBuilder:
         """Start another arrow for a frame that the network duplicated."""
         first = self.known(event)
         if first is not None:
-            copy = MessageArrow(event.frame, event.node, event.peer, first.rows, first.begin, again=True)
+            copy = MessageArrow(event.frame, event.node, event.peer, first.rows, first.begin, is_duplicate=True)
             self.arrows.append(copy)
             if copy.begin is not None:
                 copy.begin.sends.append(copy)
@@ -428,7 +428,12 @@ class DiagramBuilder:
             # The event has no rows, so we cannot check its channels. We assume that `send` left this frame out.
             return None
         arrow = MessageArrow(
-            event.frame, source, target, rows or (existing.rows if existing else {}), existing.begin if existing else None, again=again
+            event.frame,
+            source,
+            target,
+            rows or (existing.rows if existing else {}),
+            existing.begin if existing else None,
+            is_duplicate=again,
         )
         self.arrows.append(arrow)
         self.open.setdefault(event.frame, []).append(arrow)

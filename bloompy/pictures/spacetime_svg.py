@@ -43,11 +43,11 @@ def draw(story: DiagramModel, lines: list[DiagramLine], width: float = WIDTH) ->
         width: the preferred width in pixels.
     """
     drawing = SpaceTimeDrawing(story, SpaceTimeLayout(story, lines, width, _HEIGHTS[0]))
-    if drawing.mute:
+    if drawing.omitted_labels:
         higher = SpaceTimeDrawing(story, SpaceTimeLayout(story, lines, width, _HEIGHTS[1]))
-        drawing = higher if len(higher.mute) < len(drawing.mute) / 2 else drawing
-    if drawing.mute:
-        drawing = SpaceTimeDrawing(story, SpaceTimeLayout(story, lines, width, drawing.at.high, drawing.mute))
+        drawing = higher if len(higher.omitted_labels) < len(drawing.omitted_labels) / 2 else drawing
+    if drawing.omitted_labels:
+        drawing = SpaceTimeDrawing(story, SpaceTimeLayout(story, lines, width, drawing.at.high, drawing.omitted_labels))
     return drawing.svg()
 
 
@@ -56,28 +56,28 @@ class SpaceTimeDrawing:
     """Draws one layout of a diagram. The constructor routes the arrows and places their labels, and `svg` renders the result.
 
     Attributes:
-        story: the model of the run.
+        model: the model of the run.
         at: the positions of nodes and lines.
-        ways: the route of each arrow, by the index of the line where the arrow ends.
+        routes: the route of each arrow, by the index of the line where the arrow ends.
         labels: the box of each placed label, by line index.
-        mute: the texts of the labels that did not fit, by line index.
+        omitted_labels: the texts of the labels that did not fit, by line index.
     """
 
-    story: DiagramModel
+    model: DiagramModel
     at: SpaceTimeLayout
-    ways: dict[int, ArrowRoute] = field(init=False, factory=dict)
+    routes: dict[int, ArrowRoute] = field(init=False, factory=dict)
     labels: dict[int, LabelBox] = field(init=False, factory=dict)
-    mute: dict[int, str] = field(init=False, factory=dict)
+    omitted_labels: dict[int, str] = field(init=False, factory=dict)
     _line_by_moment: dict[int, int] = field(init=False)
     _collisions: CollisionMap = field(init=False, factory=CollisionMap)
 
     def __attrs_post_init__(self) -> None:
-        self._line_by_moment = places(list(self.at.lines), self.story)
+        self._line_by_moment = places(list(self.at.lines), self.model)
         for line in self.at.lines:
             if line.arrow is not None and line.arrow.source != line.arrow.target and (way := self._route(line)) is not None:
-                self.ways[line.index] = way
+                self.routes[line.index] = way
         self._reserve_obstacles()
-        ends = [line for line in self.at.lines if line.index in self.ways]
+        ends = [line for line in self.at.lines if line.index in self.routes]
         # The labels of messages that did not arrive are placed first, so they get the best positions.
         for line in sorted(ends, key=lambda line: line.arrow is not None and line.arrow.fate == "arrived"):
             if line.index not in self.at.told:
@@ -88,18 +88,18 @@ class SpaceTimeDrawing:
         at = self.at
         children = [
             element("rect", class_="sheet", x=0.0, y=0.0, width=at.width, height=at.bottom + 10),
-            *(shape for cut in self.story.cuts for shape in self._partition(cut)),
+            *(shape for cut in self.model.partitions for shape in self._partition(cut)),
             *(shape for line in at.lines for shape in self._failure_background(line)),
-            *(shape for node in self.story.lanes for shape in self._lifeline(node)),
-            *(shape for operation in self.story.operations for shape in self._operation(operation)),
+            *(shape for node in self.model.lanes for shape in self._lifeline(node)),
+            *(shape for operation in self.model.operations for shape in self._operation(operation)),
             *(self._faint_line(arrow, start, end) for arrow, start, end in self._arrows_into_gaps()),
             *(shape for line in at.lines for shape in self._arrow(line)),
             *(self._label(box, f"{self._tone(index)} halo", self._arrow_tooltip(index)) for index, box in self.labels.items()),
             *(shape for line in at.lines for shape in self._mark(line)),
-            *(shape for node in self.story.lanes for shape in self._node_name(node)),
+            *(shape for node in self.model.lanes for shape in self._node_name(node)),
             *(shape for line in at.lines for shape in self._time_and_note(line)),
         ]
-        about = f"Space-time diagram of {counted(len(self.story.lanes), 'node')}: {', '.join(map(one_line, self.story.lanes))}"
+        about = f"Space-time diagram of {counted(len(self.model.lanes), 'node')}: {', '.join(map(one_line, self.model.lanes))}"
         return document(at.width, at.bottom + 10, children, style=theme.picture(), about=about, class_="bloompy")
 
     # -- routing arrows and placing labels
@@ -143,12 +143,12 @@ class SpaceTimeDrawing:
 
     def _reserve_obstacles(self) -> None:
         """Reserve the space that labels must not touch: lifelines, marks, arrows and the texts of failures."""
-        for node in self.story.lanes:
+        for node in self.model.lanes:
             x = self.at.x(node)
             self._collisions.take((x, self.at.top - 8), (x, self.at.bottom))
         for x, y in self._marks():
             self._collisions.take_box(LabelBox("", x, y, -13, -10, 13, 10))
-        for way in self.ways.values():
+        for way in self.routes.values():
             points = way.points(way.start[0])
             for start, end in zip(points, points[1:], strict=False):
                 self._collisions.take(start, end)
@@ -161,15 +161,15 @@ class SpaceTimeDrawing:
                 self._collisions.take_box(LabelBox("", 0, top, 0, 0, self.at.width, self.at.height(line)))
 
     def _place_label(self, line: DiagramLine) -> None:
-        """Place the label of a line's arrow, in full or shortened. If neither form fits, record the short form in `mute`."""
+        """Place the label of a line's arrow, in full or shortened. If neither form fits, record the short form in `omitted_labels`."""
         arrow = line.arrow
         assert arrow is not None
-        full_label = self.story.label(arrow)
-        further_rows = len(self.story.facts(arrow)) - 1
+        full_label = self.model.label(arrow)
+        further_rows = len(self.model.facts(arrow)) - 1
         short = full_label.partition("(")[0] + (f" +{further_rows}" if further_rows > 0 else "")
-        box = place_label([full_label, short], self.ways[line.index], self.at.lane, self._collisions)
+        box = place_label([full_label, short], self.routes[line.index], self.at.lane, self._collisions)
         if box is None:
-            self.mute[line.index] = short
+            self.omitted_labels[line.index] = short
         else:
             self.labels[line.index] = box
             self._collisions.take_box(box)
@@ -186,7 +186,7 @@ class SpaceTimeDrawing:
         bottom = self.at.y(after[0]) - 12 if after else self.at.bottom
         for group, style in zip(cut.groups, ("hover", "life-line"), strict=True):
             for node in group:
-                if node in self.story.lanes:
+                if node in self.model.lanes:
                     place = {"x": self.at.x(node) - 22, "y": top, "width": 44.0, "height": bottom - top}
                     dash = "2 4" if style == "life-line" else None
                     yield element("rect", title(cut.text), class_=f"{style} apart", rx=6, stroke_dasharray=dash, **place)
@@ -242,7 +242,7 @@ class SpaceTimeDrawing:
     def _arrows_into_gaps(self) -> Iterator[tuple[MessageArrow, Point, Point]]:
         """Yield each message that is sent in a visible moment but ends in an omitted one, with the ends of its line."""
         shown = {line.moment.index for line in self.at.lines if line.moment is not None}
-        for arrow in self.story.arrows:
+        for arrow in self.model.arrows:
             if arrow.begin is None or arrow.end is None or arrow.begin.index not in shown or arrow.end.index in shown:
                 continue
             start = self._moment_y(arrow.begin)
@@ -253,7 +253,7 @@ class SpaceTimeDrawing:
     def _faint_line(self, arrow: MessageArrow, start: Point, end: Point) -> str:
         """Draw the line of a message that ends in a gap."""
         place = {"x1": start[0], "y1": start[1], "x2": end[0], "y2": end[1]}
-        return element("line", title(self.story.told(arrow)), class_="life-line later", stroke_width=1.25, **place)
+        return element("line", title(self.model.tooltip(arrow)), class_="life-line later", stroke_width=1.25, **place)
 
     def _arrow(self, line: DiagramLine) -> Iterator[str]:
         """Draw the arrow of a line.
@@ -261,10 +261,10 @@ class SpaceTimeDrawing:
         Its tip is an arrowhead if the message arrived, a cross if it was lost or rejected, and otherwise a dot.
         """
         arrow = line.arrow
-        way = self.ways.get(line.index)
+        way = self.routes.get(line.index)
         if arrow is None:
             return
-        tooltip = title(self.story.told(arrow))
+        tooltip = title(self.model.tooltip(arrow))
         dash = {"held": "2 4", "under way": "2 4"}.get(arrow.fate, "5 3" if arrow.was_held else None)
         if way is None:
             yield from self._loop(line, tooltip, dash)
@@ -278,7 +278,7 @@ class SpaceTimeDrawing:
         elif arrow.fate == "arrived":
             yield head((way.end - way.side * 8, way.y(way.end - way.side * 8)), points[-1], tone)
         else:
-            yield element("circle", title(self.story.told(arrow)), class_=tone, cx=points[-1][0], cy=points[-1][1], r=2.5)
+            yield element("circle", title(self.model.tooltip(arrow)), class_=tone, cx=points[-1][0], cy=points[-1][1], r=2.5)
 
     def _start_offset(self, arrow: MessageArrow, way: ArrowRoute) -> float:
         """Return how far from the sender's lifeline an arrow starts, horizontally.
@@ -306,7 +306,7 @@ class SpaceTimeDrawing:
 
     def _arrow_tooltip(self, index: int) -> str:
         arrow = self.at.lines[index].arrow
-        return self.story.told(arrow) if arrow is not None else ""
+        return self.model.tooltip(arrow) if arrow is not None else ""
 
     # -- marks and text
 
@@ -315,14 +315,14 @@ class SpaceTimeDrawing:
         moment = line.moment
         y = self.at.y(line.index)
         if line.gap is not None or line.pause_s:
-            for node in self.story.lanes:
+            for node in self.model.lanes:
                 x = self.at.x(node)
                 yield element("rect", class_="sheet", x=x - 4, y=y - 9, width=8.0, height=18.0)
                 yield element("path", class_="life-line", d=f"M{x:g} {y - 6:g}V{y + 8:g}", stroke_width=2, stroke_dasharray="2 4")
         if moment is None or not moment.node:
             return
         x = self.at.x(moment.node)
-        tooltip = title(self.story.about(moment))
+        tooltip = title(self.model.about(moment))
         if not line.last:
             yield element("circle", tooltip, class_="dim", cx=x, cy=y, r=4)
         elif moment.kind == "tick":
@@ -347,7 +347,7 @@ class SpaceTimeDrawing:
     def _time_and_note(self, line: DiagramLine) -> Iterator[str]:
         """Draw a line's time in the left margin, and its note on the right."""
         y = self.at.y(line.index)
-        note_lines = self.at.said[line.index]
+        note_lines = self.at.wrapped_notes[line.index]
         if time_label := line.time or elapsed(line):
             width = text_width(time_label, FONT)
             yield self._label(LabelBox(time_label, self.at.gutter - 16 - width / 2, y + 4, -width / 2, -9.5, width / 2, 3), "dim")
@@ -363,7 +363,7 @@ class SpaceTimeDrawing:
         """Draw the text of a box. Add the tooltip only if it differs from the text."""
         base = box.bottom - 3
         inner = (title(tooltip),) if tooltip and tooltip != box.text else ()
-        turn = f"rotate({math.degrees(box.turn):.1f} {box.x:.1f} {box.y:.1f})" if abs(box.turn) > 0.01 else None
+        turn = f"rotate({math.degrees(box.rotation):.1f} {box.x:.1f} {box.y:.1f})" if abs(box.rotation) > 0.01 else None
         place = {"x": box.x, "y": box.y + base, "text_anchor": "middle", "transform": turn}
         return element("text", *inner, text(box.text), class_=style, **place)
 

@@ -55,7 +55,7 @@ class TextDiagram:
         ascii: use only ASCII characters.
 
     Attributes:
-        pens: the characters to draw with.
+        characters: the characters to draw with.
         spacing: the distance between two lifelines.
         _down: the nodes that are down in the line being drawn.
         _last_tick: the number of the last tick drawn so far, by node.
@@ -65,13 +65,13 @@ class TextDiagram:
     lines: list[DiagramLine]
     width: int
     ascii: bool = False
-    pens: LineCharacters = field(init=False)
+    characters: LineCharacters = field(init=False)
     spacing: int = field(init=False)
     _down: set[str] = field(init=False, factory=set)
     _last_tick: dict[str, int] = field(init=False, factory=dict)
 
     def __attrs_post_init__(self) -> None:
-        self.pens = ASCII if self.ascii else UNICODE
+        self.characters = ASCII if self.ascii else UNICODE
         between = max(len(self.story.lanes) - 1, 1)
         room = self.width - _TIME_COLUMNS - 3 - _NOTE_COLUMNS
         longest = max((display_width(self.story.label(line.arrow)) for line in self.lines if line.arrow is not None), default=0)
@@ -121,13 +121,13 @@ class TextDiagram:
             if line.gap or line.pause_s:
                 lifeline = " "
             elif node in self._down:
-                lifeline = self.pens.dead
+                lifeline = self.characters.dead
             else:
-                lifeline = self.pens.life
+                lifeline = self.characters.life
             canvas.write(self._x(node), lifeline)
         if line.gap is not None or line.pause_s:
             for node in self.story.lanes:
-                canvas.write(self._x(node), self.pens.gap)
+                canvas.write(self._x(node), self.characters.gap)
         if line.arrow is not None:
             self._arrow(canvas, line)
         if line.moment is not None and line.moment.node:
@@ -145,19 +145,23 @@ class TextDiagram:
         end = self._x(arrow.target)
         label = self._encodable(self._label(arrow))
         if begin == end:
-            canvas.write(begin + 2, cut(f"{self.pens.left}{self.pens.dash} {label}", self.spacing - 3))
+            canvas.write(begin + 2, cut(f"{self.characters.left}{self.characters.dash} {label}", self.spacing - 3))
             return
         toward = 1 if end > begin else -1
         stop = end - toward * (3 if arrow.fate in ("lost", "under way", "held") else 1)
         # A tick's number extends to the right of the lifeline, so an arrow from the right must stop before the number.
         if toward < 0 and line.last and line.moment is not None and line.moment.kind == "tick":
             stop = end + len(str(line.moment.step))
-        dash = self.pens.dash if arrow.fate in ("arrived", "lost", "refused") else self.pens.dots
+        dash = self.characters.dash if arrow.fate in ("arrived", "lost", "refused") else self.characters.dots
         for x in range(begin + toward, stop, toward):
             canvas.write(x, dash)
-        canvas.write(begin, self.pens.leave if toward > 0 else self.pens.leave_left)
-        tip = {"lost": self.pens.cross, "refused": self.pens.cross, "arrived": self.pens.right if toward > 0 else self.pens.left}
-        canvas.write(stop, tip.get(arrow.fate, self.pens.more))
+        canvas.write(begin, self.characters.leave if toward > 0 else self.characters.leave_left)
+        tip = {
+            "lost": self.characters.cross,
+            "refused": self.characters.cross,
+            "arrived": self.characters.right if toward > 0 else self.characters.left,
+        }
+        canvas.write(stop, tip.get(arrow.fate, self.characters.more))
         shown = cut(label, self.spacing - 7)
         free = self.spacing - 5 - display_width(shown) - 2  # dashes that stay on both sides
         left = end - self.spacing + 2 if toward > 0 else max(end + 4, stop + 2)
@@ -179,7 +183,7 @@ class TextDiagram:
         assert moment is not None
         x = self._x(moment.node)
         if not line.last:
-            canvas.write(x, self.pens.point)
+            canvas.write(x, self.characters.point)
             return
         if moment.kind in ("crash", "stop"):
             self._down.add(moment.node)
@@ -189,9 +193,14 @@ class TextDiagram:
             self._last_tick[moment.node] = moment.step
             canvas.write(x, str(moment.step))
         else:
-            marks = {"crash": self.pens.cross, "stop": self.pens.cross, "restart": self.pens.up, "start": self.pens.up}
-            marks |= {"fault": self.pens.fault, "failure": self.pens.cross}
-            canvas.write(x, marks.get(moment.kind, self.pens.point))
+            marks = {
+                "crash": self.characters.cross,
+                "stop": self.characters.cross,
+                "restart": self.characters.up,
+                "start": self.characters.up,
+            }
+            marks |= {"fault": self.characters.fault, "failure": self.characters.cross}
+            canvas.write(x, marks.get(moment.kind, self.characters.point))
 
     # -- the plain list, for when the columns do not fit
 

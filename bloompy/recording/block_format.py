@@ -41,7 +41,7 @@ class RecordingBlock(NamedTuple):
     Attributes:
         kind: a `BlockKind`.
         size: the length of the content, in bytes.
-        check: the CRC-32 of the content.
+        crc: the CRC-32 of the content.
         step: for a block of notes, the number of the node's last tick when it wrote the block.
         since, until: for a block of notes, the time span that the notes cover, by the node's monotonic clock.
         at: the position of the content in the file.
@@ -49,7 +49,7 @@ class RecordingBlock(NamedTuple):
 
     kind: int
     size: int
-    check: int
+    crc: int
     step: int
     since: float
     until: float
@@ -64,7 +64,7 @@ class RecordingBlock(NamedTuple):
         """Read the content of this block from its file. Return None if the checksum does not match."""
         file.seek(self.at)
         data = file.read(self.size)
-        return data if crc32(data) == self.check else None
+        return data if crc32(data) == self.crc else None
 
 
 def encode_block(kind: BlockKind, content: bytes = b"", step: int = 0, since: float = 0.0, until: float = 0.0) -> bytes:

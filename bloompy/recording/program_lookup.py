@@ -83,15 +83,15 @@ class RuleChanges:
     """How the current rules differ from the recorded rules. An instance is falsy if they do not differ. A changed rule is in both lists.
 
     Attributes:
-        then: the rules that only the recording has.
-        now: the rules that only the current class has.
+        only_recorded: the rules that only the recording has.
+        only_current: the rules that only the current class has.
     """
 
-    then: Sequence[RecordedRuleText]
-    now: Sequence[RecordedRuleText]
+    only_recorded: Sequence[RecordedRuleText]
+    only_current: Sequence[RecordedRuleText]
 
     def __bool__(self) -> bool:
-        return bool(self.then or self.now)
+        return bool(self.only_recorded or self.only_current)
 
 
 def rule_changes_since(header: RecordingHeader, cls: type[Bloom]) -> RuleChanges:

@@ -83,13 +83,13 @@ class TickMismatch:
 
     Attributes:
         tick: the recorded tick.
-        more: by collection, the rows that only the replayed tick sends or leaves in a table.
-        fewer: by collection, the rows that only the recorded tick sent or left in a table.
+        extra_rows: by collection, the rows that only the replayed tick sends or leaves in a table.
+        missing_rows: by collection, the rows that only the recorded tick sent or left in a table.
     """
 
     tick: TickRecord
-    more: Rows
-    fewer: Rows
+    extra_rows: Rows
+    missing_rows: Rows
 
 
 def compare_tick(recorded: TickRecord, replayed: Tick, tables: set[str]) -> TickMismatch | None:

@@ -21,11 +21,11 @@ class _DeferredSignals:
 
     Attributes:
         handlers: the original handlers, by signal number.
-        came: the numbers of the signals that have arrived and are not handled yet, oldest first.
+        pending: the numbers of the signals that have arrived and are not handled yet, oldest first.
     """
 
     handlers: dict[int, Any] = field(factory=dict)
-    came: list[int] = field(factory=list)
+    pending: list[int] = field(factory=list)
 
 
 _held: list[_DeferredSignals] = []
@@ -47,7 +47,7 @@ def held_interrupts() -> Iterator[None]:
             handler = signal.getsignal(signal_number)
             if handler not in (None, signal.SIG_IGN):
                 held.handlers[signal_number] = handler
-                signal.signal(signal_number, lambda number, _: held.came.append(number))
+                signal.signal(signal_number, lambda number, _: held.pending.append(number))
         _held.append(held)
         yield
     finally:
@@ -65,8 +65,8 @@ def let_interrupts_through() -> None:
 
 def _handle_deferred(held: _DeferredSignals) -> None:
     """Pass each deferred signal to its original handler. If the handler is the default action, raise SystemExit instead."""
-    while held.came:
-        number = held.came.pop(0)
+    while held.pending:
+        number = held.pending.pop(0)
         handler = held.handlers[number]
         if handler == signal.SIG_DFL:
             # Shells report a process that was killed by a signal with this exit status.

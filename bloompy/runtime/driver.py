@@ -123,8 +123,8 @@ class Driver:
         mailbox: received messages that wait for a tick.
         outbox: messages that wait to be sent.
         calls: the callers that wait in `Node.call`.
-        askers: the callers that wait in `Node.ask`.
-        watch: the monitor of a live node; None in a simulation.
+        pending_asks: the callers that wait in `Node.ask`.
+        monitor: the monitor of a live node; None in a simulation.
         replies: for each reply channel, a function that measures the latency of requests. It is called with (rows, tick number) when the
             rows are sent.
         stopped: whether the driver has stopped for good.
@@ -152,8 +152,8 @@ class Driver:
         self.recorder = recorder
         self.mailbox = Mailbox()
         self.calls = PendingCalls(machine.program)
-        self.askers = PendingAsks(machine)
-        self.watch: SelfMonitor | None = None
+        self.pending_asks = PendingAsks(machine)
+        self.monitor: SelfMonitor | None = None
         self.replies: dict[str, Callable[[list[PlainRow], int], None]] = {}
         self.outbox = Outbox(machine.program, machine.member, transport, codec, counters, self.mailbox.put, self.set_aside, recorder, clock)
         self.hurries_calls = False
@@ -299,14 +299,14 @@ class Driver:
     def begin_asking(self, question: ViewQuestion, answer: ReplyFuture) -> None:
         """Let `answer` get the rows that match a question. Only an on-demand view has a scratch for questions, and needs a tick."""
         if question.scratch:
-            self.askers.ask(question, answer)
+            self.pending_asks.ask(question, answer)
         else:
             answer.set_result(self.machine.answers(question.view, [question])[0])
 
     def fail_callers(self, error: Exception) -> None:
         """Raise an error in all callers that still wait in `call` or `ask`."""
         self.calls.close(error)
-        self.askers.close(error)
+        self.pending_asks.close(error)
 
     async def drain(self) -> None:
         """Wait until `stop` can lose no inserted rows. Only a replica must wait, because it cannot commit them alone."""
@@ -518,10 +518,10 @@ class Driver:
             if self.recorder is not None:
                 self.recorder.ticked(batch, tick, start)
             # The answers must be read now, because a question from `Node.ask` exists for only one tick. `_release` hands them out.
-            if self.askers.waiting:
-                self.askers.read(batch)
-            if self.watch is not None and batch.now >= self.watch.due:
-                self.watch.ticked(batch)
+            if self.pending_asks.waiting:
+                self.pending_asks.read(batch)
+            if self.monitor is not None and batch.now >= self.monitor.due:
+                self.monitor.ticked(batch)
             return tick
         finally:
             counters.tick_s += counters.clock() - start
@@ -690,8 +690,8 @@ class Driver:
             self.outbox.flush()
             if self.follower is not None:
                 self.follower.release_results()
-        if ticks and self.askers.answered:
-            self.askers.release()
+        if ticks and self.pending_asks.answered:
+            self.pending_asks.release()
         for tick in ticks:
             self.calls.resolve(tick)
             # `notify` lists the new rows of the tick, which is slow. If all callbacks listen to timers, we call it only when a timer has
@@ -727,7 +727,7 @@ class Driver:
         self.counters.set_aside(channel, error)
         self.machine.dead_letter(channel, row, error)
         self.calls.fail(channel, row, error)
-        self.askers.fail(channel, row, error)
+        self.pending_asks.fail(channel, row, error)
 
 
 def _is_staged(unit: InputUnit) -> bool:

@@ -159,7 +159,7 @@ class Node(NodeLifecycle, Generic[P]):
             transport = self._new_transport("")
         self._transport: Transport = transport
         self._store: Store | None = _store_from_argument(store)
-        self.about = ServerInfo(name, wanders=listen is not None and listen.endswith(":0"))
+        self.about = ServerInfo(name, may_change_port=listen is not None and listen.endswith(":0"))
         self.about.keeps(self._store)
         self._on_hang_up: Callable[[str], object] = lambda address: None
         self._recording = recording or _recording_beside(self._store)  # a directory; None means a temporary one
@@ -244,13 +244,13 @@ class Node(NodeLifecycle, Generic[P]):
         function.
         """
         driver = self._running()
-        driver.outbox.near[address] = take
+        driver.outbox.local_receivers[address] = take
         return lambda letters: driver.take_in([*letters.items()], address)
 
     def dismiss(self, address: str) -> None:
         """Disconnect the peer that `admit` connected at this address."""
         if self._driver is not None:
-            self._driver.outbox.near.pop(address, None)
+            self._driver.outbox.local_receivers.pop(address, None)
 
     # -- requests
 
@@ -439,15 +439,15 @@ class Node(NodeLifecycle, Generic[P]):
     def _begin_monitor(self, driver: Driver) -> SelfMonitor:
         """Create and start the node's monitor, and connect it to the driver, the recorder and the transport."""
         earlier_checks = len(self.about.checks)
-        monitor = driver.watch = SelfMonitor(type(self.program), self._machine, self.counters, self.about)
-        monitor.veil = redactor_for(type(self.program), getattr(self._transport, "secret", None))
+        monitor = driver.monitor = SelfMonitor(type(self.program), self._machine, self.counters, self.about)
+        monitor.redactor = redactor_for(type(self.program), getattr(self._transport, "secret", None))
         driver.replies = monitor.requests.replies
         if self._recorder is not None:
-            monitor.noticing.on_leadership_change = self._recorder.led
+            monitor.event_detector.on_leadership_change = self._recorder.led
         if self._recorder is not None and self._recording is not None:
             self._alarms = IncidentTriggers(self._recorder, LoopClock(self._machine.clock), self._limits.recorded_bytes)
             self._recorder.on_failure = self._alarms.failed
-            monitor.noticing.on_leader = self._alarms.follows
+            monitor.event_detector.on_leader = self._alarms.follows
         monitor.start(LoopClock(self._machine.clock))
         if isinstance(self._transport, TcpTransport):
             self.about.checks.append(partial(self._room_for_clients, self._transport))
@@ -519,8 +519,8 @@ class Node(NodeLifecycle, Generic[P]):
             with suppress(asyncio.CancelledError):  # The event loop is ending. `stop` reports the rows that are left.
                 await self._driver.drain()
             self._driver.stop()
-            if self._driver.watch is not None:
-                self._driver.watch.stop()
+            if self._driver.monitor is not None:
+                self._driver.monitor.stop()
             self._driver.fail_callers(self._not_running_error())
         self._machine.on_stage = self._machine.intercept = None
         if self._alarms is not None:

@@ -38,7 +38,7 @@ class Outbox:
         clock: runs the timers for rows that go to a group. By default, the running event loop does.
 
     Attributes:
-        near: the receivers in the same event loop, which need no frames. Maps each address to a function that takes the rows.
+        local_receivers: the receivers in the same event loop, which need no frames. Maps each address to a function that takes the rows.
         routers: the router for each group to which rows have gone, by the group's address.
         is_closed: whether `close` has been called.
     """
@@ -76,7 +76,7 @@ class Outbox:
         self.unsendable = unsendable
         self._recorder = recorder
         self._queued: dict[str, dict[str, list[PlainRow]]] = {}  # by address, then by channel
-        self.near: dict[str, Callable[[Mapping[str, list[PlainRow]]], None]] = {}
+        self.local_receivers: dict[str, Callable[[Mapping[str, list[PlainRow]]], None]] = {}
 
     def call_itself(self, name: str, return_address: str) -> None:
         """Give a node without a port two addresses: a name that only it knows, and the address at which others can answer."""
@@ -140,7 +140,7 @@ class Outbox:
         for address in list(rows_by_address):
             if (layout := self._layout_of(address)) is not None:
                 self.router_for(address, layout).route(rows_by_address.pop(address).items(), rows_by_address)
-        if self._me not in self.near:
+        if self._me not in self.local_receivers:
             for channel, rows in rows_by_address.pop(self._me, {}).items():
                 self._to_self(channel, rows)
 
@@ -208,7 +208,7 @@ class Outbox:
         # The statistics count frames per half second. Start the next interval if it is due, so that these frames count towards it.
         self._counters.pace.look(self._counters.ticks)
         for address, rows_by_channel in rows_by_address.items():
-            if (deliver := self.near.get(address)) is None:
+            if (deliver := self.local_receivers.get(address)) is None:
                 frames = self._codec.encode(rows_by_channel, self._transport.frame_bytes, self.unsendable)
                 self._send_frames(address, frames, rows_by_channel)
                 continue
@@ -218,7 +218,7 @@ class Outbox:
 
     def transmit_together(self, address: str, rows_by_channel: dict[str, list[PlainRow]]) -> Exception | None:
         """Send rows to a node in a single frame. If that is impossible, send nothing, and return the reason."""
-        if address in self.near:
+        if address in self.local_receivers:
             self.transmit({address: rows_by_channel})
             return None
         errors: list[Exception] = []

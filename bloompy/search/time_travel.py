@@ -67,7 +67,7 @@ def at(sim: Simulation, node: str, step: int | None = None, incarnation: int | N
     node = _traced_node(sim, node)
     if incarnation is None:
         incarnation = _incarnation_at(cluster.runs_of(node), sim, time)
-    run = cluster.runs.get((node, incarnation))
+    run = cluster.incarnations.get((node, incarnation))
     tick_times = [tick_time for tick_time in run.times if time is None or tick_time <= time] if run is not None else []
     # Tick 0 is the state before the first tick. A node that was resumed from an incident (a recording) begins at a later tick.
     first = run.before + 1 if run is not None and run.before else 0

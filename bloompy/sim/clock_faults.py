@@ -32,13 +32,13 @@ class _ClockErrors:
     Attributes:
         jump: moves the clock.
         skew_s: by how many seconds these faults have put the clock ahead. A negative number means behind.
-        place: the sequence number that orders the clock's jumps among the simultaneous calls of the agenda.
+        sequence_number: the sequence number that orders the clock's jumps among the simultaneous calls of the agenda.
         jump_times_s: the virtual times of all jumps that are scheduled, or have happened.
     """
 
     jump: Jump
     skew_s: float
-    place: int
+    sequence_number: int
     jump_times_s: list[float] = field(factory=list)
 
 
@@ -101,7 +101,9 @@ class ClockFaults:
         has_own_time = time_s not in errors.jump_times_s and time_s > self._agenda.now
         errors.jump_times_s.append(time_s)
         # The call has no owner, because a clock also jumps while its node is paused.
-        self._agenda.at(time_s, partial(self._jump, address, skew_s, rate), idle=True, place=errors.place if has_own_time else None)
+        self._agenda.at(
+            time_s, partial(self._jump, address, skew_s, rate), idle=True, place=errors.sequence_number if has_own_time else None
+        )
 
     def _jump(self, address: str, skew_s: float, rate: float | None) -> None:
         """Give the node's clock another error, unless the test has ended the faults."""

@@ -51,7 +51,7 @@ class TracedIncarnation:
         incarnation: 1 for the node's first start, 2 for its second, and so on.
         batches, ticks, times: the input, the result and the time of each traced tick, in three parallel lists.
         before: how many ticks came before the first traced one. So item 0 of these lists is tick number `before + 1`.
-        blank: whether the disk was wiped before this start.
+        was_wiped: whether the disk was wiped before this start.
         ended: the "crash" or "stop" event, or None if the incarnation is still running.
         forgets: whether a crash can roll back the last traced ticks. This can happen if the program writes tables to disk with a delay, or
             sends messages before the fsync.
@@ -63,7 +63,7 @@ class TracedIncarnation:
     ticks: list[Tick] = field(factory=list)
     times: list[float] = field(factory=list)
     before: int = 0
-    blank: bool = False
+    was_wiped: bool = False
     ended: Event | None = None
     forgets: bool = False
 
@@ -116,8 +116,8 @@ class CrossNodeProvenance(ABC):
         nodes: the addresses of the nodes.
 
     Attributes:
-        runs: the incarnations, by (address, incarnation).
-        letters: the frames, by their number, in the order in which they were sent.
+        incarnations: the incarnations, by (address, incarnation).
+        frames: the frames, by their number, in the order in which they were sent.
     """
 
     NOT_SENT = "no node had sent such a message yet"
@@ -126,8 +126,8 @@ class CrossNodeProvenance(ABC):
         self._events = events
         self._nodes = nodes
         self._indexed_count = 0  # how many events are indexed
-        self.runs: dict[tuple[str, int], TracedIncarnation] = {}
-        self.letters: dict[int, TracedFrame] = {}
+        self.incarnations: dict[tuple[str, int], TracedIncarnation] = {}
+        self.frames: dict[int, TracedFrame] = {}
         self._provers: dict[tuple[str, int], Prover] = {}
         # The "deliver" events of messages that no tick has read yet, by node and then by (channel, row).
         self._unread: dict[str, dict[tuple[str, PlainRow], list[Event]]] = {}
@@ -194,13 +194,15 @@ class CrossNodeProvenance(ABC):
             case "start" | "restart":
                 blank = event.node in self._wiped
                 forgets = self.program_of(event.node).forgets
-                self.runs[event.node, event.incarnation] = TracedIncarnation(event.node, event.incarnation, blank=blank, forgets=forgets)
+                self.incarnations[event.node, event.incarnation] = TracedIncarnation(
+                    event.node, event.incarnation, was_wiped=blank, forgets=forgets
+                )
                 self._wiped.discard(event.node)
                 self._unread[event.node] = {}
             case "tick":
                 self._index_tick(event)
             case "send":
-                self.letters[event.frame] = TracedFrame(self.as_received(event, event.node, event.peer))
+                self.frames[event.frame] = TracedFrame(self.as_received(event, event.node, event.peer))
             case "deliver":
                 self._add_to_fate(event)
                 waiting = self._unread.setdefault(event.node, {})
@@ -216,13 +218,13 @@ class CrossNodeProvenance(ABC):
                 # There is no event kind for a wiped disk. Only the text of a crash or of a fault mentions it.
                 if "disk" in event.text and "lost" in event.text:
                     self._wiped.add(event.node)
-                run = self.runs.get((event.node, event.incarnation))
+                run = self.incarnations.get((event.node, event.incarnation))
                 if run is not None and event.kind != "fault":
                     run.ended = event
 
     def _add_to_fate(self, event: Event) -> None:
         """Append an event to the history of its frame."""
-        frame = self.letters.get(event.frame)
+        frame = self.frames.get(event.frame)
         if frame is not None:
             frame.fate.append(event)
 
@@ -230,7 +232,7 @@ class CrossNodeProvenance(ABC):
         """Append a tick to its incarnation, and match the messages that the tick read with the frames that delivered them."""
         assert event.batch is not None
         assert event.tick is not None
-        run = self.runs[event.node, event.incarnation]
+        run = self.incarnations[event.node, event.incarnation]
         if not run.batches:
             run.before = event.step - 1
         run.batches.append(event.batch)
@@ -258,7 +260,7 @@ class CrossNodeProvenance(ABC):
         Raises:
             UsageError: there is no such node, or the trace has no tick of it.
         """
-        runs = [run for (name, _), run in self.runs.items() if name == node]
+        runs = [run for (name, _), run in self.incarnations.items() if name == node]
         if node not in self._nodes:
             raise UsageError(f"there is no node {node!r}", hint=f"there are {', '.join(self._nodes) or 'none'}")
         if not any(run.batches for run in runs):
@@ -293,7 +295,7 @@ class CrossNodeProvenance(ABC):
         # A member may have passed the rows of a frame on, so that a tick of another member has read them.
         for node, _, _, channel, row in self._deliveries_by_fact if self._group_deliveries else ():
             read_numbers.update(delivery.frame for delivery in self._group_deliveries.get((self.group_of(node), channel, row), ()))
-        return (frame for number, frame in reversed(self.letters.items()) if number not in read_numbers)
+        return (frame for number, frame in reversed(self.frames.items()) if number not in read_numbers)
 
     # -- the protocol `World`
 
@@ -301,7 +303,7 @@ class CrossNodeProvenance(ABC):
         """Return the prover of an incarnation, and create it on first use."""
         prover = self._provers.get((node, incarnation))
         if prover is None:
-            prover = self._provers[node, incarnation] = Prover(self._replay(self.runs[node, incarnation]), node, incarnation, self)
+            prover = self._provers[node, incarnation] = Prover(self._replay(self.incarnations[node, incarnation]), node, incarnation, self)
         return prover
 
     @property
@@ -330,7 +332,7 @@ class CrossNodeProvenance(ABC):
     def _messages_to_group(self, group: str, fact: Fact) -> Iterator[Message]:
         """Yield the messages by which a fact had reached any member of its group, newest first. Those that were passed on are left out."""
         for event in reversed(self._group_deliveries.get((group, fact.collection, fact.row), ())):
-            if event.time <= self.runs[fact.node, fact.incarnation].time(fact.tick):
+            if event.time <= self.incarnations[fact.node, fact.incarnation].time(fact.tick):
                 message = self._message(event, fact)
                 if not self._was_passed_on(message, group):
                     yield message
@@ -351,16 +353,16 @@ class CrossNodeProvenance(ABC):
 
     def _message(self, event: Event, fact: Fact) -> Message:
         """Return the `Message` by which a "deliver" event brought a fact. Its `tick` is 0 if the sending tick is unknown."""
-        sent = self.letters[event.frame].sent
+        sent = self.frames[event.frame].sent
         can_replay_sender = self.explains(sent.node, sent.incarnation)
         row = self.as_sent(fact, sent)
-        tick = self.runs[sent.node, sent.incarnation].sender_of(fact.collection, row, sent.step) if can_replay_sender else 0
+        tick = self.incarnations[sent.node, sent.incarnation].sender_of(fact.collection, row, sent.step) if can_replay_sender else 0
         late = self.lateness(sent)
         return Message(sent.node, fact.node, event.frame, sent.ordinal, sent.time, event.time, sent.incarnation, tick, late, row=row)
 
     def _messages_to_self(self, fact: Fact) -> Iterator[Message]:
         """Yield the message by which a node sent a fact to itself, if it did. Such a message has no frame."""
-        run = self.runs[fact.node, fact.incarnation]
+        run = self.incarnations[fact.node, fact.incarnation]
         address_column = self.program_of(fact.node).schemas[fact.collection].address
         is_for_itself = address_column is None or fact.row[address_column] == (self.group_of(fact.node) or fact.node)
         if is_for_itself and (tick := run.sender_of(fact.collection, fact.row, fact.tick - 1)):
@@ -388,7 +390,7 @@ class CrossNodeProvenance(ABC):
             (delivery for tick, delivery in reversed(deliveries) if tick <= since and delivery.peer == sender and channel in delivery.rows),
             None,
         )
-        sent = None if event is None else self.letters[event.frame].sent
+        sent = None if event is None else self.frames[event.frame].sent
         if event is None or sent is None or not self.explains(sender, sent.incarnation):
             return None
         first_tick = min(self._first_news_ticks.get((sender, sent.incarnation, channel, row), sent.step) for row in event.rows[channel])
@@ -415,7 +417,7 @@ class CrossNodeProvenance(ABC):
 
     def _latest_incarnation(self, node: str, time: float) -> TracedIncarnation | None:
         """Return the last incarnation of a node that had ticked by a time. Return None if there is none, or it cannot be replayed."""
-        runs = [run for (name, _), run in self.runs.items() if name == node and run.last_at(time)]
+        runs = [run for (name, _), run in self.incarnations.items() if name == node and run.last_at(time)]
         return runs[-1] if runs and self.explains(node, runs[-1].incarnation) else None
 
     def stored(self, prover: Prover, fact: Fact) -> list[Derivation]:
@@ -427,7 +429,7 @@ class CrossNodeProvenance(ABC):
         if fact.incarnation == 1 or not self.explains(fact.node, fact.incarnation - 1):
             return [Derivation(fact, "restored")]
         previous = self.prover(fact.node, fact.incarnation - 1)
-        last_stored = self.runs[fact.node, fact.incarnation - 1].stored
+        last_stored = self.incarnations[fact.node, fact.incarnation - 1].stored
         stretch = previous.replay.timeline(fact.collection).last(fact.row, last_stored)
         if stretch is not None:
             until = last_stored if stretch.until is None else min(stretch.until, last_stored)
@@ -436,7 +438,7 @@ class CrossNodeProvenance(ABC):
 
     def time(self, prover: Prover, tick: int) -> float:
         """Return the time of a tick of the prover's node, on the common clock of the trace."""
-        return self.runs[prover.node, prover.incarnation].time(tick)
+        return self.incarnations[prover.node, prover.incarnation].time(tick)
 
     def insert_site(self, fact: Fact) -> str:
         """Return the function and line that inserted a row. A trace does not have them, so only a subclass can know them."""
@@ -455,12 +457,12 @@ class CrossNodeProvenance(ABC):
             (sentences, senders). The sentences say what happened to such messages. If no node produced one, `senders` has the
             (prover, tick) of each node whose rules could have produced one. Otherwise `senders` is empty.
         """
-        run = self.runs[prover.node, prover.incarnation]
+        run = self.incarnations[prover.node, prover.incarnation]
         # Look at all events up to the node's next tick, because the message could still have arrived until then.
         now = run.time(tick + 1) if tick < run.last else math.inf
         frames = [
             frame
-            for frame in self.letters.values()
+            for frame in self.frames.values()
             if frame.sent.time <= now and next(self._rows_for(prover.node, frame, channel, known), None) is not None
         ]
         if frames:
@@ -482,7 +484,7 @@ class CrossNodeProvenance(ABC):
 
     def _describe_unsent(self, channel: str, node: str, known: Mapping[int, Any], now: float) -> Iterator[str]:
         """Describe the matching messages for `node` that were produced but never sent, because their sender went down first."""
-        for run in self.runs.values():
+        for run in self.incarnations.values():
             wanted = reordered_values(known, self._schemas(node).get(channel), self._schemas(run.node).get(channel))
             for number, (tick, time) in enumerate(zip(run.ticks, run.times, strict=True), run.before + 1):
                 rows = [row for row in tick.sent.get(channel, ()) if all(row[column] == value for column, value in wanted.items())]
@@ -515,7 +517,7 @@ class CrossNodeProvenance(ABC):
 
     def _possible_senders(self, channel: str, now: float) -> Iterator[tuple[Prover, int]]:
         """Yield (prover, last tick) at the time `now` for each node whose rules can send on this channel."""
-        for (node, incarnation), run in self.runs.items():
+        for (node, incarnation), run in self.incarnations.items():
             if run is self._latest_incarnation(node, now):
                 sender = self.prover(node, incarnation)
                 if any(rule.operator == "<~" for rule in sender.rules.get(channel, ())):

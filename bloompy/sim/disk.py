@@ -171,7 +171,7 @@ def encode_transaction(entries: list[_Entry]) -> bytes:
 
 def _migrated_entries(table: TableOrigin, stored_rows: Mapping[bytes, bytes]) -> Iterator[_Entry]:
     """Yield the entries that insert the stored rows of a table under its new name, converted to its new columns."""
-    change = table.reshaping
+    change = table.migration
     if change is None:
         yield from ((table.name, key, row) for key, row in stored_rows.items())
         return

@@ -42,14 +42,14 @@ class MissedMessage:
     """A message that would have produced a missing row.
 
     Attributes:
-        letter: the frame that carried the message, with all its events.
+        frame: the frame that carried the message, with all its events.
         channel, row: the message itself.
         fate: "lost", "held", "refused" (corrupted), "late", "under way" (in flight), or "unread" (delivered, but no tick read it).
         time: when the frame was lost, held, refused or delivered. For a frame in flight, the time at which it was sent.
         late_s: for a late frame, by how many seconds a fault delayed it.
     """
 
-    letter: TracedFrame
+    frame: TracedFrame
     channel: str
     row: PlainRow
     fate: str
@@ -165,7 +165,7 @@ def _undelivered(cluster: CrossNodeProvenance, prover: Prover, tick: int, channe
     """
     now = prover.world.time(prover, tick)
     frames_left = _MAX_FRAMES_PER_CHANNEL
-    for frame in reversed(cluster.letters.values()):
+    for frame in reversed(cluster.frames.values()):
         sent = frame.sent
         if sent.peer != prover.node or sent.time > now or channel not in sent.rows:
             continue

@@ -166,9 +166,9 @@ class SimulationProvenance(CrossNodeProvenance):
         """Return the rows that an incarnation found on its disk. They are computed by replaying the previous incarnation."""
         if run.incarnation == 1 and (start := self._sim_nodes[run.node]._host.start) is not None:
             return start.tables
-        if run.incarnation == 1 or run.blank or self._sim_nodes[run.node].disk is None:
+        if run.incarnation == 1 or run.was_wiped or self._sim_nodes[run.node].disk is None:
             return {}
-        previous = self.runs[run.node, run.incarnation - 1]
+        previous = self.incarnations[run.node, run.incarnation - 1]
         replay = self.prover(run.node, previous.incarnation).replay
         if previous.stored < replay.last:
             # The crash rolled back the last ticks, so replay only the ticks that reached the disk.

@@ -54,7 +54,7 @@ class Checkpointer:
         unapplied: the changes that a crash left in the log, if the disk was too full to replay them.
 
     Attributes:
-        recent: the memtable, with the changes that were committed since the store was opened.
+        memtable: the memtable, with the changes that were committed since the store was opened.
         blocked: whether a batch has found the disk full. While this is true, batches are small.
     """
 
@@ -62,15 +62,15 @@ class Checkpointer:
         self._main = main
         self._codecs = codecs
         self._numbers = numbers
-        self.recent = Memtable({name: codec.schema for name, codec in codecs.items()})
-        # Encoded changes that are older than everything in `recent`, and are copied first. Batches are taken from the end of this dict.
+        self.memtable = Memtable({name: codec.schema for name, codec in codecs.items()})
+        # Encoded changes that are older than everything in `memtable`, and are copied first. Batches are taken from the end of this dict.
         self._backlog = unapplied
         self.blocked = bool(unapplied)
 
     @property
     def has_older(self) -> bool:
         """Whether changes of the older generation still wait to be copied."""
-        return bool(self._backlog) or self.recent.has_older
+        return bool(self._backlog) or self.memtable.has_older
 
     def rows(self) -> dict[str, list[PlainRow]]:
         """Return all rows by table: the rows of the main file, with the waiting changes applied."""
@@ -80,8 +80,8 @@ class Checkpointer:
         # Tell the memtable which keys the main file has. That list must be complete, so skip this step if there is a backlog.
         # A key that the backlog deletes is still in the main file, but is missing from `rows_by_table`.
         if not self._backlog:
-            self.recent.know(rows_by_table)
-        return {name: self.recent.over(name, rows) for name, rows in rows_by_table.items()}
+            self.memtable.know(rows_by_table)
+        return {name: self.memtable.over(name, rows) for name, rows in rows_by_table.items()}
 
     def _stored_rows(self, number: int) -> list[tuple[bytes, bytes, int]]:
         """Return (key, row, checksum) for each row of table `number`, with `_backlog` applied. The checksums may be dummies."""
@@ -94,7 +94,7 @@ class Checkpointer:
 
     def gather(self, log: WriteAheadLog) -> None:
         """Move all changes so far into the older generation. On a full disk, put the deletions first, to make room for the others."""
-        self.recent.turn(whole=True)
+        self.memtable.turn(whole=True)
         log.turn()
         if self.blocked:
             changes = self._backlog | self._take_from_memtable(sys.maxsize)
@@ -125,7 +125,7 @@ class Checkpointer:
 
     def place_all(self, log: WriteAheadLog) -> None:
         """Copy all waiting changes in one transaction, and record that the log is no longer needed. The store calls this when it closes."""
-        self.recent.turn(whole=True)
+        self.memtable.turn(whole=True)
         self._main.limit_growth(0)
         self._main.put_last(self._backlog | self._take_from_memtable(sys.maxsize), (log.id, 0, 0))
 
@@ -191,7 +191,7 @@ class Checkpointer:
     def _take_from_memtable(self, max_bytes: int) -> Encoded:
         """Remove about `max_bytes` of changes from the memtable's older generation, and return them encoded."""
         batch: Encoded = {}
-        for name, key, row in self.recent.take():
+        for name, key, row in self.memtable.take():
             codec = self._codecs[name]
             data = None if row is None else codec.encode((row,))
             batch[self._numbers[name], key_bytes(name, codec.schema, key)] = data

@@ -22,8 +22,8 @@ class ProgramTables(dict[str, Schema]):
 
     Attributes:
         program: the name of that class, followed by the names of its base classes, each as "module.Class".
-        pasts: the history of each table: its former names (`was=`), and the values for its added columns (`added=`).
-        passing: the names of the program's tables that are not durable.
+        histories: the history of each table: its former names (`was=`), and the values for its added columns (`added=`).
+        volatile_names: the names of the program's tables that are not durable.
         plain: two texts of a table's schema: as the program wrote it, and with type aliases resolved.
             Only tables whose two texts differ are listed.
         generic: the tables that the member of any group may have. They do not tell one program from another.
@@ -32,8 +32,8 @@ class ProgramTables(dict[str, Schema]):
     def __init__(self, program: type[Bloom]) -> None:
         durable = [table for table in program.program_ir.collections if table.durable]
         super().__init__({table.name: table.schema for table in durable})
-        self.pasts = {table.name: table.past for table in durable}
-        self.passing = frozenset(
+        self.histories = {table.name: table.past for table in durable}
+        self.volatile_names = frozenset(
             collection.name for collection in program.program_ir.collections if collection.kind == "table" and not collection.durable
         )
         self.generic: frozenset[str] = frozenset()
@@ -46,7 +46,7 @@ class ProgramTables(dict[str, Schema]):
         """Return a copy with more tables. A member of a group stores them beside those of its program."""
         extended = copy(self)
         extended.update(tables)
-        extended.pasts = dict.fromkeys(tables, TableHistory()) | self.pasts
+        extended.histories = dict.fromkeys(tables, TableHistory()) | self.histories
         extended.generic = self.generic.union(tables, ["dead_letter"])
         return extended
 
@@ -54,7 +54,7 @@ class ProgramTables(dict[str, Schema]):
         """Return a copy that has only these tables. A replica keeps the rows of its program in them."""
         bare = copy(self)
         bare.clear()
-        bare.pasts = {}
+        bare.histories = {}
         bare.plain = {}
         return bare.extended(tables)
 

@@ -201,7 +201,7 @@ class EmbeddedStore:
         self._failed = False
         self._checkpointer = Checkpointer(main, codecs, numbers, unapplied)
         if accepted and not unapplied:  # The node will not call `load`, which would do this.
-            self._checkpointer.recent.know(accepted)
+            self._checkpointer.memtable.know(accepted)
         self._erasure = Erasure(main, self._checkpointer)
 
     def _open_and_recover(
@@ -300,7 +300,7 @@ class EmbeddedStore:
             # This is the commit point. A crash during `append` keeps all waiting ticks or none; a crash after it keeps all.
             # The memtable gets the ticks only afterwards, so a checkpoint never copies a change that is not durable.
             record_bytes = log.append(self._pending_encoded)
-            row_count = checkpointer.recent.add(self._pending_ticks)
+            row_count = checkpointer.memtable.add(self._pending_ticks)
             self._new_bytes += record_bytes + ROW_BYTES * row_count
             self._pending_ticks = []
             self._pending_encoded = []
@@ -336,7 +336,7 @@ class EmbeddedStore:
                 with suppress(StoreFull):
                     checkpointer.place(log, 2 * appended)
             elif self._generation_bytes > self._reserve_bytes:
-                checkpointer.recent.turn()
+                checkpointer.memtable.turn()
                 log.turn()
                 self._generation_bytes = 0
 

@@ -190,7 +190,7 @@ def lineage_driven(
             allow=allow,
             **options,
         )
-        session.told(str(result).splitlines()[0], False, False)
+        session.on_search_end(str(result).splitlines()[0], False, False)
         if result.schedule is not None:
             outcome = run_once(test, Plan(seed=seed, schedule=result.schedule, options=options))
             origin = f"run {result.runs:,} of the lineage-driven search failed"
@@ -322,11 +322,11 @@ def _decorate(function: Any, search: Callable[[Test, Session, str], None], setti
             for saved in regression_file.of_test(path, name_in_file):
                 # Parse the token first, so that the error for a damaged token can name its line in the file.
                 try:
-                    plan_of(saved.word)
+                    plan_of(saved.token)
                 except UsageError as error:
                     hint = f"{error.hint}; or delete the paragraph to forget the run"
                     raise UsageError(f"{path}, line {saved.line}: {error.message}", hint=hint) from None
-                _repeat_run(test, session, name, saved.word, settings, f"a run saved in {path.name}")
+                _repeat_run(test, session, name, saved.token, settings, f"a run saved in {path.name}")
             search(test, session, name)
 
         wrapper = _wrapper_without_parameter(function, "sim", run)
@@ -406,7 +406,7 @@ def _run_campaign(test: Test, settings: DecoratorSettings, session: Session, nam
         processes=settings.processes,
         archive_path=None if settings.time_limit_s is None else session.archive_path(),
     )
-    session.told(_campaign_text(result), result.interrupted, result.out_of_time)
+    session.on_search_end(_campaign_text(result), result.interrupted, result.out_of_time)
     _conclude_campaign(test, result, session, name, settings)
 
 

@@ -50,14 +50,14 @@ class ExhaustiveRun:
             return
         for saved in regression_file.of_test(self.regressions, self.name_in_file):
             try:
-                RecordedRun.decode(saved.word)
+                RecordedRun.decode(saved.token)
             except UsageError as error:
                 hint = f"{error.hint}; or delete the paragraph to forget the run"
                 raise UsageError(f"{self.regressions}, line {saved.line}: {error.message}", hint=hint) from None
             # A repair usually makes a step impossible. The saved run is still of use: it is possible again if the bug comes back.
-            self._repeat(saved.word, f"a run saved in {self.regressions.name}", warns=False)
+            self._repeat(saved.token, f"a run saved in {self.regressions.name}", warns=False)
         exploration = self._explore(options)
-        session.told(_summary(exploration), False, False)
+        session.on_search_end(_summary(exploration), False, False)
         if exploration.counterexample is not None:
             origin = f"the search found a failing run after {counted(exploration.states, 'state')}"
             raise self._reported_error(exploration.counterexample, origin, is_new=True)

@@ -157,7 +157,7 @@ def _replay_all(today: SubstitutedIncident, ignore: Collection[str]) -> Replayed
     unchecked = [f"{today.incident.name_of(address)}: {why}" for address, why in today.incident.missing.items()]
     merged = merge_windows(today.incident)
     naming = AddressNames(merged.names)
-    for node_window in merged.lives:
+    for node_window in merged.windows:
         window = node_window.window
         unchecked += _gap_descriptions(node_window)
         has_rows = not window.header.left_out
@@ -197,10 +197,13 @@ def _difference(node_window: NodeWindow, program: Bloom, rerun: WindowRerun, dev
     time = max(0.0, node_window.clock(deviation.recorded.start))
     recorded_error = deviation.recorded.error if isinstance(deviation.recorded, FailedTickRecord) else ""
     lines = [f"tick {step} of {node_window.name}, at {time_text(time)}, {_headline(deviation, recorded_error)}"]
-    lines += [*_row_lines("only today", deviation.more, program), *_row_lines("only in the recording", deviation.fewer, program)]
+    lines += [
+        *_row_lines("only today", deviation.extra_rows, program),
+        *_row_lines("only in the recording", deviation.missing_rows, program),
+    ]
     lines += [f"  in the recording: {recorded_error}"] if recorded_error else []
     lines += [f"  today: {type(deviation.error).__name__}: {deviation.error}"] if deviation.error else []
-    blame = _blame(node_window, program, rerun, deviation) if deviation.more or deviation.fewer else None
+    blame = _blame(node_window, program, rerun, deviation) if deviation.extra_rows or deviation.missing_rows else None
     if blame is not None and blame.rule is not None:
         lines += [f"the rule: {blame.rule.label}, {blame.rule.place} ({blame.state})", indent(blame.rule.text, "    ")]
     lines += [blame.answer] if blame is not None else []
@@ -208,7 +211,9 @@ def _difference(node_window: NodeWindow, program: Bloom, rerun: WindowRerun, dev
         lines.append("The recording has hashes in place of private values. `bloompy check` lists the rules that need the real ones.")
     text = "\n".join(map(printable, naming.text("\n".join(lines)).splitlines()))
     rule = blame.rule.label if blame and blame.rule else ""
-    return Difference(node_window.name, step, time, deviation.more, deviation.fewer, rule, deviation.error, recorded_error, text)
+    return Difference(
+        node_window.name, step, time, deviation.extra_rows, deviation.missing_rows, rule, deviation.error, recorded_error, text
+    )
 
 
 def _headline(deviation: Deviation, recorded_error: str) -> str:
@@ -234,6 +239,6 @@ def _blame(node_window: NodeWindow, program: Bloom, rerun: WindowRerun, deviatio
     A rule that has changed since the recording is preferred.
     """
     blamer = Blamer(replay_of(node_window.window.part(0, deviation.recorded.batch.step), program), rerun.changes)
-    blames = [blamer.for_new(name, rows[0]) for name, rows in deviation.more.items()]
-    blames += [blamer.for_missing(name, rows[0]) for name, rows in deviation.fewer.items()]
+    blames = [blamer.for_new(name, rows[0]) for name, rows in deviation.extra_rows.items()]
+    blames += [blamer.for_missing(name, rows[0]) for name, rows in deviation.missing_rows.items()]
     return min(blames, key=lambda blame: (blame.rule is None, blame.state.startswith("unchanged")))

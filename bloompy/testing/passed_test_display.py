@@ -32,7 +32,7 @@ def showing_pass(test_name: str) -> Iterator[None]:
         is_cut_short |= out_of_time
         sentences.append("; ".join(line.strip() for line in summary.splitlines()))
 
-    previous = install_session(evolve(current(), told=note_search, covered=sentences.append))
+    previous = install_session(evolve(current(), on_search_end=note_search, covered=sentences.append))
     token = _IS_INSIDE.set(True)
     try:
         yield

@@ -153,7 +153,7 @@ class PytestPlugin:
             test=(Path(item.path), item.nodeid),
             archive_path=lambda: self._archive_path(item),
             progress=lambda status: self._show_progress(name, status),
-            told=record_campaign,
+            on_search_end=record_campaign,
             covered=lambda sentence: item.user_properties.append((_COVERED, sentence)),
             stop=stop,
             show=self._pages.write,

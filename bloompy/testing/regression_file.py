@@ -47,18 +47,18 @@ class Regression:
 
     Attributes:
         test: the name of the test without folders, such as "file.py::test_name".
-        word: the replay token.
-        words: the lines that describe the failure.
+        token: the replay token.
+        description: the lines that describe the failure.
         line: the number of the token's line in the file, or 0 if the run was not read from a file.
     """
 
     test: str
-    word: str
-    words: tuple[str, ...] = ()
+    token: str
+    description: tuple[str, ...] = ()
     line: int = field(default=0, eq=False)
 
     def __str__(self) -> str:
-        return "\n".join([self.test, *(f"    {one_line(line)}" for line in (*self.words, self.word))])
+        return "\n".join([self.test, *(f"    {one_line(line)}" for line in (*self.description, self.token))])
 
 
 @frozen
@@ -108,7 +108,7 @@ def of_test(path: Path, test: str) -> list[Regression]:
 def save(path: Path, regression: Regression) -> bool:
     """Append a run to a file, and create the file if necessary. Return False if the file already has that run."""
     runs, _ = _parse_file(path)
-    if any((run.test, run.word) == (regression.test, regression.word) for run in runs):
+    if any((run.test, run.token) == (regression.test, regression.token) for run in runs):
         return False
     if not path.exists():
         path.write_text(f"{_FILE_HEADER}\n{regression}\n", encoding="utf-8")
@@ -154,18 +154,18 @@ class _PartialRegression:
 
     Attributes:
         test, line: the name of the test, and the number of its line.
-        words: the lines of the description.
+        description: the lines of the description.
         word, word_line: the replay token, and the number of the line in which it begins.
     """
 
     test: str = ""
     line: int = 0
-    words: list[str] = field(factory=list)
+    description: list[str] = field(factory=list)
     word: str = ""
     word_line: int = 0
 
     def run(self) -> Regression:
-        return Regression(self.test, self.word, tuple(self.words), self.word_line)
+        return Regression(self.test, self.word, tuple(self.description), self.word_line)
 
 
 def _parse_file(path: Path) -> tuple[list[Regression], list[UnparsedEntry]]:
@@ -203,7 +203,7 @@ def _parse_lines(lines: list[str]) -> Iterator[Regression | UnparsedEntry]:
             # A second token in a paragraph is another run of the same test.
             if paragraph.word:
                 yield paragraph.run()
-                paragraph.words = []
+                paragraph.description = []
             if not paragraph.test:
                 yield UnparsedEntry(number, "", "a run without a test", "write the test above it: file.py::test_name")
             paragraph.word = text
@@ -220,7 +220,7 @@ def _parse_lines(lines: list[str]) -> Iterator[Regression | UnparsedEntry]:
             yield from _finish_paragraph(paragraph)
             paragraph = _PartialRegression(text, number)
         elif not paragraph.word:
-            paragraph.words.append(text)
+            paragraph.description.append(text)
 
 
 def _finish_paragraph(paragraph: _PartialRegression) -> Iterator[Regression | UnparsedEntry]:

@@ -46,7 +46,8 @@ class Session:
         test: the file and the pytest id of the current test. With None, the decorator takes both from the test's function.
         archive_path: returns the file in which the test's search keeps what it has learnt, or None if there is no place for it.
         progress: called repeatedly during a search, with an object whose `str` says how far the search has got.
-        told: called when a search ends. It gets a one-line summary, whether Ctrl-C ended the search, and whether the time limit did.
+        on_search_end: called when a search ends.
+            It gets a one-line summary, whether Ctrl-C ended the search, and whether the time limit did.
         covered: called after a search that found no failure, with a sentence that says what the search covered.
         stop: called with a reason, to end the whole session after the current test.
         show: called with the test, the failing run, its report and the result of shrinking. It may save the run for the user to inspect,
@@ -65,7 +66,7 @@ class Session:
     test: tuple[Path, str] | None = None
     archive_path: Callable[[], Path | None] = lambda: None
     progress: Callable[[object], object] | None = None
-    told: Callable[[str, bool, bool], object] = lambda text, interrupted, out_of_time: None
+    on_search_end: Callable[[str, bool, bool], object] = lambda text, interrupted, out_of_time: None
     covered: Callable[[str], object] = _print_at_terminal
     stop: Callable[[str], object] = lambda reason: None
     show: Callable[[Test | None, Outcome, Report, Shrunk | None], str] = lambda test, run, report, shrunk: ""

@@ -47,7 +47,7 @@ class DerivationBuilder:
         self._facts.append(PageFact(collection, values, derivation=derivation))
         return len(self._facts) - 1
 
-    def told(self, root: int) -> dict[str, Any]:
+    def as_json(self, root: int) -> dict[str, Any]:
         """Return all facts and rules, in the JSON format that nodes use for explanations.
 
         A view must put the result under the key "why" of its answer.

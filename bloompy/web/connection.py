@@ -51,12 +51,12 @@ class _QueuedRequest:
 
     Attributes:
         request: the request.
-        stays: whether the client wants to keep the connection open afterwards (keep-alive).
+        keep_alive: whether the client wants to keep the connection open afterwards (keep-alive).
         takes_parts: whether the client understands chunked responses. HTTP/1.0 clients do not.
     """
 
     request: HttpRequest
-    stays: bool
+    keep_alive: bool
     takes_parts: bool
 
 
@@ -108,13 +108,13 @@ class HttpConnection(asyncio.Protocol):
         self._write: Callable[[bytes], None] = transport.write if self._tls is None else self._tls.write
         self._make_room()
         # Admission control may drop this connection to make room for another one. The callback for that may run in another thread.
-        self._slot = self._server.door.enter(lambda: self._loop.call_soon_threadsafe(transport.abort))
+        self._slot = self._server.admission.enter(lambda: self._loop.call_soon_threadsafe(transport.abort))
         self._server.connections.add(self)
         self._check_idle()
 
     def _make_room(self) -> None:
         """If the port is full, close the connection that has been idle longest. HTTP allows that, and its client connects again."""
-        if self._server.door.lack():
+        if self._server.admission.lack():
             idle = [other for other in self._server.connections if other._is_idle]
             if idle:
                 oldest = min(idle, key=lambda other: other._last_progress)
@@ -309,7 +309,7 @@ class HttpConnection(asyncio.Protocol):
     async def _answer(self, queued: _QueuedRequest) -> None:
         """Get the response to one request and send it, then go on to the next request. After an error, reset the connection."""
         body = queued.request.body
-        keep_alive = queued.stays
+        keep_alive = queued.keep_alive
         try:
             response = await self._server.respond(queued.request)
             # Anybody may ask for the health, so that proves nothing. Such connections must not use up the descriptors of clients.

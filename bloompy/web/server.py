@@ -62,7 +62,7 @@ class WebServer:
     Attributes:
         address: the "host:port" at which the server listens, or "" before it has started.
         https: the TLS settings of the port, or None for plain HTTP.
-        door: the admission control, which limits the number of connections.
+        admission: the admission control, which limits the number of connections.
         connections: the open connections. Each connection adds itself to this set, and removes itself.
 
     Entering the server raises AuthenticationError if other machines could use it without credentials.
@@ -91,7 +91,7 @@ class WebServer:
         self._key = key
         self.body_bytes = body_bytes
         self.patience_s = patience_s
-        self.door = AdmissionControl(_MAX_CONNECTIONS)
+        self.admission = AdmissionControl(_MAX_CONNECTIONS)
         self.connections: set[HttpConnection] = set()
         self.address = ""
         self._log_shortage = ThrottledFailureLog("an HTTP server turns clients away", _LOG)

@@ -57,7 +57,7 @@ class ChunkWriter:
         length: the number of bytes written.
         flushed: the number of bytes that are durable.
         tail: the bytes of the partial last piece. Its checksum changes when more data is appended.
-        cuts: the extents in the file's header.
+        extents: the extents in the file's header.
         is_named: whether the file has been renamed to the chunk's number.
         shared: the extent that readers may see although it may not be durable yet. If None, they see only flushed data.
         on_replaced: a callback that the store calls, from any thread, when another writer takes over the chunk.
@@ -80,7 +80,7 @@ class ChunkWriter:
         self.temporary = temporary
         self.length = self.flushed = base.length if base else 0
         self.given_up = given_up
-        self.cuts: tuple[ChunkExtent, ...] = (base,) if base else ()
+        self.extents: tuple[ChunkExtent, ...] = (base,) if base else ()
         self._last = base.last if base else 0  # the checksum of `tail`
         self._name = name
         self._leave = leave
@@ -138,10 +138,10 @@ class ChunkWriter:
         if not self.is_named or self.length > self.flushed:
             # If the file already holds a durable chunk, the data must reach the disk before the header that claims it.
             # A new file needs no such fsync, because it has no final name yet.
-            if self.cuts:
+            if self.extents:
                 fdatasync(self.file)
-            self.cuts = (*[extent for extent in self.cuts if extent.chunk != self.chunk], self._current_extent())
-            write_head(self.file, self.cuts)
+            self.extents = (*[extent for extent in self.extents if extent.chunk != self.chunk], self._current_extent())
+            write_head(self.file, self.extents)
             fdatasync(self.file)
             if not self.is_named:
                 self._name()
@@ -221,7 +221,7 @@ class ChunkWriter:
         """Truncate the data that the header does not list, and tell the store that this writer is done."""
         with self._lock:
             # `flushed` may be too small: a flush that failed may have written its header already.
-            header_length = max((extent.length for extent in self.cuts), default=self.flushed)
+            header_length = max((extent.length for extent in self.extents), default=self.flushed)
             # After a takeover, the file belongs to the new writer and must not be truncated.
             if not self._is_taken and self.length > header_length:
                 os.ftruncate(self.file, file_size_for(header_length))

@@ -257,7 +257,7 @@ class ChunkStore:
                 os.unlink(_file_name(old_chunk), dir_fd=self._fd)
                 self.acknowledged.pop(old_chunk, None)
             writer = self._create_writer(file, chunk, temporary, base, tail, given_up)
-            writer.cuts = kept_extents
+            writer.extents = kept_extents
             return writer
         except BaseException:
             if file >= 0:
@@ -302,7 +302,7 @@ class ChunkStore:
             with self._lock:
                 # `resume` may have registered a new writer for this file in the meantime.
                 if self._writers.get(inode) is writer:
-                    self._record_stamps(cut.chunk for cut in writer.cuts)
+                    self._record_stamps(cut.chunk for cut in writer.extents)
                     del self._writers[inode]
 
         inode = os.fstat(file).st_ino

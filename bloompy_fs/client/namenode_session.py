@@ -82,14 +82,14 @@ class NameNodeSession(ClientSession):
 
     # -- hooks that `ClientSession` calls
 
-    def met(self, replica: str) -> None:
+    def note_leader(self, replica: str) -> None:
         """Record which NameNode has answered, and occasionally ask it for the current members of its group.
 
         If the user has mixed up the addresses, the answer may come from a NameNode that was listed under another partition.
         `PartitionRouter` detects this mistake by reading `answered_by`.
         """
         self.answered_by = replica
-        super().met(replica)
+        super().note_leader(replica)
         if self._is_only_partition and self._loop.time() - self._looked >= LOOK_S:
             self._looked = self._loop.time()
             self._peer.send("status_request", (replica, self._peer.address, 0))

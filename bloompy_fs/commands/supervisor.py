@@ -285,9 +285,9 @@ class ServedDirectory(LocalCluster):
     def tend(self) -> None:
         """Restart the servers that have exited, once their pauses are over. Call this regularly."""
         for name, server in list(self.namenodes.items()):
-            self._supervisor.look(server, partial(self._launch_namenode, name))
+            self._supervisor.check_for_exits(server, partial(self._launch_namenode, name))
         for name, server in list(self.datanodes.items()):
-            self._supervisor.look(server, partial(self.start_datanode, name))
+            self._supervisor.check_for_exits(server, partial(self.start_datanode, name))
 
 
 @frozen
@@ -312,7 +312,7 @@ class ServerSupervisor:
         self._clock = clock
         self._delays: dict[str, _RestartDelay] = {}  # the latest pause of each server, by name
 
-    def look(self, server: Server, start: Callable[[], object]) -> None:
+    def check_for_exits(self, server: Server, start: Callable[[], object]) -> None:
         """Check whether a server has exited. The first call after an exit begins a pause. The first call after the pause runs `start`."""
         if not isinstance(server, ProcessServer) or (status := server.ended()) is None:
             return

@@ -66,7 +66,7 @@ class NameNodeOperation:
         arguments: the types of its required arguments by name, in the order in which they are sent.
             An argument name has the same meaning in all operations.
         writes: whether it is a write. A write goes through the log, and is applied only once. A read is answered from the current state.
-        tells: whether it returns a result. If it does not, the client learns only that the operation succeeded.
+        has_result: whether it returns a result. If it does not, the client learns only that the operation succeeded.
         adds: the names of the arguments that the leader adds before it proposes the write, such as the DataNodes for a chunk.
             Only the leader knows these values, so it logs them, and all replicas apply the same write.
             If `adds` is None, generic rules propose the write unchanged. Otherwise the operation needs its own rules to propose it.
@@ -77,7 +77,7 @@ class NameNodeOperation:
     at: str
     arguments: Mapping[str, type]
     writes: bool
-    tells: bool
+    has_result: bool
     adds: tuple[str, ...] | None = None
     optional: Mapping[str, Any] = Factory(dict)
 
@@ -96,12 +96,12 @@ def write(
     at: str, *, tells: bool = False, adds: tuple[str, ...] | None = None, optional: Mapping[str, Any] | None = None, **arguments: type
 ) -> NameNodeOperation:
     """Describe an operation that goes through the log. Any other keyword arguments are its required arguments, with their types."""
-    return NameNodeOperation(at, arguments, True, tells, adds, optional or {})
+    return NameNodeOperation(at, arguments, True, has_result, adds, optional or {})
 
 
-def read(at: str, *, tells: bool = True, optional: Mapping[str, Any] | None = None, **arguments: type) -> NameNodeOperation:
+def read(at: str, *, has_result: bool = True, optional: Mapping[str, Any] | None = None, **arguments: type) -> NameNodeOperation:
     """Describe an operation that does not go through the log. Any other keyword arguments are its required arguments, with their types."""
-    return NameNodeOperation(at, arguments, False, tells, None, optional or {})
+    return NameNodeOperation(at, arguments, False, has_result, None, optional or {})
 
 
 MEMBERS = "members"
@@ -129,31 +129,31 @@ LEASED: Mapping[str, Any] = {"lease": 0}
 OPERATIONS = {
     # -- writes
     # Create a file, and return its id. With `replace`, it may overwrite a file.
-    "create": write(NOTHING, tells=True, replication=int, optional={**MADE, **NAMED, "replace": False}),
+    "create": write(NOTHING, has_result=True, replication=int, optional={**MADE, **NAMED, "replace": False}),
     # Create an unfinished file, which is hidden until it is renamed. It is removed if its writer dies before that.
-    "begin": write(NOTHING, tells=True, replication=int, optional=MADE),
-    "mkdir": write(NOTHING, tells=True, optional={"permission": AS_EVER, **SAID_FOR}),
+    "begin": write(NOTHING, has_result=True, replication=int, optional=MADE),
+    "mkdir": write(NOTHING, has_result=True, optional={"permission": AS_EVER, **SAID_FOR}),
     "rm": write(SOMETHING, optional=SAID_FOR, recursive=bool),
     # With `into`, the source moves into the target if the target is a directory. With `replace`, the source may overwrite the target.
-    "rename": write(SOMETHING, tells=True, optional=SAID_FOR, target=str, into=bool, replace=bool),
+    "rename": write(SOMETHING, has_result=True, optional=SAID_FOR, target=str, into=bool, replace=bool),
     # Add a chunk to a file. `host` is the writer's machine, and `excluded` lists DataNodes to avoid.
     # With `full`, the quotas must have room for a full chunk.
-    "addchunk": write(FILE, tells=True, adds=("chain",), optional={**LEASED, "full": False}, host=str, excluded=tuple),
+    "addchunk": write(FILE, has_result=True, adds=("chain",), optional={**LEASED, "full": False}, host=str, excluded=tuple),
     # Set the length of a chunk. `stored` lists the DataNodes that have it. With `ends`, also close the file.
     "commit": write(FILE, optional={**LEASED, "ends": False}, chunk=int, length=int, stored=tuple),
     # Drop a chunk that is not committed.
     "abandon": write(FILE, optional=LEASED, chunk=int),
     # Open a file for appending. If possible, the writer extends the last chunk, which then gets a new id.
-    "append": write(FILE, tells=True, adds=("base", "chain", "silent"), optional={**LEASED, **NAMED}, host=str, excluded=tuple),
+    "append": write(FILE, has_result=True, adds=("base", "chain", "silent"), optional={**LEASED, **NAMED}, host=str, excluded=tuple),
     "close": write(FILE, lease=int),
     # Reserve a new id for an open chunk (a chunk that is still being written), and return it.
-    "reserve": write(EVERYWHERE, tells=True, chunk=int, lease=int),
+    "reserve": write(EVERYWHERE, has_result=True, chunk=int, lease=int),
     # Switch an open chunk to an id from `reserve`. `nodes` are the DataNodes of its new pipeline.
     "renumber": write(EVERYWHERE, optional={"nodes": ()}, chunk=int, successor=int, lease=int),
     # Record that the DataNodes have acknowledged `length` bytes of the file's open chunk.
     "announce": write(FILE, optional=LEASED, length=int),
     # Take the lease from the writer of a file. Return () if the file is closed now, or else the lease number of its recovery.
-    "recover": write(FILE, tells=True),
+    "recover": write(FILE, has_result=True),
     # Shorten a file to `size` bytes.
     "truncate": write(FILE, size=int),
     # Move the chunks of the files `sources` to the end of this file.
@@ -183,13 +183,13 @@ OPERATIONS = {
     "stat": read(SOMETHING, optional=LEASED),
     "exists": read(ANYTHING),
     # Check that the user may do all `actions` at the path, such as "r" or "wx". "" only checks that the path can be reached.
-    "access": read(SOMETHING, tells=False, actions=str),
+    "access": read(SOMETHING, has_result=False, actions=str),
     # Count the directories, files and bytes at and below the path.
     "summary": read(SOMETHING),
     # Renew the lease of one file.
-    "tend": read(FILE, tells=False, optional=LEASED),
+    "tend": read(FILE, has_result=False, optional=LEASED),
     # Renew the lease of all files that have this lease number.
-    "renew": read(EVERYWHERE, tells=False, lease=int),
+    "renew": read(EVERYWHERE, has_result=False, lease=int),
     # List at most `limit` chunks of a file with their holders, starting at the position `first`.
     "chunks": read(FILE, first=int, limit=int),
     # Return the holders of one chunk.
@@ -197,7 +197,7 @@ OPERATIONS = {
     # Return a ticket (an access token) that lets the writer send a chunk to the DataNodes `nodes`.
     "ticket": read(FILE, optional=LEASED, chunk=int, nodes=tuple),
     # Report that the replica on the DataNode `holder` could not be read.
-    "suspect": read(FILE, tells=False, chunk=int, holder=str),
+    "suspect": read(FILE, has_result=False, chunk=int, holder=str),
     "datanodes": read(EVERYWHERE),
     # Return the progress of the balancer.
     "balancer": read(EVERYWHERE),
@@ -256,7 +256,7 @@ CHANGES = _operations_where(lambda operation: operation.writes and operation.at 
 """The writes that change the file or directory at their path."""
 UNDER_LEASE = _operations_where(lambda operation: operation.at == FILE and "lease" in operation.names)
 """The file operations that carry the lease number of the file's writer."""
-SILENT = _operations_where(lambda operation: not operation.tells)
+SILENT = _operations_where(lambda operation: not operation.has_result)
 """The operations that return no result."""
 _WITH_BY_ARGUMENT = _operations_where(lambda operation: "by" in operation.optional)
 """The operations that one partition can send to another on behalf of a user. Their last argument is `by`."""

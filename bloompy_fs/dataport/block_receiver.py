@@ -143,7 +143,7 @@ class BlockReceiver(ABC):
         for packet in packets:
             self._buffer.add(packet)
         self._buffer.write()
-        self._served.came(sum(len(packet.data) for packet in packets))
+        self._served.on_bytes_received(sum(len(packet.data) for packet in packets))
 
     def close(self) -> None:
         """Close the connection to the next DataNode and release the chunk writer. Acknowledged data is kept."""

@@ -220,7 +220,7 @@ class DataTransferHandler:
                 stop = min(start + stream.sent_bytes, last)
                 head = packet_head(number, start, stop - start, reader.sums(start, stop))
                 stream.send_stretch(head, reader, start, stop)
-                self._served.went(stop - start)
+                self._served.on_bytes_sent(stop - start)
                 number = number + 1
                 sent = stop
         stream.pass_on(packet_head(number, sent, 0, is_last=True))

@@ -21,8 +21,8 @@ class DataNodeContext:
         store: the chunks of the DataNode.
         secret: the credentials of the DataNode.
         timeout_s: the timeout of connections to other DataNodes.
-        came: called with the number of bytes received.
-        went: called with the number of bytes sent.
+        on_bytes_received: called with the number of bytes received.
+        on_bytes_sent: called with the number of bytes sent.
         stored: called with the number and length of a chunk, to make the chunk known to readers.
         failed: called with the number of a chunk that cannot be read, and the error.
         key: with TLS, the key that this DataNode uses to verify tickets (access tokens).
@@ -33,8 +33,8 @@ class DataNodeContext:
     store: ChunkStore
     secret: Secret
     timeout_s: float
-    came: Callable[[int], None]
-    went: Callable[[int], None]
+    on_bytes_received: Callable[[int], None]
+    on_bytes_sent: Callable[[int], None]
     stored: Callable[[int, int], None]
     failed: Callable[[int, Exception], None]
     key: bytes = field(factory=secrets.token_bytes, repr=False)

@@ -124,10 +124,10 @@ class ProtobufCodec:
     """Encodes and decodes one message type. Define its fields with `add` first.
 
     Attributes:
-        unsent: the default value of each field, for fields that were not sent.
+        defaults: the default value of each field, for fields that were not sent.
     """
 
-    unsent: dict[str, Any] = field(factory=dict)
+    defaults: dict[str, Any] = field(factory=dict)
     _required: list[str] = field(factory=list)  # the nested messages that must be present
     _writers: dict[str, tuple[bytes, Write, bool]] = field(factory=dict)  # by field name: (encoded key, encoder, is repeated)
     _readers: dict[int, tuple[str, Read | ProtobufCodec, bool]] = field(factory=dict)  # by key: (field name, decoder, is repeated)
@@ -149,7 +149,7 @@ class ProtobufCodec:
             # A nested message without `*` or `?` is required.
             if type_ == kind:
                 self._required.append(name)
-        self.unsent[name] = () if is_repeated else unsent
+        self.defaults[name] = () if is_repeated else unsent
         self._writers[name] = varint(int(number) << 3 | wire), write, is_repeated
 
     def part(self, values: Mapping[str, Any] | bytes) -> bytes:
@@ -170,7 +170,7 @@ class ProtobufCodec:
         """Decode a message into a dict, and skip unknown fields. Raise ValueError if the message is malformed or exceeds a limit."""
         if not depth:
             raise ValueError(f"more than {DEPTH_LIMIT} messages contain each other")
-        fields = self.unsent.copy()
+        fields = self.defaults.copy()
         place = 0
         while place < len(data):
             # Most keys are a single byte, which is read here without a function call.

@@ -73,7 +73,7 @@ class RpcClientState:
 
 @coroutine
 def _wait(wanted: Row | float) -> Generator[Row | float, Outcome, Outcome]:
-    """Suspend the handler, and yield `wanted` to `RpcCall.go_on`.
+    """Suspend the handler, and yield `wanted` to `RpcCall.resume`.
 
     `wanted` is a request, or the length of a pause in seconds. Return the value that resumes the handler.
     """
@@ -82,7 +82,7 @@ def _wait(wanted: Row | float) -> Generator[Row | float, Outcome, Outcome]:
 
 @define(eq=False)
 class RpcCall:
-    """One RPC call in progress. The server calls `start` once, and then `go_on` with each answer of the rules.
+    """One RPC call in progress. The server calls `start` once, and then `resume` with each answer of the rules.
 
     The handler runs as a bare coroutine without an asyncio task, because most calls wait for only one answer.
 
@@ -167,9 +167,9 @@ class RpcCall:
         self._handler = handler
         self._has_last_write_failed = False
         self._work = handler(self)
-        self.go_on()
+        self.resume()
 
-    def go_on(self, outcome: Outcome | None = None) -> None:
+    def resume(self, outcome: Outcome | None = None) -> None:
         """Resume the handler with the answer of the rules.
 
         The handler runs until it makes another request, pauses or returns. This method then submits the request, starts a timer, or sends
@@ -187,7 +187,7 @@ class RpcCall:
             self._answer(error)
         else:
             if isinstance(wanted, float):
-                asyncio.get_running_loop().call_later(wanted, self.go_on)
+                asyncio.get_running_loop().call_later(wanted, self.resume)
             else:
                 self._ask(self, wanted)
 

@@ -73,7 +73,7 @@ class HdfsRpcServer:
         program: the NameNode's program.
         tickets: issues block tokens.
         groups: looks up and caches the groups of users.
-        door: limits the number of connections.
+        admission: limits the number of connections.
         complain: logs why the server has dropped a client, at a limited rate.
     """
 
@@ -85,7 +85,7 @@ class HdfsRpcServer:
         self.tickets = BlockTickets(keys)
         self.address = ""
         self.groups = UserGroupCache()
-        self.door = AdmissionControl(Limits().connections)
+        self.admission = AdmissionControl(Limits().connections)
         self.complain = ThrottledFailureLog("the port for hdfs:// turns clients away", log)
         self._waiting: dict[tuple[str, int], RpcCall] = {}  # the calls that wait for the rules, by (session, request number)
         self._clients: dict[tuple[bytes, str], RpcClientState] = {}  # by (client id, user), the least recently used first
@@ -168,7 +168,7 @@ class HdfsRpcServer:
         ]
         self._group_commit.expect(call.client for call, _ in answered if call.has_written)
         for call, outcome in answered:
-            call.go_on(outcome)
+            call.resume(outcome)
 
     def _check_leadership(self) -> None:
         """Fail all waiting calls if this NameNode is no longer the leader. Some clients would otherwise wait forever."""
@@ -214,7 +214,7 @@ class _RpcConnection(asyncio.Protocol):
         self._transport = transport
         self._host = (transport.get_extra_info("peername") or ("?",))[0]
         self._port.opened(self)
-        self._slot = self._port.door.enter(lambda: self._loop.call_soon_threadsafe(self.end))
+        self._slot = self._port.admission.enter(lambda: self._loop.call_soon_threadsafe(self.end))
 
     def connection_lost(self, error: Exception | None) -> None:
         for task in self._tasks:

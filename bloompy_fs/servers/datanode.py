@@ -294,7 +294,7 @@ class DataNodeServer:
         self._replicas = ReplicaService(self.program)
         self.program.heartbeat_ack.on_insert(self._on_heartbeat_ack)
         node = Node(self.program, listen=self.listen, secret=self._secret, recording=self.directory / "recording")
-        node.about = ServerInfo(self._name, self.identity.node, self.host, lambda: sum(self._chunk_lengths.values()), wanders=True)
+        node.about = ServerInfo(self._name, self.identity.node, self.host, lambda: sum(self._chunk_lengths.values()), may_change_port=True)
         self.disk = DiskWatch(self.directory, self._note_disk)
         node.about.checks += [self.disk.health, lambda: datanode_health(self)]
         self.node = node

@@ -77,7 +77,9 @@ def files(read: Read, given: Mapping[str, str]) -> dict[str, Any]:
     if first and not window.rows:  # files were removed meanwhile, so go back to the first row
         first = 0
         window = _window(tree, at_risk, directory, 0)
-    rows = [{"path": path, "few": window.few[path]} if is_dir else describer.file(fid, path) for path, fid, is_dir in window.rows]
+    rows = [
+        {"path": path, "few": window.under_replicated[path]} if is_dir else describer.file(fid, path) for path, fid, is_dir in window.rows
+    ]
 
     selected = tree.find(given["file"]) if given.get("file") else None
     view |= {"in": directory, "from": first, "total": window.total, "rows": rows, "partly": view["short"] > MAX_SHORT_CHUNKS}
@@ -168,13 +170,13 @@ class _FilesAtRisk:
     """The files that have short chunks. All attributes are keyed by `fid`.
 
     Attributes:
-        few: the number of short chunks of each file.
-        none: how many of these have no live replica.
+        under_replicated: the number of short chunks of each file.
+        missing: how many of these have no live replica.
         chunks: the sequence numbers of the short chunks within the file.
     """
 
-    few: Counter[int]
-    none: Counter[int]
+    under_replicated: Counter[int]
+    missing: Counter[int]
     chunks: Mapping[int, list[int]]
 
 
@@ -203,12 +205,12 @@ class _DirectoryWindow:
     Attributes:
         rows: (path, fid, is_dir) of each row on the page.
         total: the number of rows on all pages.
-        few: for the path of each entry of the directory, the number of short chunks at or below that path.
+        under_replicated: for the path of each entry of the directory, the number of short chunks at or below that path.
     """
 
     rows: Sequence[tuple[str, int, bool]]
     total: int
-    few: Counter[str]
+    under_replicated: Counter[str]
 
 
 def _window(tree: NamespaceTree, at_risk: _FilesAtRisk, directory: str, first: int) -> _DirectoryWindow:
@@ -220,18 +222,22 @@ def _window(tree: NamespaceTree, at_risk: _FilesAtRisk, directory: str, first: i
 
     def worst_first(row: tuple[str, int, bool]) -> tuple[int, int, str]:
         path, fid, _ = row
-        return -at_risk.none[fid], -at_risk.few[fid], path
+        return -at_risk.missing[fid], -at_risk.under_replicated[fid], path
 
     prefix = directory if directory == "/" else directory + "/"
-    short = [(path, fid, False) for fid in at_risk.few if (path := tree.path(fid)).startswith(prefix)]
+    short = [(path, fid, False) for fid in at_risk.under_replicated if (path := tree.path(fid)).startswith(prefix)]
     short.sort(key=worst_first)
     few = Counter[str]()
     for path, fid, _ in short:
         entry_name = path[len(prefix) :].partition("/")[0]
-        few[prefix + entry_name] += at_risk.few[fid]
+        few[prefix + entry_name] += at_risk.under_replicated[fid]
 
     if len(tree.inode) <= MAX_FLAT_NAMES:
-        rest = sorted((path, fid, False) for fid in tree.files() if fid not in at_risk.few and (path := tree.path(fid)).startswith(prefix))
+        rest = sorted(
+            (path, fid, False)
+            for fid in tree.files()
+            if fid not in at_risk.under_replicated and (path := tree.path(fid)).startswith(prefix)
+        )
         return _DirectoryWindow([*short, *rest][first : first + WINDOW], len(short) + len(rest), few)
 
     parent, _ = tree.find(directory) or (ROOT, True)
@@ -280,8 +286,8 @@ class _FileDescriber:
             "size": self.read("fsize").get(fid, (fid, 0))[1],
             "copies": self.copies(fid, [chunks[fid, seq][2] for seq in shown]),
             "chunks": len(all_seqs),
-            "few": self.at_risk.few[fid],
-            "none": self.at_risk.none[fid],
+            "few": self.at_risk.under_replicated[fid],
+            "none": self.at_risk.missing[fid],
             "shown": [self.chunk(chunks[fid, seq], seq in short) for seq in shown],
         }
 
@@ -358,4 +364,4 @@ def why_short(read: Read, chunk: int) -> dict[str, Any] | None:
         draining = [derivation.add(cause, (node,)) for cause in ("retiring", "failing") for node, *_ in holders[1] if node in read(cause)]
         inputs.append(derivation.add("leaving_replicas", leaving_replicas, draining))
     absent_rows = () if holds else (f"no copies({chunk})",)
-    return derivation.told(derivation.add("short", short, inputs, absent_rows))
+    return derivation.as_json(derivation.add("short", short, inputs, absent_rows))

@@ -56,7 +56,7 @@ class WebHdfsServer:
         address: the "host:port" on which the server listens.
         files: the handler for paths below /webhdfs/.
         site: the handler for all other paths.
-        asks: whether clients need a password or a certificate to access files.
+        requires_authentication: whether clients need a password or a certificate to access files.
         tickets: issues and checks the tickets that clients carry from a NameNode to a DataNode. None with TLS, or without any secret.
         not_proved: the response for a client that `admits` rejects.
     """
@@ -69,7 +69,7 @@ class WebHdfsServer:
         self._passwords = credentials.secrets
         host, _ = split_address(web.listen)
         self._is_loopback = is_loopback(host)
-        self.asks = web.authentication and credentials.authenticates
+        self.requires_authentication = web.authentication and credentials.authenticates
         keys = cluster_credentials.secrets or credentials.secrets
         self.tickets = WebHdfsTickets(lambda: keys) if keys and credentials.tls is None else None
         if credentials.tls is None:
@@ -82,7 +82,7 @@ class WebHdfsServer:
         self.site: MonitorHandler | None = None
         # `WebServer` does not authenticate requests for public paths. If /webhdfs/ is public, `_answer` or the `files` handler
         # authenticates its requests instead.
-        files_are_public = checks or not self.asks or credentials.tls is not None
+        files_are_public = checks or not self.requires_authentication or credentials.tls is not None
         public = public_paths(web.listen, credentials) | ({FILES} if files_are_public else set())
         self._server = WebServer(self._answer, web.listen, secret=credentials, public=public, open_to_all=not web.authentication)
         self._trusts = trusting(web.listen, credentials)
@@ -90,7 +90,11 @@ class WebHdfsServer:
 
     def admits(self, request: HttpRequest) -> bool:
         """Return whether a client may access files. If authentication is on, the client needs a certificate or the password."""
-        return not self.asks or request.subject is not None or has_password(request.headers.get("authorization", ""), *self._passwords)
+        return (
+            not self.requires_authentication
+            or request.subject is not None
+            or has_password(request.headers.get("authorization", ""), *self._passwords)
+        )
 
     def show(self, site: MonitorHandler) -> None:
         """Install the monitoring handler, which answers all requests outside /webhdfs/."""
@@ -104,7 +108,7 @@ class WebHdfsServer:
     async def __aenter__(self) -> Self:
         await self._server.__aenter__()
         await self._hang_responder.__aenter__()
-        if not self.asks and not self._is_loopback:
+        if not self.requires_authentication and not self._is_loopback:
             _LOG.warning("anyone who can reach %s can read, change and delete all files, as any user", self.address)
         return self
 

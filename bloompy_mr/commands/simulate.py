@@ -105,7 +105,9 @@ def simulate(
         for user in sorted(_users(choices.values()) - {job.user for job in jobs}):
             click.echo(printable(f"warning: the options name the user {user!r}, who has no job in {file}"), err=True)
         policies = {name: partial(make_jobtracker, **choice) for name, choice in choices.items()}
-        comparison = compare(policies, jobs, cluster, seeds=range(seed, seed + seeds), on_progress=lambda text: bar.say(printable(text)))
+        comparison = compare(
+            policies, jobs, cluster, seeds=range(seed, seed + seeds), on_progress=lambda text: bar.show_text(printable(text))
+        )
     if svg:
         svg.write_text(comparison.picture().svg + "\n", encoding="utf-8")
     if as_json:

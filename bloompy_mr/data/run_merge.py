@@ -135,14 +135,14 @@ class _MergeCursor:
     """The position of a merge in one run, with the blocks that are in memory.
 
     Attributes:
-        by: returns the sort key of an entry.
+        sort_key: returns the sort key of an entry.
         entries: the entries in memory. The list is empty at the end of the run.
         more: whether the run has more blocks to load.
         read: the number of bytes loaded so far.
     """
 
-    def __init__(self, run: SortedRunReader, ahead: int, by: Callable[[Entry], Any]) -> None:
-        self.by = by
+    def __init__(self, run: SortedRunReader, ahead: int, sort_key: Callable[[Entry], Any]) -> None:
+        self.sort_key = sort_key
         self.read = 0
         self._position = 0
         self._blocks = run.blocks()
@@ -152,12 +152,12 @@ class _MergeCursor:
     @property
     def end(self) -> tuple[Any, Any]:
         """The sort key and the key of the last entry in memory."""
-        return self.by(self.entries[-1]), self.entries[-1][0]
+        return self.sort_key(self.entries[-1]), self.entries[-1][0]
 
     def before(self, place: Any) -> list[Entry]:
         """Consume and return the entries in memory whose sort keys are less than `place`."""
         begin = self._position
-        self._position = bisect_left(self.entries, place, begin, key=self.by)
+        self._position = bisect_left(self.entries, place, begin, key=self.sort_key)
         return self.entries[begin : self._position]
 
     def rest(self) -> list[Entry]:
@@ -169,7 +169,7 @@ class _MergeCursor:
         while self.entries:
             if self._position == len(self.entries):
                 self._load()
-            elif self.by(self.entries[self._position]) == place:
+            elif self.sort_key(self.entries[self._position]) == place:
                 self._position += 1
                 yield self.entries[self._position - 1]
             else:

@@ -47,7 +47,7 @@ class ExecutorWork(Work):
             call = connection.receive()
         if not call:
             return
-        task.gauge.set(0.0, "MAP")
+        task.progress.set(0.0, "MAP")
         process = os.getpid()
         outcome = outcome_of(call, task.directory)
         if os.getpid() != process:

@@ -38,7 +38,7 @@ def apply_by_columns(
             the other rules.
     """
     executor = work.begun()
-    if task.trail or executor.doubts >= _MAX_FALLBACKS or sum(piece.length for piece in split.pieces) < LEAST_BYTES:
+    if task.breadcrumb or executor.doubts >= _MAX_FALLBACKS or sum(piece.length for piece in split.pieces) < LEAST_BYTES:
         return frozenset()
 
     def sample_rows(map_input: MapInput) -> Sequence[PlainRow]:
@@ -60,7 +60,7 @@ def apply_by_columns(
     counts = task_context.counted()
     try:
         for done in gather(rules, driving.reader.joined() if driving.joined else driving.reader, task.files(split.path), split, skipped):
-            task.gauge.set(0.9 * done, "MAP")
+            task.progress.set(0.9 * done, "MAP")
         if task_context.uncounted(counts):
             raise RowFallback("a function counts, and has to see each row")
         groups = {i: merged(plans[i], accumulator.groups) for i, accumulator in rules.items() if accumulator.groups}

@@ -182,7 +182,7 @@ class FlowEvaluation:
 
     def _check_invariant(self, head: CollectionRules, *others: CollectionRules) -> None:
         """Raise InvariantViolation if `head` belongs to an invariant and has rows."""
-        if head.name.startswith(INVARIANT) and (rows := self.held[head.name].rows(self._context.place)):
+        if head.name.startswith(INVARIANT) and (rows := self.held[head.name].rows(self._context.work_directory)):
             raise InvariantViolation(head.rules[0].place, list(map(head.collection.schema.row.make, rows)))
 
     # -- evaluation in this process
@@ -214,7 +214,7 @@ class FlowEvaluation:
             began = time.monotonic()
             report_progress = self._context.report.telling(head.name for part in chosen for head in part)
             report_progress(0.0)
-            input_rows = {name: (data.collection, data.rows(self._context.place)) for name, data in inputs.items()}
+            input_rows = {name: (data.collection, data.rows(self._context.work_directory)) for name, data in inputs.items()}
             results = _evaluated([head for part in chosen for head in part], input_rows, self._context.environment)
             for name, rows in results.items():
                 self.held[name] = CollectionData.of(self._collections[name], rows)
@@ -307,7 +307,7 @@ class FlowEvaluation:
                     DrivenRule(progress.rule, progress.driver, progress.source, progress.aligned)
                     for progress in self._progress_by_head[head.name]
                 ]
-                builder.fill_head(head, driven, self._context.place)
+                builder.fill_head(head, driven, self._context.work_directory)
                 finished.append(head)
         self.submit(builder, next((self.join_obstacles[head.name] for head in ready if head.name in self.join_obstacles), ""))
         for advance in after_job:
@@ -387,8 +387,8 @@ class FlowEvaluation:
     def _work_of(self, builder: JobBuilder) -> tuple[RuleWork, list[PlacedSplit]]:
         """Return the job that `builder` describes, and its splits. Try its rules on the first rows, so that mistakes show up at once."""
         context = self._context
-        work, placed = builder.work(context.flow.__name__, context.flow, context.parameters, context.place)
-        work.try_out([placed[map_input.first].split for map_input in work.inputs], context.place.secret)
+        work, placed = builder.work(context.flow.__name__, context.flow, context.parameters, context.work_directory)
+        work.try_out([placed[map_input.first].split for map_input in work.inputs], context.work_directory.secret)
         return work, placed
 
     def submit(self, builder: JobBuilder, join_obstacle: str = "") -> None:
@@ -428,7 +428,7 @@ class FlowEvaluation:
             self.held[name] = CollectionData(emission.collection, size, DataSetFiles(IntermediateReader(), files), emission.keys)
         if SKIPPED.name in sizes:
             del sizes[SKIPPED.name]
-            for name, bad in read_back(self.held.pop(SKIPPED.name).rows(context.place)).items():
+            for name, bad in read_back(self.held.pop(SKIPPED.name).rows(context.work_directory)).items():
                 context.report.skipped(name, bad, builder.shares[name])
         self._note_skipped(self.held.values())
         took = time.monotonic() - began
@@ -530,7 +530,7 @@ class FlowEvaluation:
         keys = tuple(Field(row, held.collection.schema.names[i], i) for i in columns)
         join = ShuffleJoin((scan,), ("r",), keys, {}, ())
         result_name, new = self._name_repartition(name, ("", keys, join.body, builder.reduces))
-        if new and held.keys == columns and len(held.stored(self._context.place).splits) == builder.reduces:
+        if new and held.keys == columns and len(held.stored(self._context.work_directory).splits) == builder.reduces:
             # The files are already partitioned by these columns.
             self.held[result_name] = held
         elif new:

@@ -229,7 +229,7 @@ class _DryRunEvaluation(FlowEvaluation):
         if (builder := step.join_job(head, reduces_inputs=False)) is None:
             return step.obstacle
         work, placed = self._work_of(builder)
-        mode = _execution_modes(work, _splits_by_input(work, placed), context.place)[0]
+        mode = _execution_modes(work, _splits_by_input(work, placed), context.work_directory)[0]
         if mode == BY_COLUMNS:
             raise _JobReached(builder)
         return mode.removeprefix(_BY_ROWS)
@@ -332,11 +332,11 @@ class _StepDescriber:
 
     def job(self, step: JobBuilder, held: Mapping[str, CollectionData], context: FlowRunContext) -> FlowStep:
         """Describe the first job: its inputs, whether it runs by columns, and how much it will shuffle."""
-        work, placed = step.work(context.flow.__name__, context.flow, context.parameters, context.place)
+        work, placed = step.work(context.flow.__name__, context.flow, context.parameters, context.work_directory)
         inputs = _splits_by_input(work, placed)
         in_memory = [f"{_display_name(load.collection.name)}, {human(held[load.collection.name].size)}" for load in work.loads]
         reads = list[StepCollection]()
-        modes = _execution_modes(work, inputs, context.place)
+        modes = _execution_modes(work, inputs, context.work_directory)
         by_threads = context.threads and set(modes) == {BY_COLUMNS}
         for map_input, splits in zip(work.inputs, inputs, strict=True):
             name = work.rules[map_input.rules[0]].driver.collection
@@ -358,7 +358,7 @@ class _StepDescriber:
                 "here" if by_threads else "job",
                 (*reads, *[self._filled(emission.collection.name, BY_COLUMNS) for emission in visible.values()]),
             )
-        shuffled = _estimate_shuffle(work, inputs, context.place)
+        shuffled = _estimate_shuffle(work, inputs, context.work_directory)
         fills = [
             self._filled(emission.collection.name, f"{modes[i]}; {_describe_shuffle(emission, shuffled)}")
             for i, emission in visible.items()

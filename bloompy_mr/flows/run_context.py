@@ -51,22 +51,22 @@ class FlowRunContext:
 
     Attributes:
         flow, parameters: the flow's class, and the address and params of its instance. Tasks rebuild the instance from them.
-        place: the directory for intermediate files.
+        work_directory: the directory for intermediate files.
         small: inputs of up to this many bytes in total are evaluated in this process.
         reduces: the number of reduce tasks for each collection that a job fills.
         threads: how many threads of this process may run a fully columnar job. With 0, jobs go to a cluster,
             and this process only filters their smaller inputs.
-        again: a cache of the input that earlier ticks have read by columns. None if the run has only one tick.
+        input_cache: a cache of the input that earlier ticks have read by columns. None if the run has only one tick.
     """
 
     flow: type[Bloom]
     parameters: dict[str, Any]
     environment: Environment
-    place: WorkDirectory
+    work_directory: WorkDirectory
     submit: Submit
     small: int = SMALL_BYTES
     reduces: int = 2
     report: Run = field(factory=Run)
     early: Early | None = None
     threads: int = 0
-    again: TableCache | None = None
+    input_cache: TableCache | None = None

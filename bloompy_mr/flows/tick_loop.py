@@ -48,7 +48,7 @@ class FlowTickLoop:
         small = self.small(held)
         rows = {name: CollectionData.of(self.program.by_name[name], []) for name in self.tables}
         changing = self._changing()
-        evaluation = FlowEvaluation(held, evolve(self.setting, again=TableCache()) if ticks > 1 else self.setting)
+        evaluation = FlowEvaluation(held, evolve(self.setting, input_cache=TableCache()) if ticks > 1 else self.setting)
         for tick in range(1, ticks + 1):
             last = tick == ticks
             wanted = (self.wanted if last else frozenset()) | self.tables
@@ -122,7 +122,7 @@ class FlowTickLoop:
     def _next(self, name: str, rows: CollectionData, rules: list[tuple[int, Rule]], evaluation: FlowEvaluation) -> CollectionData:
         """Apply the changes that `rules` request to a table's `rows`, and return the result. Large tables are updated by a job."""
         sides = [(rule, evaluation.held[f"{name}{NEXT}{number}"]) for number, rule in rules]
-        place = self.setting.place
+        place = self.setting.work_directory
         collection = rows.collection
         if sum(data.weight for data in (rows, *(held for _, held in sides))) > self.setting.small:
             return self._next_by_job(rows, sides, evaluation)

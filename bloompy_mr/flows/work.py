@@ -166,8 +166,8 @@ class RuleWork(Work):
             collector.part = number - driving.first
         bad = Bad()
         reader = driving.reader.joined() if driving.joined else driving.reader
-        if task.trail:
-            self._leave_breadcrumbs(task.trail, driving, split, task)
+        if task.breadcrumb:
+            self._leave_breadcrumbs(task.breadcrumb, driving, split, task)
         # The columnar engine applies the rules that it can. The remaining rules then run row by row.
         columnar_rules = apply_by_columns(self, driving, split, task, collectors, bad)
         rules = [rule_number for rule_number in driving.rules if rule_number not in columnar_rules]
@@ -178,7 +178,7 @@ class RuleWork(Work):
                 except Exception as error:
                     self._raise_with_row(error, executor.pieces[number], driving, split, task)
                     raise
-            task.gauge.set(0.9 * rows.done, "MAP")
+            task.progress.set(0.9 * rows.done, "MAP")
         if driving.lenient:
             (skipping,) = [collector for collector in collectors if isinstance(collector, BadRecordCollector)]
             skipping.skipped(driving.lenient, bad)
@@ -188,10 +188,10 @@ class RuleWork(Work):
                 index += collector.write(out)
         write_index(path, index)
 
-    def _leave_breadcrumbs(self, trail: CrashBreadcrumb, driving: MapInput, split: Split, task: TaskContext) -> None:
+    def _leave_breadcrumbs(self, breadcrumb: CrashBreadcrumb, driving: MapInput, split: Split, task: TaskContext) -> None:
         """Apply the rules one row at a time, to find out which row crashes the process.
 
-        Before each call, the rule and the row are recorded in `trail`, so that `trail` names both after a crash.
+        Before each call, the rule and the row are recorded in `breadcrumb`, so that `breadcrumb` names both after a crash.
 
         The results are discarded.
         """
@@ -201,7 +201,7 @@ class RuleWork(Work):
                 rule = self.rules[number]
                 collection = next(candidate for candidate in rule.collections if candidate.name == rule.driver.collection)
                 name = rule.driver.target if isinstance(rule.driver.target, str) else "row"
-                trail.note(f"in rule {rule.rule.place}\n  {name} = {collection.schema.row.make(row)!r:.1000}")
+                breadcrumb.note(f"in rule {rule.rule.place}\n  {name} = {collection.schema.row.make(row)!r:.1000}")
                 # Ignore ordinary exceptions here. They are raised again when `map` processes the split normally.
                 with suppress(Exception):
                     pieces[number].try_rows([row])

@@ -61,7 +61,7 @@ def files_of(matches: Iterable[ListedPath], list_directory: Callable[[str], list
         for child in children:
             if _is_hidden(child) and child.name != SUCCESS:
                 warnings.add(child.path, "skipped, because the name begins with . or _")
-    warnings.tell()
+    warnings.log()
     return sorted(files)
 
 

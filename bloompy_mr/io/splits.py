@@ -243,7 +243,7 @@ def files_in(
             if whole:
                 blocks = [BlockLocation(0, sum(block.length for block in blocks), blocks[0].hosts if blocks else ())]
             input_files.append(InputFile(path, form, tuple(blocks), whole))
-    warnings.tell()
+    warnings.log()
     return input_files
 
 

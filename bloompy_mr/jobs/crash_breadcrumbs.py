@@ -37,16 +37,16 @@ class CrashBreadcrumb:
         os.close(self._file)
 
 
-def records_of(files: TaskFileSystem, split: Split, whole: bool, trail: CrashBreadcrumb | None) -> Iterator[LineBatch]:
+def records_of(files: TaskFileSystem, split: Split, whole: bool, breadcrumb: CrashBreadcrumb | None) -> Iterator[LineBatch]:
     """Return the split's records in batches. If `whole` is true, each file is one record.
 
-    If `trail` is given, write each record to that breadcrumb file when the caller reaches the record.
+    If `breadcrumb` is given, write each record to that breadcrumb file when the caller reaches the record.
     """
     batches = batches_of(files, split, whole)
-    return batches if trail is None else _with_breadcrumbs(batches, files, whole, trail)
+    return batches if breadcrumb is None else _with_breadcrumbs(batches, files, whole, breadcrumb)
 
 
-def _with_breadcrumbs(batches: Iterator[LineBatch], files: TaskFileSystem, whole: bool, trail: CrashBreadcrumb) -> Iterator[LineBatch]:
+def _with_breadcrumbs(batches: Iterator[LineBatch], files: TaskFileSystem, whole: bool, breadcrumb: CrashBreadcrumb) -> Iterator[LineBatch]:
     """Yield the batches, wrapped so that iterating over their values writes breadcrumbs.
 
     Each breadcrumb names a record and its location.
@@ -56,7 +56,7 @@ def _with_breadcrumbs(batches: Iterator[LineBatch], files: TaskFileSystem, whole
     for batch in batches:
         if whole:
             places = [f"the text of {batch.piece.path}"]
-            yield evolve(batch, values=_BreadcrumbRecords(batch.values, places, trail))
+            yield evolve(batch, values=_BreadcrumbRecords(batch.values, places, breadcrumb))
             continue
         # The key of a line is its byte offset in the file.
         keys = list(islice(batch.keys, len(batch.values)))
@@ -68,18 +68,18 @@ def _with_breadcrumbs(batches: Iterator[LineBatch], files: TaskFileSystem, whole
             first_line += len(keys)
         else:
             places = [f"{piece.path}, at byte {key:,}" for key in keys]
-        yield evolve(batch, keys=keys, values=_BreadcrumbRecords(batch.values, places, trail))
+        yield evolve(batch, keys=keys, values=_BreadcrumbRecords(batch.values, places, breadcrumb))
 
 
 class _BreadcrumbRecords(list[Any]):
     """A list of records that writes a breadcrumb for each record during iteration."""
 
-    def __init__(self, values: list[Any], places: list[str], trail: CrashBreadcrumb) -> None:
+    def __init__(self, values: list[Any], places: list[str], breadcrumb: CrashBreadcrumb) -> None:
         super().__init__(values)
         self._places = places
-        self._trail = trail
+        self._breadcrumb = breadcrumb
 
     def __iter__(self) -> Iterator[Any]:
         for value, place in zip(super().__iter__(), self._places, strict=True):
-            self._trail.note(f"record: {value!r:.300} ({place})")
+            self._breadcrumb.note(f"record: {value!r:.300} ({place})")
             yield value

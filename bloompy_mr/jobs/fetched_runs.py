@@ -26,26 +26,26 @@ class FetchedRuns:
 
     Args:
         directory: the scratch directory for runs that do not fit in memory.
-        gauge: receives the task's progress while the caller iterates over the groups.
+        progress: receives the task's progress while the caller iterates over the groups.
 
     Attributes:
         size: the total size of the runs, in bytes.
-        trail: the breadcrumb file. The task writes its current key there, so that a crash report can name the key.
+        breadcrumb: the breadcrumb file. The task writes its current key there, so that a crash report can name the key.
             It is set only when the task is rerun after a crash.
     """
 
-    trail: CrashBreadcrumb | None = None
+    breadcrumb: CrashBreadcrumb | None = None
 
-    def __init__(self, directory: Path, gauge: TaskProgress | None = None) -> None:
+    def __init__(self, directory: Path, progress: TaskProgress | None = None) -> None:
         self.directory = directory
         self.size = 0
-        self._gauge = gauge or TaskProgress()
+        self._progress = progress or TaskProgress()
         # Each source is a function that opens one run, so a run can be read more than once.
         self._sources: list[Source] = []
 
-    def so_far(self, gauge: TaskProgress) -> FetchedRuns:
+    def so_far(self, progress: TaskProgress) -> FetchedRuns:
         """Return a snapshot of the runs fetched so far, for partial results. Reading the snapshot does not consume the runs."""
-        snapshot = FetchedRuns(self.directory / "early", gauge)
+        snapshot = FetchedRuns(self.directory / "early", progress)
         snapshot._sources = list(self._sources)
         snapshot.size = self.size
         return snapshot
@@ -110,14 +110,14 @@ class FetchedRuns:
         readers = [SortedRunReader(file, checked=isinstance(file, io.BytesIO)) for file in files]
         merge = RunMerge(readers, in_order=in_order)
         # Reducing is the last third of the task's progress.
-        self._gauge.follow(lambda: 2 / 3 + merge.read / max(self.size, 1) / 3, "REDUCE")
-        return iter(merge) if self.trail is None else _with_breadcrumbs(merge, self.trail)
+        self._progress.follow(lambda: 2 / 3 + merge.read / max(self.size, 1) / 3, "REDUCE")
+        return iter(merge) if self.breadcrumb is None else _with_breadcrumbs(merge, self.breadcrumb)
 
 
-def _with_breadcrumbs(groups: Iterable[Group], trail: CrashBreadcrumb) -> Iterator[Group]:
+def _with_breadcrumbs(groups: Iterable[Group], breadcrumb: CrashBreadcrumb) -> Iterator[Group]:
     """Yield the groups, and write each key to the breadcrumb file first."""
     for key, values in groups:
-        trail.note(f"key: {key!r:.300}")
+        breadcrumb.note(f"key: {key!r:.300}")
         yield key, values
 
 

@@ -69,14 +69,14 @@ class JobProgressBar:
         text += f"{status.reduces_done}/{status.reduces}  running {status.attempts.get('RUNNING', 0)}"
         if failed := status.attempts.get("FAILED", 0):
             text += f"  failed {failed}"
-        self.say(text)
+        self.show_text(text)
 
     def show_step(self, step: str, share: float) -> None:
         """Show the progress of a step of a flow. Without a terminal, skip 0 % and 100 %, because a step may end as soon as it begins."""
         if self.live or 0 < share < 1:
-            self.say(f"{step} {_bar(share)}")
+            self.show_text(f"{step} {_bar(share)}")
 
-    def say(self, text: str) -> None:
+    def show_text(self, text: str) -> None:
         """Show a text in place of the previous text."""
         if self.quiet:
             return

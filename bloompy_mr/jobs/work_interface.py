@@ -34,11 +34,11 @@ class TaskContext:
         partition: the task's number among the job's map tasks or reduce tasks.
         reduces: the number of reduce tasks of the job.
         directory: a directory for temporary files, which are removed when the task ends.
-        gauge: the task reports its progress here.
+        progress: the task reports its progress here.
         secret: the secret of the file systems.
         named: given the name of an extra output, returns the file that this task writes for it. Each extra output is a subdirectory of the
             job's output.
-        trail: notes each input record before a map task processes it, to find the cause of a crash.
+        breadcrumb: notes each input record before a map task processes it, to find the cause of a crash.
             It is set only if the process of an earlier attempt has crashed.
         attempt: the numbers of the job, the task and this attempt.
         cluster_secret: authenticates the messages between the task and its submitter.
@@ -47,10 +47,10 @@ class TaskContext:
     partition: int
     reduces: int
     directory: Path
-    gauge: TaskProgress
+    progress: TaskProgress
     secret: FsSecret = b""
     named: Callable[[str], BinaryIO] | None = None
-    trail: CrashBreadcrumb | None = None
+    breadcrumb: CrashBreadcrumb | None = None
     attempt: tuple[int, int, int] = (0, 0, 0)
     cluster_secret: ClusterSecret = field(default=b"", repr=False, kw_only=True)
 

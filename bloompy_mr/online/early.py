@@ -74,7 +74,7 @@ class EarlyOutputWatcher:
     """Polls for the partial results of a job, and passes them to the user.
 
     The client reads the attributes `placed` and `after`, submits the job with them, and sets the attribute `output`.
-    It then calls `look` repeatedly, and `end` if the job succeeds.
+    It then calls `poll` repeatedly, and `end` if the job succeeds.
 
     Args:
         placed: the splits of the job, in their original order.
@@ -114,7 +114,7 @@ class EarlyOutputWatcher:
         self._newest = dict.fromkeys(groups, 0)
         self._reported_level = 0
 
-    def look(self) -> None:
+    def poll(self) -> None:
         """Check for new partial results, and pass them to the user. Errors are only logged, so that the job continues."""
         paths = self._list_result_files()
         newest = dict[str, int]()

@@ -59,22 +59,22 @@ class EarlyReducer:
             return
         del self._after[: len(due)]
         maps = [taskid for taskid in range(count) if taskid not in missing]
-        gauge = self._task.gauge
+        progress = self._task.progress
         partial_progress = TaskProgress()
-        done = gauge.read()
+        done = progress.read()
         # Count the partial reduce as a thousandth of the task. That barely changes the reported progress, but shows that the task is alive.
-        gauge.follow(lambda: done + partial_progress.read() / 1000, self.phase)
+        progress.follow(lambda: done + partial_progress.read() / 1000, self.phase)
         try:
             self._write(maps, shuffled.so_far(partial_progress), partial_progress)
             self.phase = f"{ANSWERED} {len(maps)}"
         except Exception as error:
             # The error may be due to the incomplete input. If it is real, the final reduce will raise it again.
             print(f"no partial result from {len(maps)} maps: {type(error).__name__}: {error}", file=sys.stderr)
-        gauge.set(done, self.phase)
+        progress.set(done, self.phase)
         # Discard what the partial reduce has counted, because the final reduce will count it again.
         task_context.forget()
 
-    def _write(self, maps: list[int], shuffled: FetchedRuns, gauge: TaskProgress) -> None:
+    def _write(self, maps: list[int], shuffled: FetchedRuns, progress: TaskProgress) -> None:
         """Run the reduce over the output of the given map tasks, and commit the result with its trailer."""
         files = self._output.files
         # Named outputs have no partial results.
@@ -82,7 +82,7 @@ class EarlyReducer:
         temporary, final = self._output.begin_early(self._attempt, self._task.partition, len(maps))
         try:
             with files.create(temporary) as out:
-                self._work.reduce(shuffled, out, evolve(self._task, gauge=gauge, named=nowhere))
+                self._work.reduce(shuffled, out, evolve(self._task, progress=progress, named=nowhere))
                 basis = msgspec.msgpack.encode(maps)
                 out.write(basis + _LENGTH.pack(len(basis)))
             files.commit(temporary, final)

@@ -56,7 +56,7 @@ def paths_matching(pattern: str, secret: FsSecret) -> list[str]:
             paths.append(path)
         else:
             warnings.add(path, "skipped, because there is no file to read", WARNING)
-    warnings.tell()
+    warnings.log()
     if not paths:
         raise JobError(f"there is no file at {pattern!r}", hint="name a file, a directory, or a glob such as 'logs/{jan,feb}/*.txt'")
     return paths

@@ -174,7 +174,7 @@ class StreamingWork(Work):
 
         def report_progress(fraction_read: float) -> None:
             # Reading the input counts as the first 90 % of a map task.
-            task.gauge.set(0.9 * (fraction_before + fraction_read * piece_fraction), "MAP")
+            task.progress.set(0.9 * (fraction_before + fraction_read * piece_fraction), "MAP")
 
         return lines_in(files, piece, report_progress, unchanged=self.reads == "lines", cr_ends_line=self.as_hadoop)
 

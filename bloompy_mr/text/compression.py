@@ -94,12 +94,12 @@ class DecompressedStream(io.RawIOBase):
         path: the name of the file, for error messages.
 
     Attributes:
-        place: the number of compressed bytes read so far.
+        offset: the number of compressed bytes read so far.
         size: the number of decompressed bytes produced so far.
     """
 
     def __init__(self, source: BinaryIO, packing: str, path: str) -> None:
-        self.place = 0
+        self.offset = 0
         self.size = 0
         self._source = source
         self._packing = packing
@@ -122,7 +122,7 @@ class DecompressedStream(io.RawIOBase):
             output = self._decompressed(data, len(buffer))
             if input_exhausted and not output and not self._decompressor.eof:
                 raise InputError(
-                    f"{self._path} is truncated: its {self._packing} data ends at byte {self.place:,}, {self._so_far()}",
+                    f"{self._path} is truncated: its {self._packing} data ends at byte {self.offset:,}, {self._so_far()}",
                     hint="copy or download the file again",
                 )
         buffer[: len(output)] = output
@@ -140,7 +140,7 @@ class DecompressedStream(io.RawIOBase):
             self._pending_input = b""
             return pending
         data = self._source.read(PIECE_BYTES)
-        self.place += len(data)
+        self.offset += len(data)
         return data
 
     def _decompressed(self, data: bytes, length: int) -> bytes:
@@ -155,7 +155,7 @@ class DecompressedStream(io.RawIOBase):
                     hint="allow tasks more memory (--memory-mb), or compress the file again without --long or --ultra",
                 ) from error
             raise InputError(
-                f"{self._path} is damaged: its {self._packing} data cannot be read before byte {self.place:,}, {self._so_far()} ({error})",
+                f"{self._path} is damaged: its {self._packing} data cannot be read before byte {self.offset:,}, {self._so_far()} ({error})",
                 hint="copy or download the file again",
             ) from error
 
@@ -171,7 +171,7 @@ class DecompressedStream(io.RawIOBase):
         self._pending_input = rest + self._read_input()
         if compression_of(self._pending_input) != self._packing:
             raise InputError(
-                f"{self._path} is damaged: something else follows its {self._packing} data, before byte {self.place:,}, {self._so_far()}",
+                f"{self._path} is damaged: something else follows its {self._packing} data, before byte {self.offset:,}, {self._so_far()}",
                 hint="copy or download the file again, or remove what does not belong to it",
             )
         self._decompressor = self._new_decompressor()

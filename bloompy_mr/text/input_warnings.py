@@ -13,7 +13,7 @@ LOG = logging.getLogger("bloompy_mr.input")
 
 @frozen
 class InputWarnings:
-    """Collects messages about files until `tell` logs them. Several threads may call `add`."""
+    """Collects messages about files until `log` logs them. Several threads may call `add`."""
 
     _paths: dict[tuple[int, str], list[str]] = field(factory=lambda: defaultdict(list))
     _lock: Lock = field(factory=Lock)
@@ -23,7 +23,7 @@ class InputWarnings:
         with self._lock:
             self._paths[level, what].append(path)
 
-    def tell(self) -> None:
+    def log(self) -> None:
         """Log each distinct message once, and then forget all messages.
 
         Each log line names one file, and says how many other files have the same message.

@@ -144,7 +144,7 @@ class TaskWorkerProcess:
         """Whether the worker died of a crash signal, such as SIGSEGV."""
         return self.status is not None and -self.status in crash_reports.CRASHES
 
-    def gone(self) -> bool:
+    def has_ended(self) -> bool:
         """Return whether the process has exited or was given up as lost."""
         return self.status is not None
 

@@ -264,7 +264,7 @@ class TaskTracker:
     def _send_to_attempt(self, row: Any, message: tracker_protocol.ToWorker) -> None:
         """Send a message to the attempt that `row` names, unless that attempt is unknown or already released."""
         if attempt := self._attempts.get((row.jobid, row.taskid, row.n)):
-            attempt.tell(message)
+            attempt.send(message)
 
     def _release(self, row: Any) -> None:
         """Forget an attempt that has ended. Unless it succeeded, kill its processes and delete its map output."""

@@ -92,12 +92,12 @@ class PoolAttempt:
 
     Attributes:
         start: the message that describes the attempt to its worker.
-        tell: sends the attempt a message, such as the location of map output or permission to commit. `launch` sets it.
+        send: sends the attempt a message, such as the location of map output or permission to commit. `launch` sets it.
         session: the session of the attempt's job, or "" if there is none.
     """
 
     start: tracker_protocol.Start
-    tell: Callable[[tracker_protocol.ToWorker], None] = _drop_message
+    send: Callable[[tracker_protocol.ToWorker], None] = _drop_message
     session: str = ""
 
     @property
@@ -202,7 +202,7 @@ class WorkerPool:
         Every attempt that is not killed produces a final event in bounded time. That event is `Committed`, `Failed`, or `Done` if the
         attempt has nothing to commit.
         """
-        attempt.tell = partial(self._thread.call_soon, self._send_to_attempt, attempt.key)
+        attempt.send = partial(self._thread.call_soon, self._send_to_attempt, attempt.key)
         self._thread.call_soon(self._launch, attempt)
 
     def kill(self, key: Key) -> None:
@@ -232,7 +232,7 @@ class WorkerPool:
         """Kill all workers and stop the pool. Wait up to `CLOSE_TIMEOUT_S` for the processes to exit."""
         self._thread.call_and_wait(self._close)
         deadline = time.monotonic() + CLOSE_TIMEOUT_S
-        while any(not process.gone() for process in self._killed) and time.monotonic() < deadline:
+        while any(not process.has_ended() for process in self._killed) and time.monotonic() < deadline:
             time.sleep(0.005)
         self._thread.call_soon(self._fork_server.close)
         self._thread.stop(CLOSE_TIMEOUT_S)
@@ -525,7 +525,7 @@ class WorkerPool:
                 worker.process.kill(f"no progress for {self.limits.task_timeout_s:g} s")
             elif worker.attempt.session and not worker.running and silent_s > SESSION_IDLE_S:
                 self._drop_worker(worker)
-        self._killed = [process for process in self._killed if not process.gone()]
+        self._killed = [process for process in self._killed if not process.has_ended()]
         self.logs.bound()
 
     def _check_memory(self) -> None:

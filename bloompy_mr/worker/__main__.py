@@ -73,7 +73,7 @@ class TaskWorker:
         self._inbox = inbox
         # Keep a descriptor of the log file, because user code may redirect standard error.
         self._log = os.dup(2)
-        self.gauge = TaskProgress()  # the progress of the current attempt
+        self.progress = TaskProgress()  # the progress of the current attempt
         self._send_lock = threading.Lock()  # all three threads write to `outbox`
         self._last_report = (0.0, "", 0)  # progress, phase and signs of life, as last reported
         self._busy = False  # whether an attempt is running
@@ -117,8 +117,8 @@ class TaskWorker:
             # Read the attempt's id before its progress. The next attempt may begin between the two reads, and must not be credited with the
             # old attempt's progress.
             attempt = self._attempt
-            progress = self.gauge.read()
-            phase = self.gauge.phase
+            progress = self.progress.read()
+            phase = self.progress.phase
             report = (progress, phase, task_context.signs())
             if self._busy and report != self._last_report:
                 self._last_report = report
@@ -165,7 +165,7 @@ class TaskWorker:
     def _run_attempt(self, start: tracker_protocol.Start) -> None:
         """Run one attempt, and send its result or its error to the tracker."""
         task_context.forget()
-        self.gauge = TaskProgress()
+        self.progress = TaskProgress()
         self._attempt = (start.jobid, start.taskid, start.n)
         self._busy = True
         self._took_ticket = False
@@ -237,7 +237,7 @@ class TaskWorker:
     def _map(self, start: tracker_protocol.Start, work: Work, settings: JobSettings) -> None:
         """Run a map task of a job with reduce tasks. The task writes sorted runs to the local disk."""
         path = map_output_path(self.directory, start.jobid, start.taskid, start.n)
-        self.gauge.set(0.0, "MAP")
+        self.progress.set(0.0, "MAP")
         output = self._output(settings)
         with NamedOutputs(output, f"map-{start.taskid}-{start.n}") as named, self._task_context(start, settings, named) as task:
             work.map(settings.splits[start.partition], path, task)
@@ -250,7 +250,7 @@ class TaskWorker:
     def _deliver(self, start: tracker_protocol.Start, work: Work, settings: JobSettings) -> None:
         """Run a task of a job that has no output directory. Such a task delivers its result itself."""
         secret = settings.fs_secret(self.hello.fs_secret)
-        task = TaskContext(start.partition, 0, self.directory, self.gauge, secret, cluster_secret=self.hello.secret)
+        task = TaskContext(start.partition, 0, self.directory, self.progress, secret, cluster_secret=self.hello.secret)
         work.write(settings.splits[start.partition], BytesIO(), task)
         self._end(tracker_protocol.Done(task_context.taken()))
 
@@ -262,7 +262,7 @@ class TaskWorker:
         try:
             secret = settings.fs_secret(self.hello.fs_secret)
             yield TaskContext(
-                start.partition, settings.reduces, directory, self.gauge, secret, named.open, breadcrumb, attempt=self._attempt
+                start.partition, settings.reduces, directory, self.progress, secret, named.open, breadcrumb, attempt=self._attempt
             )
         finally:
             if breadcrumb:
@@ -290,14 +290,14 @@ class TaskWorker:
             TaskOutputFile(file, settings.output) as out,
         ):
             if start.kind == "map":
-                self.gauge.set(0.0, "MAP")
+                self.progress.set(0.0, "MAP")
                 work.write(settings.splits[start.partition], out, task)
             else:
                 early_reducer = _early_reducer(settings, work, task, output, attempt)
                 shuffled = self._shuffle(start, task.directory, early_reducer)
                 # As in Hadoop, copying, sorting and reducing each count for a third of the progress.
-                self.gauge.set(1 / 3, "SORT")
-                shuffled.trail = task.trail
+                self.progress.set(1 / 3, "SORT")
+                shuffled.breadcrumb = task.breadcrumb
                 work.reduce(shuffled, out, task)
         counters = task_context.taken()
         paths_by_name = {**named.written, "": temporary_path}  # the main output has the empty name
@@ -337,11 +337,11 @@ class TaskWorker:
 
         If the job wants partial results, `early` may compute them after each round of fetches.
         """
-        shuffled = FetchedRuns(scratch, self.gauge)
+        shuffled = FetchedRuns(scratch, self.progress)
         fetcher = ShuffleFetcher(self.hello.secret)
         missing = set(range(start.maps))
         locations = dict[int, tracker_protocol.MapOutputAt]()
-        self.gauge.set(0.0, "SHUFFLE")
+        self.progress.set(0.0, "SHUFFLE")
         while missing:
             self._receive_locations(locations, missing)
             outputs = [locations[taskid] for taskid in sorted(locations)]
@@ -358,7 +358,7 @@ class TaskWorker:
                     time.sleep(FETCH_RETRY_S)
                     break  # the tracker may have announced a newer location meanwhile
                 missing.discard(locations.pop(output.taskid).taskid)
-                self.gauge.set((1 - len(missing) / start.maps) / 3, early.phase if early else "SHUFFLE")
+                self.progress.set((1 - len(missing) / start.maps) / 3, early.phase if early else "SHUFFLE")
             if missing and early:
                 early.answer(shuffled, start.maps, missing)
         fetcher.close()
@@ -392,7 +392,7 @@ class TaskWorker:
         try:
             return self.messages.get(timeout=timeout_s)
         except queue.Empty:
-            self._send(tracker_protocol.Progress(self.gauge.read(), self.gauge.phase))
+            self._send(tracker_protocol.Progress(self.progress.read(), self.progress.phase))
             return None
 
 

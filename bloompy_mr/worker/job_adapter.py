@@ -29,11 +29,11 @@ class FunctionWork(Work):
 
     def map(self, split: Split, path: Path, task: TaskContext) -> None:
         """Map and combine the records of a split, and write the sorted runs to `path`."""
-        run_map(self.job, task.files(split.path), split, task.reduces, path, task.gauge, task.named, task.trail)
+        run_map(self.job, task.files(split.path), split, task.reduces, path, task.progress, task.named, task.breadcrumb)
 
     def write(self, split: Split, out: BinaryIO, task: TaskContext) -> None:
         """Map the records of a split, and write the pairs unsorted to `out`. Jobs without reduce tasks use this method."""
-        pairs = pairs_of(self.job, task.files(split.path), split, task.gauge, task.trail)
+        pairs = pairs_of(self.job, task.files(split.path), split, task.progress, task.breadcrumb)
         write_pairs(self.job, checked_pairs(self.job.map, pairs), out, task.named)
 
     def reduce(self, shuffled: FetchedRuns, out: BinaryIO, task: TaskContext) -> None:

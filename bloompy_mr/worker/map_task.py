@@ -54,15 +54,17 @@ EMITTED_AT_ONCE = 100_000
 _value_sort_key = value_sort_key(packed=True)
 
 
-def pairs_of(job: Job, files: TaskFileSystem, split: Split, gauge: TaskProgress, trail: CrashBreadcrumb | None = None) -> Iterator[Pair]:
+def pairs_of(
+    job: Job, files: TaskFileSystem, split: Split, progress: TaskProgress, breadcrumb: CrashBreadcrumb | None = None
+) -> Iterator[Pair]:
     """Yield the map function's output for a split. Jobs without reduce tasks use this function."""
     task_context.reads(split.path)
     yield from emitted(job.begin_map)
     done_before = 0.0
-    for batch in records_of(files, split, job.input_format == "files", trail):
+    for batch in records_of(files, split, job.input_format == "files", breadcrumb):
         unread_values = iter(batch.values)
-        # `gauge` computes the progress within the batch from the position of the iterator. So the loop below need not count records.
-        gauge.within(done_before, batch.done, batch.values, unread_values)
+        # `progress` computes the progress within the batch from the position of the iterator. So the loop below need not count records.
+        progress.within(done_before, batch.done, batch.values, unread_values)
         task_context.reads(batch.piece.path)
         done_before = batch.done
         key = value = yielded = None
@@ -88,27 +90,27 @@ def run_map(
     split: Split,
     reduces: int,
     path: Path,
-    gauge: TaskProgress,
+    progress: TaskProgress,
     opened: Callable[[str], BinaryIO] | None = None,
-    trail: CrashBreadcrumb | None = None,
+    breadcrumb: CrashBreadcrumb | None = None,
 ) -> Index:
     """Run a map task whose output goes to reduce tasks. Return the offset and length of each reduce task's run.
 
     Args:
         reduces: the number of reduce tasks, at least 1.
         path: the output file. Its index is written last, to `path` + ".index".
-        gauge: receives the task's progress.
+        progress: receives the task's progress.
         opened: a function that returns the file of a named output.
-        trail: if given, each record is written to this breadcrumb file before it is mapped.
+        breadcrumb: if given, each record is written to this breadcrumb file before it is mapped.
     """
     task_context.reads(split.path)
     output = MapOutputBuffer(job, reduces, path, opened)
     done_before = 0.0
     output.emit(job.begin_map)
-    for batch in records_of(files, split, job.input_format == "files", trail):
+    for batch in records_of(files, split, job.input_format == "files", breadcrumb):
         unread_values = iter(batch.values)
         # Reading counts for 90 % of the progress. The rest is left for sorting and writing the output.
-        gauge.within(0.9 * done_before, 0.9 * batch.done, batch.values, unread_values)
+        progress.within(0.9 * done_before, 0.9 * batch.done, batch.values, unread_values)
         task_context.reads(batch.piece.path)
         done_before = batch.done
         try:
@@ -118,7 +120,7 @@ def run_map(
             raise
         output.tidy(batch.size)
     output.emit(job.end_map)
-    output.aside.write()
+    output.named_outputs.write()
     return output.finish()
 
 
@@ -164,7 +166,7 @@ class MapOutputBuffer:
         groups: the packed values that have not been spilled yet, by key.
         spills: the path and index of each spill file.
         extended: whether any value is more complex than a scalar or a flat tuple, and therefore needs unpacking.
-        aside: the writer for pairs that go to named outputs.
+        named_outputs: the writer for pairs that go to named outputs.
         record: the input key and value at which `add` raised an exception.
         yielded: the map function's return value for `record`.
     """
@@ -173,7 +175,7 @@ class MapOutputBuffer:
         self.job = job
         self.reduces = reduces
         self.path = path
-        self.aside = SideOutputs(job, opened)
+        self.named_outputs = SideOutputs(job, opened)
         self.groups = ValuesByKey()
         self.spills: list[tuple[Path, Index]] = []
         self.extended = False
@@ -196,7 +198,7 @@ class MapOutputBuffer:
                         out_key, out_value = pair
                     except ValueError:
                         # In a triple, the third item is the name of an output. If the name is None, the triple counts as an ordinary pair.
-                        if self.aside.takes(pair):
+                        if self.named_outputs.takes(pair):
                             continue
                         out_key, out_value, _ = pair  # type: ignore[misc]
                     # Scalars and flat tuples need no packing. Two quick tests recognize most scalars.
@@ -232,7 +234,7 @@ class MapOutputBuffer:
         pairs = emitted(moment)
         while chunk := list(islice(pairs, EMITTED_AT_ONCE)):
             for pair in chunk:
-                if len(pair) != 2 and self.aside.takes(pair):
+                if len(pair) != 2 and self.named_outputs.takes(pair):
                     continue
                 key, value, *_ = pair
                 check_hashable(key)

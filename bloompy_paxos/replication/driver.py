@@ -107,7 +107,7 @@ class ReplicaDriver(Driver):
         self.gate.started = lambda: tuple(replica.reader.progress.sessions)
         self.gate.step = lambda: replica.state.progress.ticks.step
         # This member may be a client of its own group.
-        self.outbox.near[self.machine.member] = self._receive_own_rows
+        self.outbox.local_receivers[self.machine.member] = self._receive_own_rows
         self.pause_recording()
 
     @property
@@ -302,7 +302,7 @@ class ReplicaDriver(Driver):
         if (deadline := self._queued_asks.pop(answer, None)) is not None:
             deadline.cancel()
         if question.scratch:
-            self.askers.expect(question, answer)
+            self.pending_asks.expect(question, answer)
         elif not answer.done():
             try:
                 super().begin_asking(question, answer)
@@ -331,8 +331,8 @@ class ReplicaDriver(Driver):
         if self.mailbox.size:  # The program has sent rows to this member's own address.
             for channel, rows in self.mailbox.take(self.mailbox.size).items():
                 self._queue(Arrival(channel, rows), self.machine.member, None)
-        if self.askers.waiting:  # A snapshot has skipped the entry with their answers, or the leader's view has other columns.
-            self.askers.close(RequestFailed(f"{self.machine.member} has missed the leader's answer to a question", hint="ask again"))
+        if self.pending_asks.waiting:  # A snapshot has skipped the entry with their answers, or the leader's view has other columns.
+            self.pending_asks.close(RequestFailed(f"{self.machine.member} has missed the leader's answer to a question", hint="ask again"))
         if (due := self._replica.advance(self._clock.now())) is not None:
             self._turn_timer.set(due)
 
@@ -375,8 +375,8 @@ class ReplicaDriver(Driver):
             self.gate.leader = leader
             if self._replica.leader is None and leader not in ("", self.machine.member):
                 self.pause_recording()
-            if self.watch is not None:
-                self.watch.leader_changed()
+            if self.monitor is not None:
+                self.monitor.leader_changed()
 
     def publish(self, results: Results) -> None:
         """Send the messages of a committed entry, answer its callers, and run its callbacks."""
@@ -397,7 +397,7 @@ class ReplicaDriver(Driver):
             elif isinstance(event, Failure):
                 self.set_aside(*event)
             elif isinstance(event, Answer):
-                self.askers.answer(*event)
+                self.pending_asks.answer(*event)
             else:
                 self._replica.input_taken(event.session)
 
@@ -428,7 +428,7 @@ class ReplicaDriver(Driver):
         """Log a row that failed, and give the error to a caller that waits for it. The leader's ticks fill `dead_letter`."""
         self.counters.set_aside(channel, error)
         self.calls.fail(channel, row, error)
-        self.askers.fail(channel, row, error)
+        self.pending_asks.fail(channel, row, error)
 
     # -- stopping
 

@@ -107,7 +107,7 @@ def read_stopped(program: type[Bloom], path: Path, unsealed: bool = False, param
     names = [name for name in declared if name != DEAD_LETTER_TABLE]
     [(founded,)] = rows.get(f"{LOG}.founded") or [(0.0,)]
     if (progress := _progress_at_rest(rows)) is not None:
-        copied = frozenset(name for name in names if not partition_column(identity, [name, *declared.pasts[name].names]))
+        copied = frozenset(name for name in names if not partition_column(identity, [name, *declared.histories[name].names]))
         return StoppedStore(identity, {name: rows[name] for name in names if rows.get(name)}, copied, progress.step, progress.now, founded)
 
     if stored_format(rows) == INPUT_FORMAT and not unsealed:

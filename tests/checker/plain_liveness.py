@@ -26,7 +26,7 @@ class PlainGraph:
         queue = list(self.initial)
         known = set(queue)
         for state in queue:
-            if all(limit.holds(self.view(state)) for limit in limits):
+            if all(limit.predicate(self.view(state)) for limit in limits):
                 self.steps[state] = space.successors(state)
                 for _, after in self.steps[state]:
                     self.sources[after].add(state)
@@ -104,7 +104,7 @@ class PlainGraph:
 
     def fails(self, goal):
         everywhere = set(self.steps)
-        unmet = everywhere - self.where(goal.holds)
+        unmet = everywhere - self.where(goal.predicate)
         if goal.kind == "eventually_always":
             return bool(self.fair_states(everywhere, unmet))
         causes = unmet & (self.initial if goal.cause is beginning else self.where(goal.cause))

@@ -60,7 +60,7 @@ def plain_search(model, max_states, skips_partial_sends=True):
 
     def require(kind, depth, *states):
         for prop in by_kind[kind]:
-            if not prop.holds(*map(view, states)):
+            if not prop.predicate(*map(view, states)):
                 result.failure = prop.name, depth
                 raise Stop
 
@@ -77,12 +77,12 @@ def plain_search(model, max_states, skips_partial_sends=True):
                 result.states.append(state)
                 result.depths.append(depth)
                 require("always", depth, state)
-                result.missed = [prop.name for prop in by_kind["sometimes"] if prop.name in result.missed and not prop.holds(view(state))]
+                result.missed = [prop.name for prop in by_kind["sometimes"] if prop.name in result.missed and not prop.predicate(view(state))]
 
     try:
         discover(space.initial(), 0)
         for state, depth in zip(result.states, result.depths, strict=True):  # Both lists grow during the loop.
-            if exceeded := [prop.name for prop in by_kind["within"] if not prop.holds(view(state))]:
+            if exceeded := [prop.name for prop in by_kind["within"] if not prop.predicate(view(state))]:
                 result.outside |= {name: result.outside[name] + 1 for name in exceeded}
                 continue
             steps = space.successors(state)

@@ -485,7 +485,7 @@ def judge(monkeypatch, seed):
         return "unchecked" if search.unchecked else "holds"
     if failure.loop is not None:
         assert graph.is_fair(failure.run, failure.loop), seed
-        assert not goal.holds(graph.view(failure.run.states[-1])), seed
+        assert not goal.predicate(graph.view(failure.run.states[-1])), seed
     replayed = model.replay(build_counterexample(search.space, failure).token).counterexample
     assert replayed is not None, seed
     return "late" if failure.loop is None else "rests" if failure.loop == len(failure.run.steps) else "loops"

@@ -43,7 +43,7 @@ def documented() -> dict[str, Any]:
     found = {}
     for kind, name, left_out in _DIRECTIVE.findall("\n".join(REFERENCE.values())):
         value = found[name] = value_of(name)
-        if kind == "module" and f".. automodule:: {name}" in "\n".join(REFERENCE.values()):
+        if kind == "module" and f".. automodule:: {name}\n" in "\n".join(REFERENCE.values()):
             own = [one for one, each in vars(value).items() if getattr(each, "__module__", "") == name and each.__doc__ and one[0] != "_"]
             names = set(getattr(value, "__all__", own)) - set(left_out.split(", "))
             found |= {f"{name}.{one}": getattr(value, one) for one in names}

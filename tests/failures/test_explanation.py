@@ -63,7 +63,7 @@ def test_the_row_that_a_false_condition_is_about_is_found() -> None:
     a, b = shops(sim)
     names = {"sim": sim, "a": a, "b": b}
     found = {text: next(questions_for_expression(ast.parse(text, mode="eval").body, names), None) for text in CONDITIONS}
-    assert {text: (one.asked, one.node, one.row) if one else None for text, one in found.items()} == CONDITIONS
+    assert {text: (one.method_name, one.node, one.row) if one else None for text, one in found.items()} == CONDITIONS
 
 
 def same(sim: Simulation) -> None:

@@ -60,7 +60,7 @@ class InProcess:
             for each, runs in zip(early, shuffled, strict=False):
                 each.answer(runs, len(placed), missing)
             if watch:
-                watch.look()
+                watch.poll()
         Path(output).mkdir(parents=True)
         for number, runs in enumerate(shuffled):
             with (Path(output) / part_name(number)).open("wb") as out:

@@ -337,7 +337,7 @@ class Careful(InProcess):
     """Notes each row, as the second attempt of a task does whose process has crashed."""
 
     def _task(self, number: int, work: Any) -> TaskContext:
-        return evolve(super()._task(number, work), trail=CrashBreadcrumb(str(self.directory / "trail")))
+        return evolve(super()._task(number, work), breadcrumb=CrashBreadcrumb(str(self.directory / "trail")))
 
 
 def ends(n: int) -> int:

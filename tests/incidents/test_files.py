@@ -80,7 +80,7 @@ def test_only_other_words_make_other_rules(incident: Incident) -> None:
     assert not rule_changes_since(header, Shop)
     assert not rule_changes_since(header, Moved)
     found = rule_changes_since(header, Changed)
-    assert [one.label for one in (*found.then, *found.now)] == ["Shop.sell", "Changed.selling"]
+    assert [one.label for one in (*found.only_recorded, *found.only_current)] == ["Shop.sell", "Changed.selling"]
 
 
 def test_rules_have_the_same_text_if_they_came_from_the_cache(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -60,7 +60,7 @@ class Fake:
 def of(*nodes: Fake, **more: object) -> MergedTrace:
     found = merge_windows(Incident([one.window for one in nodes], **more))
     assert [one.time for one in found.events] == sorted(one.time for one in found.events)
-    assert all(one.sent_at <= one.arrived_at for one in found.passages.values())
+    assert all(one.sent_at <= one.arrived_at for one in found.frames.values())
     sent = set()
     for event in found.events:
         assert event.kind != "deliver" or event.frame in sent
@@ -91,10 +91,10 @@ def test_clocks_that_differ_and_drift_are_set_within_a_round_trip(seeds: Seeds) 
             sender.send(time, receiver, took_s := 0.0002 + min(0.04, random.expovariate(1000)))
             true.append(took_s)
         found = of(*nodes)
-        assert len(found.passages) == len(true)
-        errors = [abs(one.arrived_at - one.sent_at - took_s) for one, took_s in zip(found.passages.values(), true, strict=True)]
+        assert len(found.frames) == len(true)
+        errors = [abs(one.arrived_at - one.sent_at - took_s) for one, took_s in zip(found.frames.values(), true, strict=True)]
         assert max(errors) < 0.002, "without the drift it would be up to 60 ms"
-        assert not any(one.about or one.fate != "arrived" for one in found.passages.values())
+        assert not any(one.about or one.fate != "arrived" for one in found.frames.values())
 
 
 def test_no_frame_arrives_before_it_was_sent_even_if_a_clock_jumps() -> None:
@@ -107,7 +107,7 @@ def test_with_one_direction_the_quickest_frame_is_level_and_all_are_about() -> N
     a, b = Fake("a:1"), Fake("b:1", lambda time: time - 77)
     a.send(1, b, 0.3)
     a.send(2, b, 0.1)
-    found = list(of(a, b).passages.values())
+    found = list(of(a, b).frames.values())
     assert [round(one.arrived_at - one.sent_at, 4) for one in found] == [0.2, 0]
     assert all(one.about for one in found)
 
@@ -116,9 +116,9 @@ def test_a_frame_is_lost_only_if_a_later_one_arrived() -> None:
     a, b = Fake("a:1"), Fake("b:1")
     for time, took_s in ((1, None), (2, 0.001), (3, None)):
         a.send(time, b, took_s)
-    assert [one.fate for one in of(a, b).passages.values()] == ["lost", "arrived", "under way"]
+    assert [one.fate for one in of(a, b).frames.values()] == ["lost", "arrived", "under way"]
     b.window.goes_on = False
-    assert [one.fate for one in of(a, b).passages.values()] == ["lost", "arrived", "unknown"]
+    assert [one.fate for one in of(a, b).frames.values()] == ["lost", "arrived", "unknown"]
 
 
 def test_equal_frames_that_are_not_counted_are_joined_by_time() -> None:
@@ -127,7 +127,7 @@ def test_equal_frames_that_are_not_counted_are_joined_by_time() -> None:
         a.send(time, b, took_s)
     for frame in (*a.window.sent, *b.window.received):
         frame.number = -7
-    assert [one.fate for one in of(a, b).passages.values()] == ["arrived", "lost", "arrived"]
+    assert [one.fate for one in of(a, b).frames.values()] == ["arrived", "lost", "arrived"]
 
 
 def leader_lost() -> tuple[Fake, Fake]:
@@ -143,7 +143,7 @@ def leader_lost() -> tuple[Fake, Fake]:
 def test_a_killed_leader_is_down_from_the_last_frame_that_others_got() -> None:
     found = of(*leader_lost())
     assert said(found) == "a:1, the leader, went down; b:1 leads 0.8 s later"
-    assert [(one.fate, one.why) for one in found.passages.values()][-2:] == [("lost", "a:1 was down")] * 2
+    assert [(one.fate, one.loss_reason) for one in found.frames.values()][-2:] == [("lost", "a:1 was down")] * 2
     [gap] = recording_gaps_of(found)["a"]
     assert (round(gap.until - gap.since, 2), gap.why) == (0.19, "a went down before it wrote its last records")
 
@@ -151,7 +151,7 @@ def test_a_killed_leader_is_down_from_the_last_frame_that_others_got() -> None:
 def test_a_server_without_a_recording_is_known_from_the_others() -> None:
     found = of(leader_lost()[1], names={"a:1": "first"}, missing={"a:1": "it does not answer"})
     assert said(found) == "a:1 stopped answering; b:1 leads 0.8 s later"
-    assert {(one.fate, one.about) for one in found.passages.values()} == {("arrived", True), ("unknown", True)}
+    assert {(one.fate, one.about) for one in found.frames.values()} == {("arrived", True), ("unknown", True)}
     assert "first (port 1 of a): it does not answer" in recording_gaps_of(found)["first"][0].why
 
 

@@ -84,7 +84,7 @@ def test_why_goes_across_nodes_and_ticks_keep_their_numbers(incident: Incident, 
 def test_why_not_goes_across_nodes(incident: Incident) -> None:
     recorded = IncidentProvers(merge_windows(incident))
     recorded.read()
-    shop = next(one for one in recorded.joined.lives if one.name == "shop")
+    shop = next(one for one in recorded.joined.windows if one.name == "shop")
     answer = str(why_not(recorded.prover(shop.address, 1), "got", ("poison",), None, recorded))
     assert "no node recorded such a message in this incident" in answer
     assert "Trader.delivering" in answer

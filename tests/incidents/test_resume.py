@@ -123,7 +123,7 @@ def test_a_cut_between_two_ticks_of_one_moment(whole: tuple[Simulation, Incident
         return evolve(window, ticks=ticks, sent=sent)
 
     incident = Incident([*map(spread, incident.windows)])
-    life = merge_windows(incident).lives[2]
+    life = merge_windows(incident).windows[2]
     for tick in life.window.ticks[:9]:
         moment = life.clock(tick.start) + 2e-6
         sim = Simulation.resume(incident, at=moment)

@@ -121,7 +121,7 @@ def test_a_follower_that_lags_far_is_catching_up(slot: int, why: str) -> None:
     replica.tick(now=0.0)
     heartbeat = ("a:1", "b:1", (1, "b:1"), 1, slot, 0.0, (0.0, replica.window))
     replica.log.heartbeat.insert(heartbeat)
-    about.overhears["log.heartbeat"](heartbeat)
+    about.row_observers["log.heartbeat"](heartbeat)
     for now in (0.01, 0.02):
         replica.tick(now=now)
     assert health() == Health(not why, why)

@@ -45,7 +45,7 @@ def test_original_and_copy_both_run_and_neither_hears_the_other(sim: Simulation)
     copied = SimulatedGroup(sim=sim, members="def", clients=["bob"])
     sim.add(ReplicatedKeyValueStore, "g", members=tuple("abc"))
     move = AddressChange.begin(dict(zip("abc", "def", strict=True)), "0")
-    for old, new in move.places.items():
+    for old, new in move.new_addresses.items():
         copy(sim, old, new, move)
     copy(sim, "c", "g", None)  # a copy that nobody moved: a stranger with the promises of c
     sim.run(for_s=2)

@@ -85,7 +85,7 @@ def test_an_arrow_ends_nearer_to_its_own_tick_than_to_the_one_before() -> None:
     found = story(sim)
     lines = lines_of(found, choose(found, 1_000))
     drawing = SpaceTimeDrawing(found, SpaceTimeLayout(found, lines, 700, 28.0))
-    ways = list(drawing.ways.values())
+    ways = list(drawing.routes.values())
     assert max(abs(way.goal[1] - way.start[1]) for way in ways) > 200
     assert [way for way in ways if abs(way.y(way.end) - way.goal[1]) > 14] == []
 

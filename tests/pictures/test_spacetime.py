@@ -84,7 +84,7 @@ def test_what_is_held_or_never_arrives_says_so() -> None:
     assert [(one.fate, one.was_held) for one in story.arrows] == [("held", True), ("arrived", True)]
     assert spacetime_text(run.events).splitlines()[-1].count("told(1)") == 1
     assert "told(1)" in texts(spacetime_svg(run.events))
-    assert "after it was held back" in story.told(story.arrows[1])
+    assert "after it was held back" in story.tooltip(story.arrows[1])
 
 
 def test_messages_of_no_interest_are_left_out() -> None:

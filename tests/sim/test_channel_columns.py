@@ -92,7 +92,7 @@ def test_why_not_finds_the_lost_message_and_the_condition_of_the_sender():
     assert "o.payer != 'eve'" in str(sim.why_not("b", "paid", ("eve", "bob", 2)))
     cluster = SimulationProvenance(sim)
     cluster.read()
-    assert rows_if_delivered(cluster, *cluster.letters.values()) == [("paid", ("ann", "bob", 1))]
+    assert rows_if_delivered(cluster, *cluster.frames.values()) == [("paid", ("ann", "bob", 1))]
 
 
 @pytest.mark.parametrize("payer", ["a", "client"])

@@ -123,5 +123,5 @@ def test_the_lost_message_that_would_have_brought_a_row_is_found() -> None:
         return undelivered_message_for(cluster, absence)
 
     found = absent("two")
-    assert (found.channel, found.row, found.fate, found.letter.sent.node) == ("say", ("b", "two"), "lost", "a")
+    assert (found.channel, found.row, found.fate, found.frame.sent.node) == ("say", ("b", "two"), "lost", "a")
     assert absent("three") is None

@@ -57,7 +57,7 @@ def test_what_editors_and_mail_do_to_a_file_changes_no_run(tmp_path, text):
     path = put(tmp_path, text)
     for test in (MINE, OTHER):
         [found] = of_test(path, test)
-        assert (plan_of(found.word).seed, plan_of(found.word).schedule) == (3, SCHEDULE)
+        assert (plan_of(found.token).seed, plan_of(found.token).schedule) == (3, SCHEDULE)
 
 
 @pytest.mark.parametrize(
@@ -94,7 +94,7 @@ def test_what_is_no_run_is_told_with_its_line_and_a_remedy(tmp_path, text, line,
     def replayed(test: str) -> None:
         for one in of_test(path, test):
             try:
-                plan_of(one.word)
+                plan_of(one.token)
             except UsageError as error:
                 raise UsageError(f"{path}, line {one.line}: {error.message}", hint=error.hint) from None
 
@@ -158,12 +158,12 @@ SAVED_BY_3C82DF5 = read(Path(broken.__file__).with_name("bloompy-regressions.txt
 
 @pytest.mark.parametrize("saved", SAVED_BY_3C82DF5, ids=lambda one: one.test.partition("::")[2])
 def test_runs_saved_by_the_first_release_fail_as_they_did(saved):
-    again = replay(getattr(broken, saved.test.partition("::")[2]), saved.word)
-    assert type(again.error).__name__ == saved.words[0].partition(":")[0]
-    assert again.schedule == plan_of(saved.word).schedule  # in what words they are told, each release decides
-    assert len(fault_lines(again.schedule)) == len(saved.words) - 1
+    again = replay(getattr(broken, saved.test.partition("::")[2]), saved.token)
+    assert type(again.error).__name__ == saved.description[0].partition(":")[0]
+    assert again.schedule == plan_of(saved.token).schedule  # in what words they are told, each release decides
+    assert len(fault_lines(again.schedule)) == len(saved.description) - 1
 
 
 def test_these_runs_have_losses_partitions_repetitions_crashes_and_pauses():
-    kinds = {one.kind for saved in SAVED_BY_3C82DF5 for one in plan_of(saved.word).schedule.decisions}
+    kinds = {one.kind for saved in SAVED_BY_3C82DF5 for one in plan_of(saved.token).schedule.decisions}
     assert kinds >= {"drop", "partition", "duplicate", "crash", "pause", "skip"}

@@ -67,11 +67,11 @@ class Scene:
             for address, one in self.all.items():
                 if one.state == "runs":
                     own = self.now + one.ahead_s
-                    notes = one.diary.told(self.teller.version(address), own)
-                    self.teller.heard(PollAnswer(one.name, one.name, address, one.kind, one.name, one.began, own, one.fellows, notes), self.now)
+                    notes = one.diary.notes_since(self.teller.version(address), own)
+                    self.teller.record_answer(PollAnswer(one.name, one.name, address, one.kind, one.name, one.began, own, one.fellows, notes), self.now)
 
     def stories(self) -> list[dict[str, Any]]:
-        return [one for one in reversed(self.teller.told(self.now)) if one["at"] > 100]
+        return [one for one in reversed(self.teller.stories_json(self.now)) if one["at"] > 100]
 
     def told(self) -> list[str]:
         return [f"{'open: ' * one['open']}{one['title']}. {one['text']}".strip() for one in self.stories()]
@@ -91,11 +91,11 @@ def with_random_clocks(test: Callable[[Scene], None]) -> Callable[[Seeds], None]
 @with_random_clocks
 def test_a_calm_cluster_has_started_and_elected_a_leader_and_after_a_day_not_even_that(scene: Scene) -> None:
     scene.look(5)
-    told = [(one["title"], one["text"], one["mark"], one["wrong"]) for one in scene.teller.told(scene.now)]
+    told = [(one["title"], one["text"], one["mark"], one["wrong"]) for one in scene.teller.stories_json(scene.now)]
     assert told == [("n1 became the leader", "", "leads", False), ("5 servers started", "They are d1, d2, n1, n2 and n3.", "back", False)]
     scene.now += KEPT_S - 1_000
     scene.look(1)
-    assert scene.teller.told(scene.now) == []
+    assert scene.teller.stories_json(scene.now) == []
 
 
 @with_random_clocks
@@ -289,16 +289,16 @@ def test_a_new_process_is_asked_for_all_its_notes_whatever_its_predecessor_had_t
 
 def test_a_late_first_answer_does_not_move_a_start() -> None:
     teller = EventLogCollector()
-    teller.heard(PollAnswer("a", "a", "a:1", "Shop", "", began=100.0, now=100.5), now=101.7)
-    assert [one["at"] for one in teller.told(102)] == [100.0]
+    teller.record_answer(PollAnswer("a", "a", "a:1", "Shop", "", began=100.0, now=100.5), now=101.7)
+    assert [one["at"] for one in teller.stories_json(102)] == [100.0]
 
 
 def test_a_server_that_has_lost_its_column_is_known_by_its_identity() -> None:
     teller = EventLogCollector()
-    teller.heard(PollAnswer("a:1", "a", "a:1", "Shop", "store", began=100.0, now=200.0), now=200.0)
+    teller.record_answer(PollAnswer("a:1", "a", "a:1", "Shop", "store", began=100.0, now=200.0), now=200.0)
     teller.round(201, {"a:1": True})
-    teller.heard(PollAnswer("a:2", "a", "a:2", "Shop", "store", began=2_000.0, now=2_001.0), now=2_001.0)
-    assert [(one["title"], one["open"], one["nodes"]) for one in teller.told(2_002)][:2] == [
+    teller.record_answer(PollAnswer("a:2", "a", "a:2", "Shop", "store", began=2_000.0, now=2_001.0), now=2_001.0)
+    assert [(one["title"], one["open"], one["nodes"]) for one in teller.stories_json(2_002)][:2] == [
         ("a is back", False, ["a:2"]),
         ("a went down", False, ["a:2"]),
     ]

@@ -159,7 +159,7 @@ def test_a_server_that_stood_still_was_silent_and_not_down() -> None:
     stopped = stage.servers.pop("a:1")
     stage.run(6)
     assert stage.downs() == {"a-till-disk1": [[5, None]]}
-    assert [(one["downs"], one["silences"]) for one in stage.roll.history.told(0, stage.now)["nodes"]][1] == ([], [{"since": START + 5, "until": None}])
+    assert [(one["downs"], one["silences"]) for one in stage.roll.history.overview_json(0, stage.now)["nodes"]][1] == ([], [{"since": START + 5, "until": None}])
     stage.servers["a:1"] = stopped
     stage.answer("a:1")
     assert (stage.downs(), stage.members["a-till-disk1"].silences) == ({}, [[START + 5, START + 11]])
@@ -222,7 +222,7 @@ def test_a_client_that_left_just_before_anybody_looked_is_not_a_server_that_is_d
     halves = [HalfSecondActivity(int(START / 0.5) - back, 1, {"client:1": 1}, 0, False) for back in range(16, 0, -1)]
     for step in range(40):
         now = START + step * 0.5
-        roll.heard("boss:1", WhoReply("Boss", now, [] if step else halves, "boss:1", began=START - 60), now)
+        roll.record_answer("boss:1", WhoReply("Boss", now, [] if step else halves, "boss:1", began=START - 60), now)
         roll.round(now + 0.5)
     assert list(roll.history.members) == ["boss:1"]
 
@@ -247,13 +247,13 @@ def test_nothing_grows_while_clients_come_and_go_and_a_server_wanders() -> None:
 def test_a_page_gets_only_what_has_changed_even_if_that_is_old() -> None:
     stage = shop("a:1")
     history, till = stage.roll.history, stage.members["a-till-disk1"]
-    first = history.told(0, stage.now)
+    first = history.overview_json(0, stage.now)
     history.moment(till, till.until - 8).cpu_s = 0.25
-    second = history.told(first["revision"], stage.now)
+    second = history.overview_json(first["revision"], stage.now)
     assert (first["whole"], second["whole"]) == (True, False)
     columns = [[one["moments"][key] for key in ("number", "ticks", "frames", "cpu_s")] for one in second["nodes"]]
     assert columns == [[[], [], [], []], [[till.until - 8], [1], [0], [0.25]]]
-    assert shop().roll.history.told(second["revision"], stage.now)["whole"]  # the page's server has started again
+    assert shop().roll.history.overview_json(second["revision"], stage.now)["whole"]  # the page's server has started again
 
 
 def test_answers_with_half_characters_are_read_and_others_are_refused_in_words() -> None:

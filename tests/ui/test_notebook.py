@@ -36,7 +36,7 @@ def test_a_counterexample_displays_its_report_and_its_page_has_a_still_picture()
     assert counterexample is not None
     report = counterexample.report()
     assert DisplayFormatter().format(report)[0]["text/plain"] == str(report)
-    assert "step 5" in _picture(counterexample._run_outcome().past)
+    assert "step 5" in _picture(counterexample._run_outcome().history)
 
 
 def test_a_message_under_way_is_held_delivered_and_dropped() -> None:

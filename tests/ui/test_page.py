@@ -455,7 +455,7 @@ class Staged:
         with self.lock:
             roll, now = self.stage.roll, self.stage.now
             if question == "all":
-                return roll.history.told(int(given["after"]), now, missing=roll.missing(now))
+                return roll.history.overview_json(int(given["after"]), now, missing=roll.missing(now))
             if question == "links":
                 return to_builtins(roll.history.links(int(given["moment"])))
             return self.stories if question == "stories" else {"holds": None, "error": "It has no tables."}

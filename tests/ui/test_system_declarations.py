@@ -31,8 +31,8 @@ SERVERS = ["fs namenode --store=x", "fs datanode --data-dir=x", "fs serve x", "m
 
 def watch_of(node: Node[Any]) -> SelfMonitor:
     assert node._driver is not None
-    assert node._driver.watch is not None
-    return node._driver.watch
+    assert node._driver.monitor is not None
+    return node._driver.monitor
 
 
 @pytest.mark.parametrize("kind", [ReplicatedNameNode, PartitionedNameNode, ReplicatedPartition, ReplicatedKeyValueStore, JobTracker])
@@ -43,7 +43,7 @@ def test_the_declarations_fit(kind: Any) -> None:
 
 def test_the_text_of_a_put_has_its_key_and_not_its_value() -> None:
     [kind] = request_channels_of(ReplicatedKeyValueStore, machine_of(ReplicatedKeyValueStore()).program)
-    assert kind.said(("r", "c", "s", 1, 1, "write", ("put", "k1", "value"))) == "put k1"
+    assert kind.describe(("r", "c", "s", 1, 1, "write", ("put", "k1", "value"))) == "put k1"
 
 
 @pytest.mark.parametrize("command", SERVERS)
@@ -66,14 +66,14 @@ async def test_a_namenode_counts_requests_by_webhdfs_and_tells_which_chunks_are_
             return {one["text"]: one["rows"] for one in watch.stories(0)["notes"] if one["kind"] == "rows" and one["until"] is None}
 
         await to_thread.run_sync(lambda: opener.open(f"http://{server.web}/webhdfs/v1/?op=GETFILESTATUS").close())
-        await until(lambda: any(one[4] and one[6] and one[6]["text"].endswith(" /") for one in watch.told(0)["figures"]))
+        await until(lambda: any(one[4] and one[6] and one[6]["text"].endswith(" /") for one in watch.status_json(0)["figures"]))
         async with DataNodeServer(server.address, tmp_path / "chunks", heartbeat_s=0.05, name="one") as datanode:
             await until(lambda: len(server.node.program.datanode) == 1)
             async with AsyncClient(server.address) as fs:
                 await fs.put(b"alone", "/wants one", replication=1)
                 await fs.put(b"lonely", "/wants two", replication=2)
             await until(lambda: told() == {"chunks have one copy left": 1, "chunks have too few copies": 1})
-            said = watch_of(datanode.node).told(0)
+            said = watch_of(datanode.node).status_json(0)
         await until(lambda: told() == {"chunks have no copy left": 2, "chunks have too few copies": 2})
         assert (said["name"], said["data_bytes"]) == ("one", 11)
         assert {one["identity"] for one in watch.stories(0)["notes"] if one["kind"] in ("hung up", "missed")} == {said["identity"]}

@@ -108,7 +108,7 @@ def test_a_twin_has_the_tls_and_the_guards_of_its_server(certificates: Certifica
 
 def test_connections_count_before_their_handshake(certificates: Certificates) -> None:
     web = WebServer(answer, tls=certificates.server(), public={"/health"})
-    web.door.most = 1
+    web.admission.most = 1
     with BackgroundServer(web) as server:
         port = int(server.url.rpartition(":")[2].strip("/"))
         with socket.create_connection(("127.0.0.1", port), timeout=60) as silent:

@@ -75,7 +75,7 @@ def unused_inputs(space: StateSpace) -> list[str]:
 
 def _taken_stimuli(automaton: NodeAutomaton) -> set[int]:
     """Return the numbers of the messages, inputs and timers that a node has processed successfully."""
-    ticks = (outcome for local in automaton.local_states for outcomes in local.outcomes.values() for outcome in outcomes)
+    ticks = (outcome for local in automaton.local_states for outcomes in local.transitions.values() for outcome in outcomes)
     return {no for tick in ticks if tick.error is None for no in tick.stimuli}
 
 
@@ -119,7 +119,7 @@ def unexpired_phrases(space: StateSpace) -> Iterator[str]:
     unexpired = []
     for automaton in space.automata:
         # A local state without ticks may never have been reached, because its step of time had to wait for a message.
-        expired = {table for local in automaton.local_states if local.outcomes for table, _ in local.time.expiring()}
+        expired = {table for local in automaton.local_states if local.transitions for table, _ in local.time.expiring()}
         unexpired += [f"{automaton.address}.{table}" for table in lifetimes_s(automaton.instance) if table not in expired]
     if unexpired:
         yield f"no row expired in {', '.join(unexpired)}"

@@ -113,7 +113,7 @@ class HistoryChecker:
         from bloompy.histories.sealed_history import sealed_questions
 
         with gathering():  # A check that ignores its history must not add to the ledger here.
-            questions = sealed_questions(self._properties[position].holds)
+            questions = sealed_questions(self._properties[position].predicate)
         return MonitoredHistories(self._space.histories, questions) if questions else None
 
     def _check(self, history_no: int, properties: Sequence[Property]) -> tuple[str, Property] | None:
@@ -122,7 +122,7 @@ class HistoryChecker:
         history = self._space.histories.history(history_no)
         for prop in properties:
             try:
-                verdict = prop.holds(history)
+                verdict = prop.predicate(history)
             except HistoryViolation as error:  # The property has called `require()`.
                 verdict = error.result
             if isinstance(verdict, Result):

@@ -25,7 +25,7 @@ LIVENESS_KINDS = ("leads_to", "eventually_always")
 class Property:
     """One property of a model, or one limit of the search.
 
-    The `kind` says where the predicate `holds` must be true:
+    The `kind` says where the predicate `predicate` must be true:
 
     - "always": in every state.
     - "sometimes": in at least one state.
@@ -38,7 +38,7 @@ class Property:
 
     Attributes:
         name: the name that reports show.
-        holds: the predicate. For "leads_to", this is the effect.
+        predicate: the predicate. For "leads_to", this is the effect.
         cause: the cause of a "leads_to", and otherwise None.
         reads: the collections that the predicates may read, or None if they may read all.
         allow: the names of the warnings and errors that the test turns off for this property, such as "no end".
@@ -48,7 +48,7 @@ class Property:
 
     kind: PropertyKind
     name: str
-    holds: Callable[..., Any]
+    predicate: Callable[..., Any]
     cause: Predicate | None = None
     reads: frozenset[str] | None = None
     allow: frozenset[str] = frozenset()
@@ -56,11 +56,11 @@ class Property:
     within_s: float | None = None
 
     def is_true(self, *views: View) -> bool:
-        """Return whether `holds` is true in a state. Raise UsageError if it returns a value that is always true, such as a generator."""
-        return is_true_answer(self.title, self.holds(*views))
+        """Return whether `predicate` is true in a state. Raise UsageError for a value that is always true, such as a generator."""
+        return is_true_answer(self.title, self.predicate(*views))
 
     def is_caused(self, view: View) -> bool:
-        """Return whether `cause` is true in a state. Raise UsageError if it returns a value that is always true, such as a generator."""
+        """Return whether `cause` is true in a state. Raise UsageError for a value that is always true, such as a generator."""
         assert self.cause is not None
         return is_true_answer(f"the cause of {self.title}", self.cause(view))
 

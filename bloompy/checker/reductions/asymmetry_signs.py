@@ -44,7 +44,7 @@ def sign_in_nodes(space: StateSpace, renamings: Sequence[NodePermutation]) -> st
 
 def has_sign_in_properties(space: StateSpace, renamings: Sequence[NodePermutation], met: Collection[str]) -> bool:
     """Return whether a property or a cluster invariant names an interchangeable node. `met` has the `sometimes` that came true."""
-    if _changes([prop.holds for prop in space.model.properties if prop.name not in met], renamings):
+    if _changes([prop.predicate for prop in space.model.properties if prop.name not in met], renamings):
         return True
     return any(
         _changes(_values_in(rule, automaton), renamings)

@@ -109,7 +109,7 @@ class Mirror:
             other = self._space.automata[self._targets[node]]
             local = automaton.local_states[local_no]
             image = other.local_states[self._locals[node, local_no]]
-            for stimuli in list(local.outcomes):
+            for stimuli in list(local.transitions):
                 if (node, local_no, stimuli) not in self._compared and all(no < 0 or no in self._messages for no in stimuli):
                     self._compared.add((node, local_no, stimuli))
                     self._compare_ticks(automaton, local, other, image, stimuli)
@@ -145,15 +145,15 @@ class Mirror:
     ) -> None:
         """Compare a tick with its image, and pair the local states and messages that both lead to."""
         image_stimuli = tuple([no if no < 0 else self._messages[no] for no in stimuli])
-        self._remaining_work -= 1 if image_stimuli in image.outcomes else _WORK_PER_TICK
-        ticks = {self._renamed.of_tick(automaton, tick): tick for tick in local.outcomes[stimuli]}
+        self._remaining_work -= 1 if image_stimuli in image.transitions else _WORK_PER_TICK
+        ticks = {self._renamed.of_tick(automaton, tick): tick for tick in local.transitions[stimuli]}
         image_ticks = {self._unchanged.of_tick(other, tick): tick for tick in other.outcomes(image, image_stimuli)}
         if ticks.keys() != image_ticks.keys():
             texts = [str(automaton.inputs[-1 - no]) if no < 0 else self._message_text(no) for no in stimuli]
             raise self._asymmetry(automaton, f"a tick for {' and '.join(texts)}" if texts else "a tick without a message")
-        if len(ticks) < len(local.outcomes[stimuli]) and len(ticks) < len({tick.local for tick in local.outcomes[stimuli]}):
+        if len(ticks) < len(local.transitions[stimuli]) and len(ticks) < len({tick.local for tick in local.transitions[stimuli]}):
             # Several results have one outline. They come in the order of the draws, which is the same for the image.
-            pairs = list(zip(local.outcomes[stimuli], image.outcomes[image_stimuli], strict=False))
+            pairs = list(zip(local.transitions[stimuli], image.transitions[image_stimuli], strict=False))
             pairs = [pair for pair in pairs if self._renamed.of_tick(automaton, pair[0]) == self._unchanged.of_tick(other, pair[1])]
         else:
             pairs = [(tick, image_ticks[outline]) for outline, tick in ticks.items()]

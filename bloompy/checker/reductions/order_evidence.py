@@ -112,4 +112,4 @@ class OrderEvidence:
 
 def _ticks_of(automaton: NodeAutomaton) -> Iterator[TickTransition]:
     """Yield all ticks of a node that have been evaluated so far."""
-    return (tick for local in automaton.local_states for ticks in local.outcomes.values() for tick in ticks)
+    return (tick for local in automaton.local_states for ticks in local.transitions.values() for tick in ticks)

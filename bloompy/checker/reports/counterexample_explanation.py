@@ -160,7 +160,7 @@ class RunExplanation:
             sent = self._traced.first_sends[message.no]
             [row] = sent.rows[message.channel]
             prover = self.cluster.prover(sent.node, sent.incarnation)
-            tick = self.cluster.runs[sent.node, sent.incarnation].sender_of(message.channel, row, sent.step)
+            tick = self.cluster.incarnations[sent.node, sent.incarnation].sender_of(message.channel, row, sent.step)
             if tick:  # The request of a client comes from no tick.
                 fact = prover.fact(tick, message.channel, row)
                 sending = Message(sent.node, sent.peer, incarnation=sent.incarnation, tick=tick)

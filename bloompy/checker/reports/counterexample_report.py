@@ -88,7 +88,7 @@ class PresentedRun:
         members = self._space.model.members
         leaders = {member.address: name for member in members if (name := getattr(type(member.make()), "__leader__", ""))}
         return RunOutcome(
-            past=of_events(self._trace.events, self._trace.programs, explanation.cluster, leaders),
+            history=of_events(self._trace.events, self._trace.programs, explanation.cluster, leaders),
             title="an example of a model" if failure.is_example else "a counterexample of a model",
             error=explanation.error,
             blamed=FailureRows() if failure.is_example else blamed,

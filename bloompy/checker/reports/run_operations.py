@@ -44,7 +44,7 @@ def failed_check(prop: Property, history: History) -> Result | None:
 
     with gathering():  # The search has already judged whether the histories were too weak.
         try:
-            verdict = prop.holds(history)
+            verdict = prop.predicate(history)
         except HistoryViolation as error:  # The property has called `require()`.
             return error.result
         return verdict if isinstance(verdict, Result) and not verdict else None

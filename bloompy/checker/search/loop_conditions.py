@@ -131,7 +131,7 @@ def _staying_ticks(local: LocalState) -> _StayingTicks:
     A complete search has evaluated every tick that any run takes in this local state. A stimulus that no tick takes has no key.
     """
     staying: _StayingTicks = {}
-    for stimuli, outcomes in local.outcomes.items():
+    for stimuli, outcomes in local.transitions.items():
         ticks = [tick for tick in outcomes if tick.local == local.no]
         for no in (None, *stimuli):
             staying.setdefault(no, []).extend(ticks)

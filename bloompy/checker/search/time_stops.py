@@ -46,7 +46,7 @@ def _may_answer_without_end(search: BreadthFirstSearch) -> bool:
     for automaton in space.automata:
         for local in automaton.local_states:
             # A busy node can finish its work before it takes a message. So only the messages at idle nodes matter.
-            for stimuli, outcomes in local.outcomes.items():
+            for stimuli, outcomes in local.transitions.items():
                 if local.busy and not stimuli:
                     task: Hashable = local
                 elif not local.busy and len(stimuli) == 1 and stimuli[0] >= 0:

@@ -17,14 +17,14 @@ class Intake(NamedTuple):
 
     Attributes:
         stimuli: the messages, inputs and timers. A number is there twice if the tick takes two equal messages, or one input twice.
-        net: the messages that are in flight afterwards, without those that the tick sends.
+        in_flight: the messages that are in flight afterwards, without those that the tick sends.
         copies: those messages among the stimuli that the network has duplicated, so that a copy stays in flight.
         arrival_orders: in a "fifo" network, the orders in which the links can deliver the messages among the stimuli. It is empty if any
             order is possible.
     """
 
     stimuli: Stimuli
-    net: Net
+    in_flight: Net
     copies: Stimuli = ()
     arrival_orders: tuple[Stimuli, ...] = ()
 
@@ -58,15 +58,15 @@ def further_intakes(
             for no in automaton.inputs_beside(local, intake.stimuli):
                 larger.setdefault(intake._replace(stimuli=_with(intake.stimuli, no)), kept_tokens)
             # A "fifo" link offers its next message as soon as this tick has taken the one before it. A "bag" offers the next copy.
-            for token, (no,) in network.arrivals(intake.net, automaton.number):
+            for token, (no,) in network.arrivals(intake.in_flight, automaton.number):
                 # A message that stays in flight would be offered again. Taking it twice in one tick changes nothing.
                 if token in kept_tokens or (network.keeps_delivered and no in intake.stimuli):
                     continue
                 stimuli = _with(intake.stimuli, no)
                 orders = tuple([(*order, no) for order in intake.arrival_orders])
-                larger.setdefault(Intake(stimuli, network.deliver(intake.net, token), intake.copies, orders), kept_tokens)
+                larger.setdefault(Intake(stimuli, network.deliver(intake.in_flight, token), intake.copies, orders), kept_tokens)
                 if len(intake.copies) < max_copies:
-                    larger.setdefault(Intake(stimuli, intake.net, _with(intake.copies, no), orders), (*kept_tokens, token))
+                    larger.setdefault(Intake(stimuli, intake.in_flight, _with(intake.copies, no), orders), (*kept_tokens, token))
         of_size = larger
         intakes += _merged_orders([intake for intake in larger if size > 1 or intake.copies])
     return intakes
@@ -80,7 +80,7 @@ def _merged_orders(intakes: list[Intake]) -> Iterator[Intake]:
         orders[unordered] = orders.get(unordered, ()) + intake.arrival_orders
     for intake, arrival_orders in orders.items():
         stimuli = (*_inputs_among(intake.stimuli), *arrival_orders[0]) if arrival_orders else intake.stimuli
-        yield Intake(stimuli, intake.net, intake.copies, arrival_orders)
+        yield Intake(stimuli, intake.in_flight, intake.copies, arrival_orders)
 
 
 def in_all_orders(automaton: NodeAutomaton, local: LocalState, intakes: Iterable[Intake]) -> Iterator[Intake]:

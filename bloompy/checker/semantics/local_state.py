@@ -76,7 +76,7 @@ class LocalState:
         busy: whether the node will tick without a stimulus: for its inbox, its pending changes, a due timer or an expiring row.
         rows: the rows of every collection that is visible between ticks.
         enabled_inputs: the cached result of `NodeAutomaton.enabled_inputs`, or None before the first call.
-        outcomes: the cached transitions from this state, by their stimuli.
+        transitions: the cached transitions from this state, by their stimuli.
         later: the cached result of `NodeAutomaton.later`, or None before the first call.
     """
 
@@ -92,7 +92,7 @@ class LocalState:
     busy: bool
     rows: Mapping[str, frozenset[PlainRow]]
     enabled_inputs: tuple[Stimuli, ...] | None = None
-    outcomes: dict[Stimuli, tuple[TickTransition, ...]] = field(factory=dict)
+    transitions: dict[Stimuli, tuple[TickTransition, ...]] = field(factory=dict)
     later: int | None = None
 
     def beside_tables(self) -> Hashable:

@@ -167,7 +167,7 @@ class NodeAutomaton:
 
     def is_first_start(self, outcome: TickTransition | None) -> bool:
         """Return whether a tick is the first of the node's life. A restart can have an equal result, so this compares identities."""
-        return any(outcome is first for firsts in self.local_states[self.unstarted].outcomes.values() for first in firsts)
+        return any(outcome is first for firsts in self.local_states[self.unstarted].transitions.values() for first in firsts)
 
     # -- steps without a tick
 
@@ -323,7 +323,7 @@ class NodeAutomaton:
         If the node is down, this is its first tick. If several stimuli together make a tick fail, the node splits them, as a real node
         does. The result then has a transition for each way to do that.
         """
-        outcomes = local.outcomes.get(stimuli)
+        outcomes = local.transitions.get(stimuli)
         if outcomes is None:
             self.tick_count += 1
             if self._is_atomic and len(self._draws) > 1:
@@ -334,7 +334,7 @@ class NodeAutomaton:
             if len(stimuli) > 1:
                 # The node rejects an undeliverable message before any tick, so the search tries that message alone.
                 outcomes = tuple([outcome for outcome in outcomes if not outcome.blames_stimuli])
-            local.outcomes[stimuli] = outcomes
+            local.transitions[stimuli] = outcomes
         return outcomes
 
     def _atomic_steps_with_draws(self, before: LocalState, stimuli: Stimuli) -> Iterator[TickTransition]:
@@ -499,9 +499,9 @@ class NodeAutomaton:
         first_visits: dict[int, int] = {}  # For each visited local state, the local state from which the visit began.
         for origin in self.local_states:
             local = origin
-            while local.busy and local.no not in first_visits and local.outcomes.get(()):
+            while local.busy and local.no not in first_visits and local.transitions.get(()):
                 first_visits[local.no] = origin.no
-                local = self.local_states[local.outcomes[()][0].local]
+                local = self.local_states[local.transitions[()][0].local]
             if first_visits.get(local.no) == origin.no:
                 return True
         return False

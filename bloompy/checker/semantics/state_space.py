@@ -248,7 +248,7 @@ class StateSpace:
         steps: list[Step] = []
         for intake in intakes:
             if not intake.copies:
-                self._add_ticks(steps, state, automaton, local, intake.stimuli, intake.net)
+                self._add_ticks(steps, state, automaton, local, intake.stimuli, intake.in_flight)
         if state.budget[LOSS]:
             steps += self._losses(state, node)
         if state.budget[DUPLICATION]:
@@ -266,7 +266,7 @@ class StateSpace:
 
         `net` has the messages in flight, without those that this tick takes.
         """
-        for outcome in local.outcomes.get(stimuli) or automaton.outcomes(local, stimuli):
+        for outcome in local.transitions.get(stimuli) or automaton.outcomes(local, stimuli):
             if outcome.error is not None:
                 # A dropped input is used up. That only keeps it from happening later, which only a check of progress can notice.
                 local_no = automaton.without_inputs(local, stimuli) if self._checks_progress else local.no
@@ -302,7 +302,7 @@ class StateSpace:
             for outcome in automaton.outcomes(local, intake.stimuli):
                 action = NonTickStep("start", node, intake.stimuli, outcome)
                 if outcome.error is None:
-                    yield action, state.with_node(node, outcome.local, self.network.add(intake.net, outcome.sent))
+                    yield action, state.with_node(node, outcome.local, self.network.add(intake.in_flight, outcome.sent))
                 elif not outcome.blames_stimuli:
                     yield action, None
         for spent in [] if self.skips_partial_sends else self._with_crash_spent(state, node):
@@ -346,7 +346,7 @@ class StateSpace:
                 for outcome in automaton.outcomes(local, intake.stimuli):
                     # If the tick fails, it also does so without the copy.
                     if outcome.error is None:
-                        after = state.with_node(node, outcome.local, self.network.add(intake.net, outcome.sent))
+                        after = state.with_node(node, outcome.local, self.network.add(intake.in_flight, outcome.sent))
                         action = NonTickStep("duplicate", node, intake.stimuli, outcome, copies=intake.copies)
                         yield action, self._spend(after, DUPLICATION, len(intake.copies))
 
@@ -383,7 +383,7 @@ class StateSpace:
             sizes = [len(receivers)] if self.skips_partial_sends else range(len(receivers), 0, -1)
             for unreached in (chosen for size in sizes for chosen in combinations(receivers, size)):
                 sent = self.network.encode(node, [no for no in outcome.messages if self.messages[no].node not in unreached])
-                net = self.network.add(intake.net, sent)
+                net = self.network.add(intake.in_flight, sent)
                 action = NonTickStep("crash", node, intake.stimuli, outcome, copies=intake.copies, unreached=unreached)
                 if not local.unheard:
                     yield action, spent.with_node(node, crashed, net)

@@ -121,7 +121,7 @@ class _HiddenRowOrigin:
 def _visible_absence(prover: Prover, absence: Absence) -> Absence:
     """If a row is absent from a copy or twin, report it as absent from the user's collection. Return any other absence unchanged."""
     generated = prover.generated
-    name = generated.copies.get(absence.collection) or generated.twins.get(absence.collection)
+    name = generated.copies.get(absence.collection) or generated.view_by_helper.get(absence.collection)
     if name is None:
         return absence
     if absence.key is None:
@@ -157,7 +157,7 @@ def _expand_derivation(prover: Prover, asked: Fact, derivation: Derivation) -> I
     origins_by_premise = [
         _expand_premise(prover.world.prover(premise.node, premise.incarnation), asked, premise, derivation.rule) for premise in premises
     ]
-    only_reads_twin = len(premises) == 1 and prover.generated.twins.get(premises[0].collection) == asked.collection
+    only_reads_twin = len(premises) == 1 and prover.generated.view_by_helper.get(premises[0].collection) == asked.collection
     for parts in islice(product(*origins_by_premise), _MAX_ALTERNATIVES):
         # Skip a rule that only copies a row from the twin to the view. The user wants the rule that derived the twin's row.
         source = parts[0] if only_reads_twin and parts[0].rule is not None else derivation
@@ -180,7 +180,7 @@ def _expand_premise(prover: Prover, asked: Fact, premise: Fact, rule: RuleText) 
         return [_original_of_copy(prover, premise)]
     # A twin's row stands for a row of its view. If that row is `asked` itself, it would become its own premise.
     # So in that case, keep expanding.
-    view = generated.twins.get(premise.collection)
+    view = generated.view_by_helper.get(premise.collection)
     view_fact = None if view is None else _visible_fact(prover, premise.tick, view, premise.row)
     if view_fact is not None and view_fact != asked:
         return [_HiddenRowOrigin((view_fact,))]

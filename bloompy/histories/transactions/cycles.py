@@ -35,16 +35,16 @@ class AnomalyPattern:
         name: the name of the anomaly, such as "G1c".
         first: a kind of edge that the cycle must have. The search starts with such an edge.
         rest: the kinds that the other edges may have.
-        another: whether the other edges must include an rw edge.
-        apart: whether two rw edges in a row are forbidden.
+        needs_another_rw: whether the other edges must include an rw edge.
+        forbids_adjacent_rw: whether two rw edges in a row are forbidden.
         order: "process" or "realtime" if the cycle must have an edge of that kind, and otherwise "".
     """
 
     name: str
     first: str
     rest: frozenset[str]
-    another: bool = False
-    apart: bool = False
+    needs_another_rw: bool = False
+    forbids_adjacent_rw: bool = False
     order: str = ""
 
 
@@ -57,8 +57,10 @@ def _all_patterns() -> Iterator[AnomalyPattern]:
         yield AnomalyPattern(f"G0{suffix}", WW, orders | {WW}, order=order)
         yield AnomalyPattern(f"G1c{suffix}", WR, orders | {WW, WR}, order=order)
         yield AnomalyPattern(f"G-single{suffix}", RW, orders | {WW, WR}, order=order)
-        yield AnomalyPattern(f"G-nonadjacent{suffix}", RW, orders | {WW, WR, RW}, another=True, apart=True, order=order)
-        yield AnomalyPattern(f"G2-item{suffix}", RW, orders | {WW, WR, RW}, another=True, order=order)
+        yield AnomalyPattern(
+            f"G-nonadjacent{suffix}", RW, orders | {WW, WR, RW}, needs_another_rw=True, forbids_adjacent_rw=True, order=order
+        )
+        yield AnomalyPattern(f"G2-item{suffix}", RW, orders | {WW, WR, RW}, needs_another_rw=True, order=order)
 
 
 RULES = tuple(_all_patterns())
@@ -133,19 +135,19 @@ def _cycle_through(
     """
     # We set `ends_with_rw` to True whatever the kind of `first`. That flag matters only for patterns with `apart`, and those always start
     # with an rw edge.
-    start = (first.after, True, not pattern.another, not pattern.order)
+    start = (first.after, True, not pattern.needs_another_rw, not pattern.order)
     predecessors: _Predecessors = {start: None}
     queue = [start]
     for state in queue:
         transaction, ends_with_rw, has_enough_rw, has_order = state
         if transaction is first.before:
             # In the cycle, `first` follows the last edge. So with `apart`, the last edge must not be an rw edge.
-            if has_enough_rw and has_order and not (pattern.apart and ends_with_rw):
+            if has_enough_rw and has_order and not (pattern.forbids_adjacent_rw and ends_with_rw):
                 return _from_earliest([first, *_path_to(predecessors, state)])
             continue
         for edge in graph.after(transaction, pattern.rest):
             is_rw = edge.kind == RW
-            if edge.after in members and not (is_rw and ends_with_rw and pattern.apart):
+            if edge.after in members and not (is_rw and ends_with_rw and pattern.forbids_adjacent_rw):
                 next_state = (edge.after, is_rw, has_enough_rw or is_rw, has_order or edge.kind in (PROCESS, REALTIME))
                 if next_state not in predecessors:
                     predecessors[next_state] = (state, edge)
@@ -170,7 +172,7 @@ def _from_earliest(edges: list[TransactionEdge]) -> list[TransactionEdge]:
 
 def _describe(edges: list[TransactionEdge]) -> str:
     """Explain a cycle: give the reason for each edge, and then the operation behind each transaction's name."""
-    reasons = [f"{edge.before.name} comes before {edge.after.name}, since {edge.why} ({edge.kind})" for edge in edges]
+    reasons = [f"{edge.before.name} comes before {edge.after.name}, since {edge.evidence} ({edge.kind})" for edge in edges]
     transactions = dict.fromkeys(edge.before for edge in edges)
     legend = "; ".join(f"{transaction.name} is {transaction.operation}" for transaction in transactions)
     return f"{'; but '.join(reasons)}. {legend}"

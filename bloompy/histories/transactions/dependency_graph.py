@@ -32,13 +32,13 @@ class TransactionEdge:
 
     Attributes:
         kind: "ww", "wr", "rw", "process" or "realtime".
-        why: the evidence for the dependency, as a clause for the report.
+        evidence: the evidence for the dependency, as a clause for the report.
     """
 
     before: Transaction
     after: Transaction
     kind: str
-    why: str
+    evidence: str
 
 
 @define

@@ -203,7 +203,7 @@ class ProtocolPeer:
         """
         if not _positions_agree(self._program, node.program.program_ir):
             return
-        self._running().near[node.address] = node.admit(self.address, self._receive_directly)
+        self._running().local_receivers[node.address] = node.admit(self.address, self._receive_directly)
         self._disconnect_from_node = lambda: node.dismiss(self.address)
 
     def refuse(self, peer: str, reason: str, error: Exception) -> None:

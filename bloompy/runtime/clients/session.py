@@ -69,18 +69,18 @@ class SessionRequest:
     Attributes:
         number: identifies the request within the client's session.
         content: the payload, which `row_of` puts into the message.
-        led: whether only the leader can answer it. Otherwise any replica can.
+        needs_leader: whether only the leader can answer it. Otherwise any replica can.
         answer: the future that gets the row of the reply.
-        ends: the deadline, by the clock of the event loop.
+        deadline: the deadline, by the clock of the event loop.
         patience_s: how long after `sent` the request is resent.
         sent: when the request was last sent.
     """
 
     number: int
     content: Any
-    led: bool
+    needs_leader: bool
     answer: asyncio.Future[Any]
-    ends: float
+    deadline: float
     patience_s: float
     sent: float = 0.0
 
@@ -215,7 +215,7 @@ class ClientSession(ABC):
         """
         return 0.0
 
-    def met(self, replica: str) -> None:
+    def note_leader(self, replica: str) -> None:
         """Note that this replica has answered as the leader, and make it the target."""
         if replica in self.replicas:
             self.target = replica
@@ -274,7 +274,7 @@ class ClientSession(ABC):
         for request in requests:
             request.sent = now
             self._peer.send(*self.row_of(request, acked))
-            if request.led and self._silent_since is None:
+            if request.needs_leader and self._silent_since is None:
                 self._silent_since = now
 
     def _answered(self, row: Any) -> None:
@@ -290,8 +290,8 @@ class ClientSession(ABC):
         self._last_answer_at = self._loop.time()
         self._silence_logged = False
         self._troubles.clear()
-        if request.led:
-            self.met(replica)
+        if request.needs_leader:
+            self.note_leader(replica)
             was_searching = self._searches > 0
             self._searches = 0
             self._silent_since = self._loop.time() if self._waiting else None
@@ -306,7 +306,7 @@ class ClientSession(ABC):
 
     def _leader_requests(self) -> list[SessionRequest]:
         """Return the waiting requests that only the leader can answer, oldest first."""
-        return [request for request in self._waiting.values() if request.led]
+        return [request for request in self._waiting.values() if request.needs_leader]
 
     # -- retries
 
@@ -336,7 +336,7 @@ class ClientSession(ABC):
         if all(replica in self._handshakes.errors for replica in self.replicas):
             self._fail_each(self._handshake_error, list(self._waiting.values()))
             self._handshakes.errors.clear()  # a later request gets new handshakes
-        self._fail_each(self.unanswered, [request for request in self._waiting.values() if now >= request.ends])
+        self._fail_each(self.unanswered, [request for request in self._waiting.values() if now >= request.deadline])
         if (
             self._silent_since is not None
             and now - self._silent_since >= self._silence_s()
@@ -358,7 +358,7 @@ class ClientSession(ABC):
     def _log_silence(self) -> None:
         """Log that the service is not answering, and for how long the client will keep trying."""
         self._silence_logged = True
-        longest_s = max(request.ends for request in self._waiting.values()) - self._last_answer_at
+        longest_s = max(request.deadline for request in self._waiting.values()) - self._last_answer_at
         _LOG.warning("no answer yet from %s%s; trying for up to %.3g s", self.named(), self.troubles(), longest_s)
 
     def troubles(self) -> str:

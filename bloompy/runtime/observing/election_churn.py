@@ -55,12 +55,12 @@ class ElectionChurnDetector:
 
     Args:
         me: the node's address.
-        diary: the node's event log.
+        event_log: the node's event log.
     """
 
-    def __init__(self, me: str, diary: EventLog) -> None:
+    def __init__(self, me: str, event_log: EventLog) -> None:
         self._me = me
-        self._event_log = diary
+        self._event_log = event_log
         self._leader = ""  # the last known leader; kept while there is none
         self._leads = False  # whether this node was the leader at the last report
         self._election_times: deque[float] = deque(maxlen=_HISTORY_LENGTH)

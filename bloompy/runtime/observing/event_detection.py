@@ -54,33 +54,33 @@ def stories_of(declaring: type, program: Program) -> Mapping[str, str]:
 class EventDetector:
     """Polls the collections that a program has declared, and records changes as notes in the event log.
 
-    The node's monitor calls `look` and `check_silent_nodes` regularly.
+    The node's monitor calls `detect` and `check_silent_nodes` regularly.
 
     Args:
         declaring: the program's class.
         program: the compiled program, for its schemas.
         me: the node's address.
         read: returns the current rows of a collection.
-        diary: the event log.
+        event_log: the event log.
         group_leader: for the replica of a group, a function that returns the address of its leader. The program itself does not know it.
 
     Attributes:
         elections: detects frequent changes of the leader.
         on_leadership_change: called with True when this node becomes the leader, and with False when it stops being the leader.
-        on_leader: called by each `look` with the address of the leader, or "" if there is none.
+        on_leader: called by each `detect` with the address of the leader, or "" if there is none.
 
     Raises:
         UsageError: if `__stories__` is invalid.
     """
 
     def __init__(
-        self, declaring: type, program: Program, me: str, read: Read, diary: EventLog, group_leader: Callable[[], str] | None = None
+        self, declaring: type, program: Program, me: str, read: Read, event_log: EventLog, group_leader: Callable[[], str] | None = None
     ) -> None:
         self._declaring = declaring
         self._schemas = program.schemas
         self._me = me
         self._read = read
-        self._event_log = diary
+        self._event_log = event_log
         self._stories = stories_of(declaring, program)
         # Names of collections, or None where the program declares none.
         self._leader_collection = getattr(declaring, "__leader__", None)
@@ -90,7 +90,7 @@ class EventDetector:
         self._has_leader = bool(self._leader_collection or self._leading_collection or group_leader)
         self._silent_collections = tuple(getattr(declaring, "__silent__", {}).values())  # the collections that list unresponsive nodes
         self._leadership_note: Note | None = None  # the open note, while this node is the leader
-        self.elections = ElectionChurnDetector(me, diary)
+        self.elections = ElectionChurnDetector(me, event_log)
         self.on_leadership_change: Callable[[bool], None] = lambda leads: None
         self.on_leader: Callable[[str], None] | None = None
         self._story_progress: dict[
@@ -102,7 +102,7 @@ class EventDetector:
 
     @property
     def has_work(self) -> bool:
-        """Whether the program declares a leader or stories, so that `look` has something to do."""
+        """Whether the program declares a leader or stories, so that `detect` has something to do."""
         return self._has_leader or bool(self._stories)
 
     @property
@@ -112,7 +112,7 @@ class EventDetector:
             return self._group_leader()
         return leader_in(self._read(self._leader_collection)) if self._leader_collection else ""
 
-    def look(self, at: float, now: float) -> None:
+    def detect(self, at: float, now: float) -> None:
         """Check the leader and the collections of all stories. Start, update or end their notes.
 
         Args:

@@ -10,7 +10,7 @@ Each event is a note: a dict with a `kind`, a serial number `no`, and the times 
 | rows | a collection in `__stories__` had rows | `collection`, `text`, `rank`, `rows`, `most`, `ended` |
 | elections | the leader changed often; `until` is the latest change | `count`, `cause` (the likely cause, or "") |
 | still | the node's event loop did not run | `cpu_s`, `disk_s` (processor time and fsync time in that period) |
-| slow | requests took a second or more | `slowest` (as `TimedRequest.told` returns it) |
+| slow | requests took a second or more | `slowest` (as `TimedRequest.as_json` returns it) |
 | hung up | a known node closed its connection | `address`, `identity`, `of` (its kind), `led` (whether it was the leader) |
 | missed | a node was in a `__silent__` collection | `address`, `identity`, `of`, `seen` (when it last responded) |
 
@@ -32,7 +32,7 @@ MOST = 100
 
 
 class EventLog:
-    """The notes of one node. Observers poll it with `told`, and get only the notes that have changed.
+    """The notes of one node. Observers poll it with `notes_since`, and get only the notes that have changed.
 
     Attributes:
         version: a counter that grows with each change. Each note carries the version of its own last change.
@@ -63,7 +63,7 @@ class EventLog:
         self.version += 1
         note.update(values, version=self.version)
 
-    def told(self, after: int, now: float) -> dict[str, Any]:
+    def notes_since(self, after: int, now: float) -> dict[str, Any]:
         """Return the current `version`, and the `notes` that changed after the version `after`, oldest first. Drop expired notes first."""
         if after == self.version:
             return {"version": after, "notes": []}

@@ -173,7 +173,7 @@ class Introspection:
         description = describe_instance(type(self._program), self._machine.read)
         description |= {"address": self._machine.member, "began": self._started_at, "step": self._machine.step}
         description |= {"knows": known_nodes(type(self._program), self._machine.program.schemas, self._machine.read)}
-        about = self._monitor.about
+        about = self._monitor.server_info
         description["knows"] += [(member, description["kind"], None, "") for member in about.members()]
         if about.leader is not None:
             description["leader"] = about.leader()
@@ -182,7 +182,7 @@ class Introspection:
         if "stories" in arguments:
             description["stories"] = self._monitor.stories(int(arguments["stories"]))
         after = int(arguments.get("after", "0"))
-        return {**description, **recent_activity(self._counters, after), **self._monitor.told(after)}
+        return {**description, **recent_activity(self._counters, after), **self._monitor.status_json(after)}
 
     def _tables(self, arguments: Mapping[str, str]) -> Any:
         """Return the sizes of all tables, some rows of the table named by the argument "table", and the slowest and busiest rules."""
@@ -190,7 +190,7 @@ class Introspection:
         assert self._recent is not None
         program = self._machine.program
         evaluator = self._machine.evaluator
-        shown = tables(program, self._machine.read, self._recent, now, arguments.get("table", ""), self._monitor.veil)
+        shown = tables(program, self._machine.read, self._recent, now, arguments.get("table", ""), self._monitor.redactor)
         return {**shown, "rules": rules(evaluator), "counts": busy_rules(self._machine) if self._can_count(arguments) else None}
 
     def _can_count(self, arguments: Mapping[str, str]) -> bool:
@@ -228,8 +228,8 @@ class Introspection:
         schema = schema_in(self._machine.program, arguments.get("table", ""))
         # The rows are copied in the node's thread, because ticks continue while the search runs.
         rows = list(self._machine.read(arguments["table"]).values())
-        veil = self._monitor.veil
-        return lambda: as_json(find(schema, veil.rows(arguments["table"], rows) if veil else rows, arguments.get("text", "")))
+        redactor = self._monitor.redactor
+        return lambda: as_json(find(schema, redactor.rows(arguments["table"], rows) if redactor else rows, arguments.get("text", "")))
 
     def _why(self, arguments: Mapping[str, str]) -> Callable[[], bytes]:
         """Return a function that explains how a row was derived. The arguments "collection" and "key" (a JSON list) name the row.
@@ -245,7 +245,7 @@ class Introspection:
             from bloompy.runtime.observing.replay_provenance import ReplayProvenance  # imported late, because few nodes ever need it
 
             self._replay = ReplayProvenance(self._machine)
-        return partial(self._replay.told, name, key)
+        return partial(self._replay.derivation_json, name, key)
 
     def _ask_explainer(self, question: str, arguments: Mapping[str, str]) -> Callable[[], bytes]:
         """Return a function that gets the answer from the explainer. Raise UsageError if the explainer cannot answer."""
@@ -263,8 +263,8 @@ class Introspection:
         # The question "window" only downloads a piece of the recording, so the explainer does not need the program for it.
         if question == "window":
             return None
-        if self._explainer.lacks:
-            return UsageError(f"the explainer cannot get this node's program: {self._explainer.lacks}", hint=IMPORTABLE)
+        if self._explainer.program_problem:
+            return UsageError(f"the explainer cannot get this node's program: {self._explainer.program_problem}", hint=IMPORTABLE)
         pause_reason = self._recorder.state()["why"]
         if pause_reason and not arguments.get("at"):
             hint = 'ask about an earlier moment; "The recording" in the manual says when a node records again'
@@ -277,7 +277,7 @@ class Introspection:
 
         The evaluator must have kept the input of all ticks. The program must not have private columns, because a replay would reveal them.
         """
-        return hasattr(self._machine.evaluator, "batches") and self._monitor.veil is None
+        return hasattr(self._machine.evaluator, "batches") and self._monitor.redactor is None
 
     def _answer_for_past(self, question: str, arguments: Mapping[str, str]) -> Callable[[], bytes]:
         """Return a function that answers "tables" or "find" for a past moment. The statistics of the rules are still the current ones."""

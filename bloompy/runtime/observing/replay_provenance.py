@@ -19,7 +19,9 @@ from bloompy.explainer.introspection_rpc import as_json
 
 
 class ReplayProvenance:
-    """Explains rows by replaying the recorded input of a machine. Call `told` outside the node's thread; the node keeps running meanwhile.
+    """Explains rows by replaying the recorded input of a machine.
+
+    Call `derivation_json` outside the node's thread; the node keeps running meanwhile.
 
     Args:
         machine: the machine of an instance with `provenance=True`.
@@ -36,7 +38,7 @@ class ReplayProvenance:
         self._prover = why_graph_builder.SingleNodeWorld(replay, machine.me).only
         self._lock = threading.Lock()
 
-    def told(self, collection: str, key: Any) -> bytes:
+    def derivation_json(self, collection: str, key: Any) -> bytes:
         """Return the derivation of the row with this key, as JSON. Concurrent calls run one after the other."""
         with self._lock:
             # Catch up with the ticks that have run since the last question.

@@ -73,7 +73,7 @@ class RequestChannel:
     of_reply: Key
     common: tuple[str, ...]
 
-    def said(self, row: PlainRow) -> str:
+    def describe(self, row: PlainRow) -> str:
         """Return a short description of a request. If its values do not fit the format, return the name of the channel."""
         try:
             text = self.text.format_map(dict(zip(self.schema.names, row, strict=True)))
@@ -108,9 +108,9 @@ class TimedRequest(NamedTuple):
     s: float
     answered: int
 
-    def told(self) -> dict[str, Any]:
+    def as_json(self) -> dict[str, Any]:
         """Return the request as a dict for observers. Its `kind` is the first word of its `text`, such as "stat"."""
-        text = self.kind.said(self.row)
+        text = self.kind.describe(self.row)
         description = {"text": text, "kind": text.partition(" ")[0], "request": self.kind.request, "key": self.kind.key(self.row)}
         return {"s": round(self.s, 6), **description, "step": self.step, "answered": self.answered, "at": self.at}
 

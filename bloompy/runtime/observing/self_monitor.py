@@ -58,19 +58,19 @@ class SelfMonitor:
         declaring: the program's class.
         machine: runs the program.
         counters: the node's statistics.
-        about: the node's description. The monitor adds a health check to it, and updates its `pulse`.
+        server_info: the node's description. The monitor adds a health check to it, and updates its `pulse`.
         cpu: a function that returns the processor time of the process.
         steady: a monotonic clock.
 
     Attributes:
-        about: the node's description.
+        server_info: the node's description.
         began: when the node started, by its own clock.
-        diary: the event log.
-        noticing: detects events in the program's collections.
+        event_log: the event log.
+        event_detector: detects events in the program's collections.
         requests: times requests. The driver calls its `replies`.
         due: the time of the next tick that the monitor wants to see. The driver calls `ticked` only for ticks at or after this time.
             So -inf means all ticks, and inf means none.
-        veil: hides private values from observers; None if the program has no private columns.
+        redactor: hides private values from observers; None if the program has no private columns.
 
     Raises:
         UsageError: if `__requests__`, `__stories__` or another declaration of the class does not fit its collections.
@@ -81,7 +81,7 @@ class SelfMonitor:
         declaring: type,
         machine: Machine,
         counters: Counters,
-        about: ServerInfo,
+        server_info: ServerInfo,
         cpu: Callable[[], float] = time.process_time,
         steady: Callable[[], float] = time.monotonic,
     ) -> None:
@@ -89,26 +89,26 @@ class SelfMonitor:
         self._declaring = declaring
         self._machine = machine
         self._counters = counters
-        self.about = about
+        self.server_info = server_info
         self._cpu = cpu
         self._steady = steady
         self.began = machine.clock()
-        self.diary = EventLog()
+        self.event_log = EventLog()
         self._figures = UsageHistory(counters, self.began, cpu)
         self.requests = RequestTracker(request_channels_of(declaring, machine.program), machine.clock, self._on_timed)
-        me = machine.me if about.leader is None else machine.member
-        self.noticing = EventDetector(declaring, machine.program, me, machine.read, self.diary, about.leader)
-        self._data_bytes = ThrottledMeasurement(lambda: about.data_bytes())
+        me = machine.me if server_info.leader is None else machine.member
+        self.event_detector = EventDetector(declaring, machine.program, me, machine.read, self.event_log, server_info.leader)
+        self._data_bytes = ThrottledMeasurement(lambda: server_info.data_bytes())
         self._known_nodes = ThrottledMeasurement(self._find_known)
-        self._has_work = self.noticing.has_work or self.requests.declared
+        self._has_work = self.event_detector.has_work or self.requests.declared
         self.due = -math.inf if self._has_work else math.inf
         self._next_detection_at = self.due  # from this time on, a tick runs the event detector
         self._timer: Timer | None = None
-        self.veil: Redactor | None = None
+        self.redactor: Redactor | None = None
         self._slow_note: Note | None = None  # the latest note about slow requests
         self._last_beat: _BeatSample | None = None
-        self.diary.add("started", self.began, self.began)
-        about.checks.append(lambda: Health(True, self.noticing.elections.remark(machine.clock())))
+        self.event_log.add("started", self.began, self.began)
+        server_info.checks.append(lambda: Health(True, self.event_detector.elections.remark(machine.clock())))
 
     def start(self, clock: Clock) -> None:
         """Run a beat now, and then at every multiple of `BEAT_S` until `stop` is called."""
@@ -127,12 +127,12 @@ class SelfMonitor:
         """Inspect a tick that has just run, and set `due` to say when the monitor wants to see the next one."""
         now = batch.now
         requests = self.requests
-        for channel, overhear in self.about.overhears.items():
+        for channel, overhear in self.server_info.row_observers.items():
             for row in batch.events.get(channel, ()):
                 overhear(row)
         if now >= self._next_detection_at:
             self._next_detection_at = now + APART_S
-            self.noticing.look(now, now)
+            self.event_detector.detect(now, now)
         # The tracker times only a limited number of requests per half second. Until that limit, the monitor sees every tick.
         # After that, it sees only a sample of the ticks.
         if requests.took(batch):
@@ -145,21 +145,21 @@ class SelfMonitor:
         """Do the periodic work: check whether the event loop was blocked, advance the usage history, and run the event detector."""
         machine = self._machine
         now = self._machine.clock()
-        self.about.pulse = threading.get_ident(), time.monotonic()
+        self.server_info.heartbeat = threading.get_ident(), time.monotonic()
         self._detect_blocked_loop(now)
         self._advance_half_second(now)
         if self._has_work:
             self._next_detection_at = min(self._next_detection_at, now)  # the clock may have been set back
         if machine.step:
             with suppress(BloomError):  # a node whose store has failed has no rows to read, and is about to end
-                self.noticing.look(machine.now, now)
-                self.noticing.check_silent_nodes(machine.now)
+                self.event_detector.detect(machine.now, now)
+                self.event_detector.check_silent_nodes(machine.now)
 
     @only_watches
     def leader_changed(self) -> None:
         """Record at once that the group of this replica has another leader, or none."""
         if self._machine.step:
-            self.noticing.look(self._machine.now, self._machine.clock())
+            self.event_detector.detect(self._machine.now, self._machine.clock())
 
     @only_watches
     def hung_up(self, address: str) -> None:
@@ -170,10 +170,10 @@ class SelfMonitor:
         with suppress(BloomError):  # reading rows fails if the store has failed
             if self._machine.step and (peer := self._known_nodes().get(address)) is not None:
                 now = self._machine.clock()
-                was_leader = self.noticing.leader == address
-                self.diary.add("hung up", now, now, address=address, identity=peer.identity, of=peer.kind, led=was_leader)
+                was_leader = self.event_detector.leader == address
+                self.event_log.add("hung up", now, now, address=address, identity=peer.identity, of=peer.kind, led=was_leader)
                 if was_leader:
-                    self.noticing.elections.had("hung up", 0.0, now)
+                    self.event_detector.elections.had("hung up", 0.0, now)
 
     @only_watches
     def knows(self, address: str) -> bool:
@@ -197,18 +197,18 @@ class SelfMonitor:
 
     def _on_timed(self, request: TimedRequest) -> None:
         """Add a timed request to the usage history. If it was slow, start or extend a note in the event log."""
-        if self.veil is not None:
-            request = request._replace(row=self.veil.row(request.kind.request, request.row))
+        if self.redactor is not None:
+            request = request._replace(row=self.redactor.row(request.kind.request, request.row))
         now = request.at + request.s
         self._advance_half_second(now)
         self._figures.timed.append(request)
         if request.s < SLOW_S:
             return
         if self._slow_note is None or request.at - self._slow_note["until"] > _SLOW_NOTE_GAP_S:
-            self._slow_note = self.diary.add("slow", request.at, now, slowest=request.told())
+            self._slow_note = self.event_log.add("slow", request.at, now, slowest=request.as_json())
         else:
-            slowest = request.told() if request.s > self._slow_note["slowest"]["s"] else self._slow_note["slowest"]
-            self.diary.change(self._slow_note, at=min(request.at, self._slow_note["at"]), until=now, slowest=slowest)
+            slowest = request.as_json() if request.s > self._slow_note["slowest"]["s"] else self._slow_note["slowest"]
+            self.event_log.change(self._slow_note, at=min(request.at, self._slow_note["at"]), until=now, slowest=slowest)
 
     def _detect_blocked_loop(self, now: float) -> None:
         """Measure the time since the last beat. If this beat is late, record that the event loop was blocked."""
@@ -221,14 +221,14 @@ class SelfMonitor:
         # The loop stopped at some time between the last beat and the due time of the next beat. We assume the middle, which is off by at
         # most 1/8 s.
         if passed_s >= STILL_S + BEAT_S / 2:
-            self.diary.add("still", now - passed_s + BEAT_S / 2, now, cpu_s=round(cpu_s, 3), disk_s=round(disk_s, 3))
+            self.event_log.add("still", now - passed_s + BEAT_S / 2, now, cpu_s=round(cpu_s, 3), disk_s=round(disk_s, 3))
 
     def _report_delay_cause(self, passed_s: float, cpu_s: float, disk_s: float, tick_s: float, now: float) -> None:
         """Report why a beat was late, so that frequent elections can be explained.
 
         The cause is whatever took most of the time between the two beats: the disk, ticks, or waiting for a processor.
         """
-        elections = self.noticing.elections
+        elections = self.event_detector.elections
         if disk_s >= passed_s / 2:
             elections.had("disk", disk_s, now)
         elif min(tick_s, cpu_s) >= passed_s / 2:  # a long tick is not to blame if the process got no processor time during it
@@ -238,16 +238,16 @@ class SelfMonitor:
 
     # -- answering observers
 
-    def told(self, after: int) -> dict[str, Any]:
+    def status_json(self, after: int) -> dict[str, Any]:
         """Return the node's identity, health, memory and data size, and its usage history.
 
         `figures` has the usage in each half second whose number is above `after`.
         """
         self._advance_half_second(self._machine.clock())
-        about = self.about
+        about = self.server_info
         figures = self._figures
         sizes = {"memory_bytes": figures.memory_bytes(), "data_bytes": self._data_bytes()}
-        who = {"name": about.name, "identity": about.identity, "host": about.host, "wanders": about.wanders, "version": version()}
+        who = {"name": about.name, "identity": about.identity, "host": about.host, "wanders": about.may_change_port, "version": version()}
         health = about.health()
         state = {"healthy": health.healthy, "why": health.told(is_trusted=True)}
         return {
@@ -259,9 +259,9 @@ class SelfMonitor:
         }
 
     def stories(self, after: int) -> dict[str, Any]:
-        """Return the notes of the event log that changed after the version `after`, in the form of `EventLog.told`."""
+        """Return the notes of the event log that changed after the version `after`, in the form of `EventLog.notes_since`."""
         # After the event loop was blocked, an observer's question may be handled before the overdue timer.
         # We run the beat now, so that the answer already reports the stall.
         if self._last_beat is not None and self._steady() - self._last_beat.time >= STILL_S:
             self.beat()
-        return self.diary.told(after, self._machine.clock())
+        return self.event_log.notes_since(after, self._machine.clock())

@@ -43,37 +43,37 @@ class ServerInfo:
         identity: an id that stays the same when the server restarts with the same data, even at another port; "" if it keeps no data.
         host: the name of its machine.
         data_bytes: a function that returns the size of its data on disk, or None if that is unknown.
-        wanders: whether the server may restart at another port. Observers then recognize it by its identity instead of its port.
+        may_change_port: whether the server may restart at another port. Observers then recognize it by its identity instead of its port.
         shortage: a function that returns a text if the store has run out of a resource, such as disk space. Otherwise it returns "".
         disk_fault: a function that returns why the store cannot be written any more, or "".
         checks: health checks, which report whether the server can take requests. They are called between two ticks.
-        overhears: maps a channel to a function that gets the arriving rows, so that health checks can use them.
+        row_observers: maps a channel to a function that gets the arriving rows, so that health checks can use them.
             Unlike an `on_insert` callback, the function does not change how the node ticks. While the node has many requests, the function
             gets only the rows of some ticks.
         members: a function that returns the addresses of all members, if the server is in a group.
         leader: for a replica of such a group, a function that returns the address of its leader, or "".
         replicas: for such a replica, a function that returns the members of its own partition.
-        pulse: the id of the node's thread, and the monotonic time at which that thread was last responsive; None until the node runs.
+        heartbeat: the id of the node's thread, and the monotonic time at which that thread was last responsive; None until the node runs.
     """
 
     name: str = field(default="", converter=checked_name)
     identity: str = ""
     host: str = field(factory=socket.gethostname)
     data_bytes: Callable[[], int | None] = _unknown
-    wanders: bool = False
+    may_change_port: bool = False
     shortage: Callable[[], str] = str
     checks: list[Callable[[], Health]] = field(factory=list)
-    overhears: dict[str, Callable[[PlainRow], None]] = field(factory=dict)
+    row_observers: dict[str, Callable[[PlainRow], None]] = field(factory=dict)
     members: Callable[[], list[str]] = list
     leader: Callable[[], str] | None = None
     replicas: Callable[[], tuple[str, ...]] = tuple
-    pulse: tuple[int, float] | None = None
+    heartbeat: tuple[int, float] | None = None
     disk_fault: Callable[[], str] = str
 
     def called(self, program: type, address: str) -> str:
         """Return the name that pages and recordings show for the server: its given name, or else a `default_name`."""
         kind = getattr(program, "__kind__", program.__name__)
-        return self.name or default_name(kind, address, self.identity if self.wanders else "")
+        return self.name or default_name(kind, address, self.identity if self.may_change_port else "")
 
     def health(self) -> Health:
         """Return the combined result of the health checks.

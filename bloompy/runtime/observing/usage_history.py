@@ -33,7 +33,7 @@ Figure: TypeAlias = tuple[int, float, float, int, int, list[float], "dict[str, A
 3. bytes of memory of the process;
 4. how many requests the node answered;
 5. the durations of some of these requests, in seconds;
-6. the slowest timed request, as `TimedRequest.told` returns it, or None.
+6. the slowest timed request, as `TimedRequest.as_json` returns it, or None.
 """
 
 
@@ -105,7 +105,7 @@ class UsageHistory(HalfSecondRing[Figure]):
         """
         timed = self.timed
         dots = min(DOTS, len(self.timed))
-        slowest = max(timed, key=lambda request: request.s).told() if timed else None
+        slowest = max(timed, key=lambda request: request.s).as_json() if timed else None
         return [round(timed[i * len(timed) // dots].s, 6) for i in range(dots)], slowest
 
     def after(self, number: int) -> list[Figure]:

@@ -74,7 +74,7 @@ class LineageFormulaBuilder:
             self.met_message = True
             parts += self._alive_leaf(message.source, message.sent)
             # A message for a group may have gone to another partition first.
-            frame = self.cluster.letters.get(message.frame)
+            frame = self.cluster.frames.get(message.frame)
             first_receiver = message.target if frame is None else frame.sent.peer
             parts += self._leaf_if_cuttable(MessageLeaf(message.source, first_receiver, round(message.sent, 9)))
         return self.formulas.every(parts)

@@ -61,13 +61,13 @@ class FaultSetFrontier:
         bounds: the limits for faults.
         weight: returns the priority of a fault set. The lowest weight is tried first.
         moments: gives each distinct state a number. None if the states of this test cannot be compared.
-        unclear: the reason why states cannot be compared, or "".
+        incomparable_reason: the reason why states cannot be compared, or "".
     """
 
     bounds: FaultBounds
     weight: Callable[[Faults], Any]
     moments: StateFingerprints | None = field(factory=StateFingerprints)
-    unclear: str = ""
+    incomparable_reason: str = ""
     _seen: set[int] = field(factory=set)  # the numbers of the visited states
     _noted: list[tuple[Any, int, Faults]] = field(factory=list)  # a heap of (weight, sequence number, fault set)
     _count: int = 0  # the last sequence number; it orders fault sets of equal weight
@@ -96,7 +96,7 @@ class FaultSetFrontier:
     def give_up_states(self, why: str) -> None:
         """Start the search again from the empty fault set, and compare no states from now on. `why` is the reason, for the report."""
         self.moments = None
-        self.unclear = why
+        self.incomparable_reason = why
         self._seen.clear()
         self._noted.clear()
         self.push(frozenset())

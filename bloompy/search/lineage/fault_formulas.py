@@ -103,7 +103,7 @@ class MessageLeaf:
     target: str
     time: float
 
-    def stands(self, faults: Faults) -> bool:
+    def holds(self, faults: Faults) -> bool:
         """Return whether the messages still arrive under these faults."""
         return OmissionFault(self.source, self.target, self.time) not in faults
 
@@ -115,7 +115,7 @@ class NodeAliveLeaf:
     node: str
     time: float
 
-    def stands(self, faults: Faults) -> bool:
+    def holds(self, faults: Faults) -> bool:
         """Return whether the node is still up under these faults. A crash at the same time is harmless: it comes after the node's work."""
         return not any(isinstance(fault, CrashFault) and fault.node == self.node and fault.time < self.time for fault in faults)
 
@@ -192,7 +192,7 @@ def _proof_from_parts(formula: Formula, proofs: Mapping[int, frozenset[Leaf] | N
     An AND needs the proofs of all its parts. An OR takes the smallest proof of any part.
     """
     if formula.leaf is not None:
-        return frozenset([formula.leaf]) if formula.leaf.stands(faults) else None
+        return frozenset([formula.leaf]) if formula.leaf.holds(faults) else None
     part_proofs = [proofs[id(part)] for part in formula.parts]
     if formula.every:
         leaves: set[Leaf] = set()

@@ -166,7 +166,7 @@ class FaultHypotheses:
 
     def _learn_crash_times(self, cluster: SimulationProvenance) -> None:
         """Add the times of a run's ticks to the times at which nodes can crash. If any time is new, restart the search for every row."""
-        for run in cluster.runs.values():
+        for run in cluster.incarnations.values():
             for time in run.times if self.bounds.crashes else ():
                 if time < self.bounds.end_s:
                     self._crash_times.setdefault(run.node, {})[round(time, 9)] = None

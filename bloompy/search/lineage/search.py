@@ -415,7 +415,7 @@ class _LineageSearch:
             # The proof saves runs by comparing fingerprints of states. These fingerprints ignore the order of simultaneous messages.
             # With the option `limits` that order may matter, so stop comparing states.
             frontier.give_up_states("limits")
-        self._unclear = frontier.unclear
+        self._unclear = frontier.incomparable_reason
         return proof
 
     def _continue_proof(self, proof: FaultSetEnumerator) -> None:
@@ -438,7 +438,7 @@ class _LineageSearch:
                 # The ordinary run passed. To make states comparable, the failing run sorted
                 # simultaneous events by node. That order may have caused the failure, so stop comparing states.
                 frontier.give_up_states("the order of what happens at one time")
-        self._unclear = frontier.unclear
+        self._unclear = frontier.incomparable_reason
 
     def _try_detours(self) -> Iterator[bool]:
         """Make the runs that a `DetourSearch` proposes, and yield True after each run that passed."""

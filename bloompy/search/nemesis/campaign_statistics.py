@@ -110,7 +110,7 @@ class CampaignStatistics:
         addresses_by_class: defaultdict[str, set[str]] = defaultdict(set)
         ticks_by_rule: defaultdict[TickFeature, Counter[str]] = defaultdict(Counter)
         for (address, signature), ticks in self.first.ticks_by_node.items():
-            for feature in signature.moments:
+            for feature in signature.features:
                 addresses_by_class[feature.program].add(address)
                 if feature.operator == "<~":
                     ticks_by_rule[feature][address] += ticks
@@ -134,4 +134,4 @@ class CampaignStatistics:
 
     def _all_features(self) -> set[TickFeature]:
         """Return the features of all ticks so far, including the ticks after the faults ended."""
-        return {feature for signature in (*self.ticks, *self._later) for feature in signature.moments}
+        return {feature for signature in (*self.ticks, *self._later) for feature in signature.features}

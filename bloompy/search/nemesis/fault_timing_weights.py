@@ -58,7 +58,7 @@ class TickWeights:
         # How many ticks of all runs had each feature.
         self._feature_counts: Counter[TickFeature] = Counter()
         for signature, ticks in statistics.ticks.items():
-            for feature in signature.moments:
+            for feature in signature.features:
                 self._feature_counts[feature] += ticks
         per_run_by_signature = {signature: ticks / statistics.runs for signature, ticks in statistics.ticks.items()}
         self._kinds = {signature: self._kind_of(signature) for signature in per_run_by_signature}
@@ -106,8 +106,8 @@ class TickWeights:
         if signature.idle_start == START:
             # This is a node's first tick, and it has no input. Its last feature is the start itself.
             # We use that feature, so that all such ticks of a class have one kind, whatever rules they fire.
-            return signature.moments[-1]
-        return min(signature.moments, key=self._feature_counts.__getitem__, default=None)
+            return signature.features[-1]
+        return min(signature.features, key=self._feature_counts.__getitem__, default=None)
 
     def kind_and_frequency(self, signature: TickSignature) -> tuple[TickFeature | None, float]:
         """Return the kind of a tick, and how many ticks of this kind an average run has."""
@@ -118,7 +118,7 @@ class TickWeights:
 
     def rarest_channel(self, signature: TickSignature) -> str | None:
         """Find the rarest sending rule that a tick fired, and return its channel. Return None if the tick sends nothing."""
-        sending = [feature for feature in signature.moments if feature.operator == "<~"]
+        sending = [feature for feature in signature.features if feature.operator == "<~"]
         return min(sending, key=self._feature_counts.__getitem__).collection if sending else None
 
     def weights_of(self, signature: TickSignature) -> dict[Scale, float]:

@@ -155,7 +155,7 @@ class FrameFaults:
             self.active = [fault for fault in self.active if now < fault.end_s or now == fault.selector.sent_s]
         for fault in self.active:
             if fault.selector.matches(frame):
-                fault.selector.most -= 1
+                fault.selector.remaining_hits -= 1
                 fault.late_frames += self._prescribe(fault.kind, frame, link, round(fault.end_s - now, 6))
                 return
         if not self._focus:

@@ -173,7 +173,7 @@ class FaultInjector:
             selector = self.targets.choose_stream(actor, receiver, plan.weights.rarest_channel(point.signature))
             # Limit the number of frames that this fault hits. The limit is the most that random faults would hit in a whole run: they use
             # up to three times the test's rate.
-            selector.most = max(2, int(3 * getattr(self.sim.faults, kind) * plan.frames))
+            selector.remaining_hits = max(2, int(3 * getattr(self.sim.faults, kind) * plan.frames))
         else:
             # These faults hit only frames that this tick sends: either the frames for one receiver, or all of them.
             kind = planned.kind

@@ -60,19 +60,19 @@ class FrameSelector:
         source, destination: the addresses of the sender and the receiver.
         channel: the frame must contain a message on this channel.
         sent_s: the time at which the frame is sent. This selects the frames of one tick.
-        most: how many more frames the fault may hit. The caller decreases it after each hit.
+        remaining_hits: how many more frames the fault may hit. The caller decreases it after each hit.
     """
 
     source: str
     destination: str | None = None
     channel: str | None = None
     sent_s: float | None = None
-    most: int = 1_000
+    remaining_hits: int = 1_000
 
     def matches(self, frame: SimFrame) -> bool:
         """Return whether the fault may hit a frame."""
         return (
-            self.most > 0
+            self.remaining_hits > 0
             and frame.source == self.source
             and self.destination in (None, frame.destination)
             and self.sent_s in (None, frame.sent_s)

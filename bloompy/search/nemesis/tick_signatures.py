@@ -50,7 +50,7 @@ class TickSignature:
     """All features of a tick. If two ticks of one class have the same features, they share one signature object, so counting them is cheap.
 
     Attributes:
-        moments: the features. First come the rules in the order of the program, then the arrivals, and then the start.
+        features: the features. First come the rules in the order of the program, then the arrivals, and then the start.
         idle_start: `START` or `RESTART` if this is the first tick after a start or restart, and it has no input. Otherwise empty.
         forgets: whether a node of this class loses any state in a crash.
         remembers: whether the tick both receives a message and stores a row that a crash right after the tick would lose.
@@ -60,7 +60,7 @@ class TickSignature:
         reacts: whether the tick has a message or rows for an input interface, and fires a rule.
     """
 
-    moments: tuple[TickFeature, ...]
+    features: tuple[TickFeature, ...]
     idle_start: str
     forgets: bool
     remembers: bool

@@ -97,7 +97,7 @@ def show(run: Any, *, test: Test | None = None, without: Iterable[str] = (), tit
     """
     site = site_of(run, test, without, title)
     if isinstance(run, DescribesOwnRun):
-        return announce(Shown(site, run._run_outcome().past))
+        return announce(Shown(site, run._run_outcome().history))
     outcome = run.outcome if isinstance(run, Shrunk) else run
     return announce(Shown(site, outcome.sim if isinstance(outcome, Outcome) else outcome))
 

@@ -46,4 +46,4 @@ def localized(program: Program) -> Program:
     check_key_conflicts(placement.program, placement.plans)
     if not any(plan.crosses for plan in placement.plans.values()):
         return program
-    return with_message_rules(placement.program, placement.plans, placement.places)
+    return with_message_rules(placement.program, placement.plans, placement.location_columns)

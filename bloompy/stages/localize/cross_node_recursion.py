@@ -181,7 +181,7 @@ def _read_through_mirror(plan: PlacementPlan, view: str, program: Program, place
                 restricted.append(equal(place_of(clause), TickValue("me"), clause.span))
         return tuple(restricted)
 
-    remote_reads = [evolve(read, clauses=restricted_to_this_node(read.clauses)) for read in plan.elsewhere]
+    remote_reads = [evolve(read, clauses=restricted_to_this_node(read.clauses)) for read in plan.remote_reads]
     for scan in local_scans:
         # The node subscribes to itself as soon as it has a row of the view.
         own_rows = Scan("own", view, scan.span)

@@ -22,14 +22,14 @@ class PlacedRules:
 
     Attributes:
         program: all collections, and the rules that have been added so far.
-        places: for each collection with an `@` column, the index of that column. The column names the node that stores a row.
+        location_columns: for each collection with an `@` column, the index of that column. The column names the node that stores a row.
             A temporary collection declares no such column. It gets an entry if the plan of its rule chooses one.
         plans: the plan of each global rule, by `id(rule)`.
     """
 
     def __init__(self, written: Program) -> None:
         self.program = evolve(written, rules=())
-        self.places = places_of(written)
+        self.location_columns = places_of(written)
         self.plans: dict[int, PlacementPlan] = {}
 
     def add(self, rule: Rule) -> None:
@@ -42,7 +42,7 @@ class PlacedRules:
         Raises:
             Misplaced: the rule refers to rows of other nodes.
         """
-        check_own(rule, self.program, self.places)
+        check_own(rule, self.program, self.location_columns)
         self.add(rule)
 
     def add_global(self, rule: Rule) -> None:
@@ -51,10 +51,10 @@ class PlacedRules:
         Raises:
             Misplaced: no node can run the rule.
         """
-        plan, address = plan_global_rule(rule, self.program, self.places)
+        plan, address = plan_global_rule(rule, self.program, self.location_columns)
         self.plans[id(rule)] = plan
         if address is not None:
-            self.places[rule.head] = address
+            self.location_columns[rule.head] = address
         self.add(rule)
 
     def declare(self, hidden: Collection) -> str:
@@ -75,9 +75,9 @@ class PlacedRules:
     @contextmanager
     def attempt(self) -> Iterator[None]:
         """If the `with` block raises `Misplaced`, roll back everything that the block has added. The error is raised again."""
-        snapshot = self.program, dict(self.places), dict(self.plans)
+        snapshot = self.program, dict(self.location_columns), dict(self.plans)
         try:
             yield
         except Misplaced:
-            self.program, self.places, self.plans = snapshot
+            self.program, self.location_columns, self.plans = snapshot
             raise

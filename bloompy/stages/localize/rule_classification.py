@@ -77,7 +77,7 @@ class _RuleClassifier:
             add_with_subqueries(rule, self.placement, self.written)
         else:
             self._add_temporary(rule)
-        if rule.head not in self.placement.places or not self._is_global(rule):
+        if rule.head not in self.placement.location_columns or not self._is_global(rule):
             self._warn_if_accidentally_own(rule)
 
     def _add_temporary(self, rule: Rule) -> None:
@@ -110,7 +110,7 @@ class _RuleClassifier:
     def _is_global(self, rule: Rule, also_placed: frozenset[str] = frozenset()) -> bool:
         """Return whether a rule and its hidden rules use only placed collections. The names in `also_placed` count as placed."""
         # Hidden collections get their address columns later, so count them as placed. The column index 0 is only a dummy value.
-        places = {**dict.fromkeys((*self.hidden_rules, *also_placed), 0), **self.placement.places}
+        places = {**dict.fromkeys((*self.hidden_rules, *also_placed), 0), **self.placement.location_columns}
         # A temporary that reads nothing is the same at all nodes, so each node computes it locally.
         if rule.operator == "=" and not _collections_read(rule):
             return False
@@ -131,7 +131,7 @@ class _RuleClassifier:
         With this column, we can detect and reject a local rule that looks up the result at another node.
         """
         program = self.placement.program
-        if is_own(rule, program, self.placement.places) or not _collections_read(rule):
+        if is_own(rule, program, self.placement.location_columns) or not _collections_read(rule):
             self.placement.add_own(rule)
             return
         try:

@@ -63,13 +63,13 @@ class RemoteRead:
 
     Attributes:
         collection: the collection that is read.
-        place: an expression for the node that has the rows.
+        location: an expression for the node that has the rows.
         columns: the other key columns whose values are known before the read, as pairs of an index and an expression.
-        clauses: the clauses of the rule that bind the variables in `place` and `columns`.
+        clauses: the clauses of the rule that bind the variables in `location` and `columns`.
     """
 
     collection: str
-    place: Expression
+    location: Expression
     columns: tuple[tuple[int, Expression], ...]
     clauses: tuple[Clause, ...]
 
@@ -80,14 +80,14 @@ class PlacementPlan:
 
     Attributes:
         rule: the rule to run. If the plan crosses nodes, its lookups are rewritten as joins.
-        elsewhere: the rule's reads of rows at other nodes.
+        remote_reads: the rule's reads of rows at other nodes.
         remote: the `id` of each clause or expression in `rule` that performs such a read.
         sends: whether the derived rows must be sent to another node.
         kept: objects that must stay alive, so that Python does not reuse their `id`s.
     """
 
     rule: Rule
-    elsewhere: tuple[RemoteRead, ...] = ()
+    remote_reads: tuple[RemoteRead, ...] = ()
     remote: frozenset[int] = frozenset()
     sends: bool = False
     kept: tuple[object, ...] = field(default=(), eq=False, repr=False)
@@ -95,7 +95,7 @@ class PlacementPlan:
     @property
     def crosses(self) -> bool:
         """Whether the rule exchanges any rows with other nodes."""
-        return self.sends or bool(self.elsewhere)
+        return self.sends or bool(self.remote_reads)
 
 
 def reads_nothing(expression: Expression) -> bool:

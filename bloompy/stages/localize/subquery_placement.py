@@ -68,7 +68,7 @@ def add_with_subqueries(rule: Rule, placement: PlacedRules, written: Program) ->
     Raises:
         Misplaced: no node can compute one of the subqueries, or no node can run the rule.
     """
-    address = placement.places.get(rule.head)
+    address = placement.location_columns.get(rule.head)
     # The head of a deletion by key has only the key columns.
     if address is not None and rule.by_key:
         address = written.schemas[rule.head].key_indexes.index(address)
@@ -191,8 +191,8 @@ class _SubqueryPlacer:
     def _scanned_places(self, body: Sequence[Clause]) -> Iterator[Expression]:
         """Yield the address column of each row that the clauses read with `for`, if the row's collection has one."""
         for scan in body:
-            if isinstance(scan, Scan) and scan.collection in self.placement.places:
-                yield column(scan, self.placement.places[scan.collection], self.placement.program.schemas[scan.collection])
+            if isinstance(scan, Scan) and scan.collection in self.placement.location_columns:
+                yield column(scan, self.placement.location_columns[scan.collection], self.placement.program.schemas[scan.collection])
 
     def _hidden_rule(self, name: str) -> Rule:
         """Return the rule that the compiler generated for a hidden collection."""
@@ -231,7 +231,7 @@ class _SubqueryPlacer:
                     return self._add_subquery(candidate, address, context), candidate.keys
         sources = (reference.collection for reference in references(subquery.rule, {}))
         source = next(name for name in sources if not self.written.by_name[name].form)
-        address_name = self.written.schemas[source].names[self.placement.places[source]]
+        address_name = self.written.schemas[source].names[self.placement.location_columns[source]]
         raise Misplaced(
             f"{self.rule.label}: {subquery.text} does not say at which nodes its rows live",
             subquery.collection.span,
@@ -328,10 +328,10 @@ class _SubqueryPlacer:
         """
         for other in self.placement.program.rules:
             is_equal = (other.query, other.scope, other.label) == (rule.query, rule.scope, rule.label)
-            if is_equal and self.placement.places.get(other.head) == address and self._has_same_shape(other.head, collection):
+            if is_equal and self.placement.location_columns.get(other.head) == address and self._has_same_shape(other.head, collection):
                 return other.head
         name = self.placement.declare(collection)
-        self.placement.places[name] = address
+        self.placement.location_columns[name] = address
         self.placement.add_global(evolve(rule, head=name))
         return name
 

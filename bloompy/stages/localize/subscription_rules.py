@@ -101,7 +101,7 @@ class _ProgramLocalizer:
 
     Attributes:
         program: the program before localization.
-        places: for each collection with an `@` column, the index of that column.
+        location_columns: for each collection with an `@` column, the index of that column.
         cycles: the cycle of each view that depends on itself through other nodes.
         plans: the plan of each global rule, by `id(rule)`, adjusted for the cycles.
         helpers: the helper scratches that have been added, by name.
@@ -111,14 +111,14 @@ class _ProgramLocalizer:
         schema_texts: for each view that nodes show each other, the columns that a received row must have.
     """
 
-    def __init__(self, program: Program, plans: Mapping[int, PlacementPlan], places: Places) -> None:
+    def __init__(self, program: Program, plans: Mapping[int, PlacementPlan], location_columns: Places) -> None:
         self.program = program
-        self.places = places
+        self.location_columns = location_columns
         if SHOW not in program.by_name:
             rule = next(plan.rule for plan in plans.values() if plan.crosses)
             message = f"{rule.label} reads rows of other nodes, but {program.name} has no table or view with an @ column of its own"
             raise Misplaced(message, rule.span, hint="declare `mirror = module(Mirror)`, with which nodes show each other their rows")
-        self.cycles, self.plans = cycles(program, plans, places)
+        self.cycles, self.plans = cycles(program, plans, location_columns)
         self.helpers: dict[str, Collection] = {}
         self.helper_names: dict[tuple[str, str], str] = {}
         self.rules: list[Rule] = []
@@ -218,7 +218,7 @@ class _RuleLocalizer:
 
     def rules(self) -> Iterator[Rule]:
         """Yield the requests for remote rows, the rules for new helpers, the rewritten rule, and the rules that deliver its results."""
-        for read in self.plan.elsewhere:
+        for read in self.plan.remote_reads:
             yield self._request_rule(read)
         # Rewriting the rule adds to `shared_rules`, so it must finish before we yield the shared rules.
         main_rule, *delivery_rules = self._main_rules()
@@ -247,7 +247,7 @@ class _RuleLocalizer:
         collection_by_variable: dict[str, str] = {}
         body = [self._rewrite_clause(clause, collection_by_variable) for clause in read.clauses]
         row = row_of([self._rewrite_expression(value, collection_by_variable) for _, value in read.columns], self.span)
-        return self._show_rule(self._rewrite_expression(read.place, collection_by_variable), view, row, body, self.rule.scope)
+        return self._show_rule(self._rewrite_expression(read.location, collection_by_variable), view, row, body, self.rule.scope)
 
     def _show_rule(self, place: Expression, view: str, row: Expression, body: Sequence[Clause], scope: str) -> Rule:
         """Return a rule that shows `row` to the node `place`, under the name `view`.
@@ -312,7 +312,7 @@ class _RuleLocalizer:
         schema = self.localizer.schema(self._collection_to_send(collection))
         name, is_new = self.localizer.add_helper(collection, "copy", [_plain_column(declared) for declared in schema.columns])
         if is_new:
-            address = self.localizer.places[collection]
+            address = self.localizer.location_columns[collection]
             self.localizer.schema_texts[collection] = schema_text(schema.columns, typed=self.localizer.has_checked_types(collection))
             self.shared_rules.append(self._receive_rule(name, collection, schema.width, address=address))
         return name
@@ -348,7 +348,7 @@ class _RuleLocalizer:
             yield evolve(self.rule, head=target, query=evolve(self.rule.query, head=tuple(head), body=tuple(body), names=()))
             return
         self._check_sendable(head_name)
-        place = head[self.localizer.places[head_name]]
+        place = head[self.localizer.location_columns[head_name]]
         if aggregates(self.rule.query):
             yield from self._remote_aggregate_rules(head, place, body)
             return
@@ -375,7 +375,7 @@ class _RuleLocalizer:
         yield self._new_rule(name, head, body, self.rule.scope)
         row = RowVariable("m", name)
         fields: list[Expression] = [Field(row, column_name, i, self.span) for i, column_name in enumerate(schema.names)]
-        return fields, fields[self.localizer.places[self.rule.head]], [Scan("m", name, self.span)]
+        return fields, fields[self.localizer.location_columns[self.rule.head]], [Scan("m", name, self.span)]
 
     def _remote_aggregate_rules(self, head: list[Expression], place: Expression, body: list[Clause]) -> Iterator[Rule]:
         """Yield three rules for an aggregate that another node computes.

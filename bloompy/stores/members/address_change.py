@@ -50,12 +50,12 @@ class AddressChange:
     """The move of a group to other addresses.
 
     Attributes:
-        places: the new address of each member, by its old address.
+        new_addresses: the new address of each member, by its old address.
         old: the identity of the group before the move.
         new: the identity of the group after the move: 16 random hex digits.
     """
 
-    places: Mapping[str, str]
+    new_addresses: Mapping[str, str]
     old: str
     new: str
 
@@ -79,7 +79,7 @@ class AddressChange:
 
     def address(self, old: str) -> str:
         """Return the new address for an old one. An address that the move does not list, such as a former member's, stays the same."""
-        return self.places.get(old, old)
+        return self.new_addresses.get(old, old)
 
 
 def parse_new_addresses(text: str) -> dict[str, str]:

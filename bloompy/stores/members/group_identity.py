@@ -125,7 +125,7 @@ def checked_identity(
         hint = "give each member its own store; if the group has moved to this address, start each member once with --adopt, or adopt=True"
         raise GroupMismatch(f"{place} belongs to the group {stored.group}, and not to {own.group}", hint=hint)
     for name in (name for name in tables if rows.get(name)):
-        stored_key = partition_column(stored, [name, *tables.pasts[name].names])
+        stored_key = partition_column(stored, [name, *tables.histories[name].names])
         if stored_key != (own_key := partition_column(own, [name])):
             places = [f"is partitioned by {key}" if key else "is copied to each partition" for key in (stored_key, own_key)]
             raise GroupMismatch(f"in {place}, the table {name} {places[0]}, but in this program it {places[1]}", hint=_REPARTITION)

@@ -110,8 +110,8 @@ class StoreCatalog:
                 execute(
                     "INSERT INTO collections (id, name, schema) VALUES (?, ?, ?)", (new_numbers[table.name], table.name, str(table.schema))
                 )
-            if table.reshaping is not None and table.reshaping.changes_rows:
-                self._convert_rows(new_numbers[table.name], table.reshaping)
+            if table.migration is not None and table.migration.changes_rows:
+                self._convert_rows(new_numbers[table.name], table.migration)
         # Each old name gets a tombstone, unless another table uses that name now. A tombstone has "renamed to …" in place of a schema.
         tombstones = [(source, rename_plan.schemas[source]) for source in rename_plan.moved]
         self._main.connection.executemany("INSERT OR IGNORE INTO collections (name, schema) VALUES (?, ?)", tombstones)
@@ -146,7 +146,7 @@ class StoreCatalog:
 
     def _rekey(self, number: int, table: TableOrigin, recovered: Encoded) -> None:
         """Re-encode the keys of a table that was written in format 4 or earlier."""
-        codec = RowCodec(table.name, table.schema if table.reshaping is None else table.reshaping.old)
+        codec = RowCodec(table.name, table.schema if table.migration is None else table.migration.old)
         recovered_by_key = {key: row for (collection, key), row in recovered.items() if collection == number}
         changes = rekeyed(self._path, codec, self._main.rows(number), recovered_by_key)
         self._main.place({(number, key): row for key, row in changes.items()})

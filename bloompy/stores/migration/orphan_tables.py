@@ -35,7 +35,7 @@ def warn_of_orphans(place: str, tables: Mapping[str, Schema], filled: Mapping[st
     if not isinstance(tables, ProgramTables):
         return
     for name in orphans:
-        if name in tables.passing:
+        if name in tables.volatile_names:
             _LOG.warning("%s: %r has rows, but starts empty: the program no longer declares it durable=True", place, name)
     if orphans and not renamed and len(empty) == len(tables) > 0:
         _LOG.warning("%s has rows only in %s, which %s does not declare; they are kept", place, ", ".join(orphans), tables.program[0])

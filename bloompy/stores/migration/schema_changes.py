@@ -23,14 +23,14 @@ class SchemaMigration:
     """The conversion of one table's rows from the stored schema to the declared schema.
 
     Attributes:
-        place: the name of the store, for messages.
+        store_name: the name of the store, for messages.
         name: the name of the table.
         old: the stored schema.
         new: the declared schema.
         added: the value that old rows get in each new column.
     """
 
-    place: str
+    store_name: str
     name: str
     old: Schema
     new: Schema
@@ -65,7 +65,7 @@ class SchemaMigration:
             reason = f"{converted!r:.200} would not be equal"
         except (RowError, OverflowError) as error:
             reason = getattr(error, "message", str(error))
-        message = f"{self.place}: {self.name!r} holds {arranged!r:.200}, which does not fit {str(self.new)!r}: {reason}"
+        message = f"{self.store_name}: {self.name!r} holds {arranged!r:.200}, which does not fit {str(self.new)!r}: {reason}"
         raise StoreError(message, hint=MIGRATION_HINT)
 
 

@@ -65,17 +65,17 @@ class TableOrigin:
         name: the declared name of the table.
         schema: the declared schema.
         source: the name under which the store has the table, or "" for a new table.
-        reshaping: how to convert the stored rows, or None if the schema has not changed.
+        migration: how to convert the stored rows, or None if the schema has not changed.
     """
 
     name: str
     schema: Schema
     source: str
-    reshaping: SchemaMigration | None = None
+    migration: SchemaMigration | None = None
 
     def row(self, stored: PlainRow) -> PlainRow:
         """Convert a stored row to the declared schema."""
-        return stored if self.reshaping is None else self.reshaping.row(stored)
+        return stored if self.migration is None else self.migration.row(stored)
 
 
 @frozen
@@ -93,7 +93,7 @@ class TableRenamePlan:
     @property
     def changed(self) -> list[TableOrigin]:
         """The tables that are new, are renamed, or have a changed schema."""
-        return [table for table in self.tables if table.source != table.name or table.reshaping is not None]
+        return [table for table in self.tables if table.source != table.name or table.migration is not None]
 
     @property
     def converts_tables(self) -> bool:
@@ -127,7 +127,7 @@ def plan(place: str, tables: Mapping[str, Schema], stored: Mapping[str, StoredTa
         StoreError: if the store belongs to another program, or its rows cannot be assigned or converted automatically.
     """
     program = tables.program if isinstance(tables, ProgramTables) else ()
-    pasts: Mapping[str, TableHistory] = tables.pasts if isinstance(tables, ProgramTables) else {}
+    pasts: Mapping[str, TableHistory] = tables.histories if isinstance(tables, ProgramTables) else {}
     sought: dict[str, list[str]] = notes.get("sought", {})
     former = {name: [old_name for old_name in past.names if old_name not in sought.get(name, ())] for name, past in pasts.items()}
     sources = _find_sources(place, tables, stored, former)

@@ -40,7 +40,7 @@ class DemoCluster(LocalServers):
     Attributes:
         namenode: the address of the NameNode, or the addresses of its replicas, separated by commas.
         jobtracker: the address of the JobTracker.
-        about: a description of the cluster, for the screen.
+        description: a description of the cluster, for the screen.
     """
 
     MODULE = "bloompy"
@@ -56,7 +56,7 @@ class DemoCluster(LocalServers):
         count = len(self._members) or 1
         masters = "NameNode" if count == 1 else f"{count} NameNodes that act as one"
         where = f": {1 + count + DATANODES + TASKTRACKERS} processes" if processes else " in this process"
-        self.about = f"{masters}, {DATANODES} DataNodes, JobTracker, {TASKTRACKERS} TaskTrackers{where}"
+        self.description = f"{masters}, {DATANODES} DataNodes, JobTracker, {TASKTRACKERS} TaskTrackers{where}"
 
     def _start(self) -> None:
         """Start the NameNodes and the JobTracker first, because the other servers need their addresses."""

@@ -64,11 +64,11 @@ def run(files: Sequence[Path] = (), *, in_process: bool = False, replicated: boo
     started = time.monotonic()
     screen = Screen()
     cluster = DemoCluster(not in_process, replicated)
-    screen.done("cluster", f"starting {cluster.about}")
+    screen.done("cluster", f"starting {cluster.description}")
     with cluster, temporary_directory("bloompy-demo-text-") as directory:
         screen.done("", f"ready after {time.monotonic() - started:.1f} s")
         try:
-            DemoScenario(cluster, files or [write_reference(Path(directory))], screen, replicated, encoding).tell()
+            DemoScenario(cluster, files or [write_reference(Path(directory))], screen, replicated, encoding).run()
         except Exception:
             click.echo(cluster.logs(), err=True)
             raise

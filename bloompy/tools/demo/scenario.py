@@ -31,7 +31,7 @@ _COMMON = 4  # how many of the most common words are shown
 
 
 class DemoScenario:
-    """One run of the demo. Call `tell` to run all steps.
+    """One run of the demo. Call `run` to run all steps.
 
     Args:
         cluster: a running cluster.
@@ -60,7 +60,7 @@ class DemoScenario:
         self.names = stored_names(files)
         self.killed_at: float | None = None
 
-    def tell(self) -> None:
+    def run(self) -> None:
         """Run all steps. Raise click.ClickException if a step times out or the result is wrong."""
         fs = import_module("bloompy_fs")
         mr = import_module("bloompy_mr")

@@ -27,13 +27,13 @@ class MetadataFileFormat:
 
     Attributes:
         kind: the kind of file, such as "replica". It is stored in the file and checked on reading.
-        says: what the file records, for error messages, such as "which replica this is".
+        content_description: what the file records, for error messages, such as "which replica this is".
         remedy: the hint to show if the file is damaged.
         version: the current version of the format. Earlier versions are read too, and a file without a version has version 1.
     """
 
     kind: str
-    says: str
+    content_description: str
     remedy: str
     version: int = 1
 
@@ -54,9 +54,9 @@ class MetadataFileFormat:
         except FileNotFoundError:
             return None
         except KeyError as error:
-            raise UsageError(f"{path} does not say {self.says}: {error} is missing", hint=self.remedy) from error
+            raise UsageError(f"{path} does not say {self.content_description}: {error} is missing", hint=self.remedy) from error
         except (OSError, ValueError, TypeError, AttributeError, RecursionError) as error:
-            raise UsageError(f"{path} does not say {self.says}: {error}", hint=self.remedy) from error
+            raise UsageError(f"{path} does not say {self.content_description}: {error}", hint=self.remedy) from error
 
     def _check(self, path: Path, document: object) -> None:
         """Raise UsageError if the file is of another kind, or too new for this program. Raise TypeError if it cannot say which it is."""
@@ -66,7 +66,7 @@ class MetadataFileFormat:
             raise TypeError(f"its version must be a number, not {document['version']!r:.40}")
         writer = document.get("written_by", "another program")
         if document.get("kind", self.kind) != self.kind:
-            message = f"{path} does not say {self.says}: it belongs to a {document['kind']}, and was written by {writer}"
+            message = f"{path} does not say {self.content_description}: it belongs to a {document['kind']}, and was written by {writer}"
             raise UsageError(message, hint="check which directory or file you meant")
         if document.get("version", 1) > self.version:
             file_version = document["version"]

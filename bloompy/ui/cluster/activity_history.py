@@ -74,7 +74,7 @@ class ServerHistory:
         address, former: the latest address, and earlier ones.
         name: the name on the page. It equals `own_name`, unless another server has the same name.
         own_name: the configured name, or else the default name. It is "" if the server's kind is unknown.
-        given: the configured name that the server reports, or "".
+        configured_name: the configured name that the server reports, or "".
         identity: the identity of its store or data directory, or "".
         kind: the kind of its program, or "" if that is unknown. The page groups servers by kind.
         views: the names of the views that its program declares.
@@ -87,7 +87,7 @@ class ServerHistory:
         gone: None, unless another server has declared this server dead. Then it is a pair: the other server's name, and the time when this
             server disappeared. The time is None if this server disappeared before polling began.
         downs, leads: the periods in which it was down, and in which it was the leader.
-        mute: whether it counts as down only because it does not answer. There is no evidence that its process has ended.
+        is_unresponsive: whether it counts as down only because it does not answer. There is no evidence that its process has ended.
         silences: the periods in which it did not answer though its process was alive. Such a period starts in `downs`, and moves here when
             the server answers again.
         until: the number of the last moment that it has reported, or 0 if it has never answered.
@@ -99,7 +99,7 @@ class ServerHistory:
     name: str
     former: tuple[str, ...] = ()
     own_name: str = ""
-    given: str = ""
+    configured_name: str = ""
     identity: str = ""
     kind: str = ""
     views: tuple[str, ...] = ()
@@ -113,7 +113,7 @@ class ServerHistory:
     gone: tuple[str, float | None] | None = None
     downs: list[Stretch] = field(factory=list)
     leads: list[Stretch] = field(factory=list)
-    mute: bool = False
+    is_unresponsive: bool = False
     silences: list[Stretch] = field(factory=list)
     until: int = 0
     moments: dict[int, ActivitySample] = field(factory=dict, repr=False)
@@ -132,15 +132,15 @@ class ServerHistory:
         """Record that the server went down at `time`, which also ends its leadership. Do nothing if it is down already."""
         if self.up:
             self.downs.append([time, None])
-            self.mute = False
-            self.says(False, time)
+            self.is_unresponsive = False
+            self.record_leader_claim(False, time)
 
     def comes_up(self, time: float) -> None:
         """Record that the server came back up at `time`."""
         if not self.up:
             self.downs[-1][1] = time
 
-    def says(self, leads: bool, time: float) -> None:
+    def record_leader_claim(self, leads: bool, time: float) -> None:
         """Record whether the server claims to be the leader at `time`."""
         # Reported times may be out of order. `max` prevents periods that overlap, or that end before they begin.
         if leads and not self.leading:
@@ -244,7 +244,7 @@ class ClusterHistory:
         self._earliest = min(self._earliest, number)
         return sample
 
-    def go_on(self, last: int) -> None:
+    def advance_to(self, last: int) -> None:
         """Advance the window of kept moments so that it ends at `last`."""
         self.last = last
         self.first = last - KEPT + 1
@@ -257,7 +257,7 @@ class ClusterHistory:
 
     # -- for the page
 
-    def told(
+    def overview_json(
         self, after: int, now: float, silent: Sequence[tuple[str, str]] = (), missing: Sequence[tuple[str, str, float]] = ()
     ) -> dict[str, Any]:
         """Return a `ClusterOverview` as JSON. It has only the moments that changed since the page last asked.
@@ -312,7 +312,7 @@ class ClusterHistory:
         They are the `name`, the seconds of downtime (`down_s`, or None), and `mute`.
         """
         return {
-            address: {"name": server.name, "down_s": _down_s(server, now), "mute": server.mute}
+            address: {"name": server.name, "down_s": _down_s(server, now), "mute": server.is_unresponsive}
             for address, server in self._by_address.items()
         }
 
@@ -338,7 +338,7 @@ def _server_status(server: ServerHistory, after: int) -> ServerStatus:
     """Describe a server for the page, with the moments that changed after the revision `after`."""
     changed = dict(takewhile(lambda item: item[1].revision > after, reversed(server.moments.items())))
     # A server that does not answer may still be running. So the page shows its open period in `downs` as a silence, not as downtime.
-    certain_downs = len(server.downs) - (server.mute and not server.up)
+    certain_downs = len(server.downs) - (server.is_unresponsive and not server.up)
     return ServerStatus(
         id=server.id,
         name=server.name,

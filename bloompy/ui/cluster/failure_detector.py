@@ -83,11 +83,11 @@ class PolledAddress:
         after: the number of the last half second that it has reported.
         shift: how many half seconds its clock is behind the poller's.
         kind, identity: the kind of its program and the identity of its data, as other servers report them.
-        heard: when it last answered, or 0.
+        answered_at: when it last answered, or 0.
         lost: when its connection ended after that answer, or 0.
-        met: when another server last sent to it or listed it as a peer.
+        mentioned_at: when another server last sent to it or listed it as a peer.
         since: when other servers began to send to it or list it. This time is reset if they stop for more than two seconds.
-        misses: the peers that it considers gone, by address.
+        lost_peers: the peers that it considers gone, by address.
     """
 
     number: int
@@ -102,11 +102,11 @@ class PolledAddress:
     shift: int = 0
     kind: str = ""
     identity: str = ""
-    heard: float = 0.0
+    answered_at: float = 0.0
     lost: float = 0.0
-    met: float = 0.0
+    mentioned_at: float = 0.0
     since: float = 0.0
-    misses: dict[str, PeerStatus] = field(factory=dict)
+    lost_peers: dict[str, PeerStatus] = field(factory=dict)
     _late_answers: int = 0
 
     def compare_clocks(self, behind_s: float) -> None:
@@ -117,7 +117,7 @@ class PolledAddress:
         """
         off_s = behind_s - self.shift * HALF_S
         self._late_answers = self._late_answers + 1 if off_s > HALF_S else 0
-        if off_s < -HALF_S or self._late_answers > (_MAX_LATE_ANSWERS if self.heard else 0):
+        if off_s < -HALF_S or self._late_answers > (_MAX_LATE_ANSWERS if self.answered_at else 0):
             self.shift = round(behind_s / HALF_S)
             self._late_answers = 0
 
@@ -125,7 +125,8 @@ class PolledAddress:
 class PollFailureDetector:
     """Keeps the `history` of a cluster up to date.
 
-    Call `round` every half second, and poll the addresses that it returns. Report the results with `heard`, `refused` and `hung_up`.
+    Call `round` every half second, and poll the addresses that it returns.
+    Report the results with `record_answer`, `refused` and `hung_up`.
 
     Args:
         named: the addresses that the user gave. They are never forgotten.
@@ -168,7 +169,7 @@ class PollFailureDetector:
         replaced = {
             default_name(peer.kind, peer.address, peer.identity): (peer.kind, now - (peer.seen or 0.0) - contact.shift * HALF_S)
             for contact in self.contacts.values()
-            for peer in contact.misses.values()
+            for peer in contact.lost_peers.values()
             if self._is_replaced(peer)
         }
         return [(name, kind, down_s) for name, (kind, down_s) in replaced.items() if not self._has_column(name)]
@@ -189,7 +190,7 @@ class PollFailureDetector:
             self._resume(now)
         self._round = self._round + 1
         self._last_round_at = now
-        self.history.go_on(int(now / HALF_S) - _LAG_MOMENTS)
+        self.history.advance_to(int(now / HALF_S) - _LAG_MOMENTS)
         for address, contact in self.contacts.items():
             if contact.asked is not None and self._round - contact.asked >= PATIENCE:
                 self._handle_timeout(address, contact)
@@ -256,7 +257,7 @@ class PollFailureDetector:
         contact.due = self._round
         if not self._was_paused(now) and now - self._polling_since > _PAUSED_S:
             server.goes_down(now)
-            server.mute = False
+            server.is_unresponsive = False
 
     def _handle_timeout(self, address: str, contact: PolledAddress) -> None:
         """Handle a poll that has timed out.
@@ -267,13 +268,15 @@ class PollFailureDetector:
         contact.missed += 1
         # An unknown address counts as a server only if other servers keep sending to it. Otherwise it may be a client that left before
         # polling began.
-        is_wanted = contact.met - contact.since > _PRESUMED_SERVER_S and self._last_round_at - contact.met < PATIENCE * HALF_S
+        is_wanted = (
+            contact.mentioned_at - contact.since > _PRESUMED_SERVER_S and self._last_round_at - contact.mentioned_at < PATIENCE * HALF_S
+        )
         if self.history.at(address) is None and address not in self._named and is_wanted and not self._was_removed(address):
             self._add_unheard(address)
         if (server := self._current(address)) is not None:
-            server.goes_down(self._down_since(contact) if contact.heard else contact.since)
+            server.goes_down(self._down_since(contact) if contact.answered_at else contact.since)
             server.trouble = self._trouble(address) or server.trouble
-            server.mute = not contact.lost and server.trouble != REFUSED
+            server.is_unresponsive = not contact.lost and server.trouble != REFUSED
         elif not (address in self._named and self._trouble(address)):
             contact.due = self._round + min(2**contact.missed, _MAX_BACKOFF)
 
@@ -295,7 +298,7 @@ class PollFailureDetector:
 
     def _down_since(self, contact: PolledAddress) -> float:
         """Return when a server's downtime began. Time in which the poller was paused is not counted as downtime."""
-        return contact.lost or max(contact.heard, self._polling_since)
+        return contact.lost or max(contact.answered_at, self._polling_since)
 
     def _current(self, address: str) -> ServerHistory | None:
         """Return the server that currently has this address, or None."""
@@ -305,13 +308,13 @@ class PollFailureDetector:
     def _trim(self, now: float) -> None:
         """Forget old moments, clients that have left, and servers that are no longer expected back."""
         self.history.trim()
-        missed = {address for contact in self.contacts.values() for address in contact.misses}
+        missed = {address for contact in self.contacts.values() for address in contact.lost_peers}
         for address, contact in list(self.contacts.items()):
             if address in self._named or not (contact.passive or contact.missed or contact.refusal):
                 continue
             has_column = self._current(address) is not None
             is_awaited = has_column and (address in missed or self._membership.is_member(address))
-            unknown_s = now - max(contact.heard, contact.met, self._polling_since)
+            unknown_s = now - max(contact.answered_at, contact.mentioned_at, self._polling_since)
             if (has_column and self._was_removed(address)) or (
                 not is_awaited and unknown_s > (FORGOTTEN_S if has_column else _MENTIONED_S)
             ):
@@ -338,7 +341,7 @@ class PollFailureDetector:
         if (server := self._current(address)) is not None:
             server.trouble = why
 
-    def heard(self, address: str, reply: WhoReply, now: float) -> None:
+    def record_answer(self, address: str, reply: WhoReply, now: float) -> None:
         """Process an answer to a poll, even one that has timed out."""
         contact = self.contacts[address]
         if reply.address not in ("", address):
@@ -353,7 +356,7 @@ class PollFailureDetector:
             contact.refusal = ""
         contact.asked = None
         contact.missed = 0
-        contact.heard = now
+        contact.answered_at = now
         contact.lost = 0.0
 
     def _alias(self, address: str, own_address: str, now: float) -> None:
@@ -374,7 +377,7 @@ class PollFailureDetector:
         contact = self.contacts[address]
         occupant = self._current(address)
         # An unchanged start time shows that this is the same process as before.
-        if occupant is not None and contact.heard and reply.began == contact.began:
+        if occupant is not None and contact.answered_at and reply.began == contact.began:
             self._withdraw_downtime(occupant, contact, now)
             return occupant
         began = reply.began + contact.shift * HALF_S
@@ -399,16 +402,16 @@ class PollFailureDetector:
         In that case the new process is a different server, which runs on a copy of the known server's data.
         """
         for server in sorted(self.history.members.values(), key=lambda server: server.address != reply.address):
-            if server.kind == reply.kind and (server.identity or server.given) == (reply.identity or reply.name) != "":
+            if server.kind == reply.kind and (server.identity or server.configured_name) == (reply.identity or reply.name) != "":
                 contact = self.contacts.get(server.address)
-                if contact is None or not server.up or server.address == reply.address or contact.heard <= began:
+                if contact is None or not server.up or server.address == reply.address or contact.answered_at <= began:
                     return server
         return None
 
     def _move(self, server: ServerHistory, address: str) -> None:
         """Give a server its new address. If the user named the old address, the new address now counts as named by the user."""
         if (old := self.contacts.get(server.address)) is not None and self._current(server.address) is server:
-            old.misses = {}
+            old.lost_peers = {}
             old.eager = False
         if server.address in self._named:
             self._named = self._named - {server.address} | {address}
@@ -416,7 +419,7 @@ class PollFailureDetector:
 
     def _displace(self, server: ServerHistory, contact: PolledAddress, began: float) -> None:
         """Handle a server that has lost its address to another server. Mark the old server as down, or forget it if it never answered."""
-        if contact.heard:
+        if contact.answered_at:
             server.goes_down(min(self._down_since(contact), began))
         else:
             self.history.forget(server)
@@ -450,7 +453,7 @@ class PollFailureDetector:
         """Copy a server's reply into its history, and learn about the other addresses in the reply."""
         server.kind = reply.kind
         server.views = reply.views
-        server.given = reply.name
+        server.configured_name = reply.name
         server.identity = reply.identity
         server.trouble = ""
         server.version = reply.version
@@ -461,7 +464,7 @@ class PollFailureDetector:
         server.recording = _shifted(reply.recording, contact.shift * HALF_S)
         self._learn_receivers(reply, contact.shift * HALF_S, now)
         self._note_moments(server, contact, reply)
-        server.says(reply.leader == server.address, now)
+        server.record_leader_claim(reply.leader == server.address, now)
         self._learn_peers(server, contact, reply.knows, now)
         self._note_membership(server, reply)
         contact.eager = server.has_leader or bool(reply.knows)
@@ -483,7 +486,7 @@ class PollFailureDetector:
             if (half := halves.get(number)) is not None:
                 moment.ticks = half.ticks
                 moment.sent = half.frames or None
-                server.says(half.leads, (number + contact.shift + 0.5) * HALF_S)
+                server.record_leader_claim(half.leads, (number + contact.shift + 0.5) * HALF_S)
             if (costs := figures.get(number)) is not None:
                 moment.cpu_s = costs.cpu_s
                 moment.disk_s = costs.disk_s
@@ -518,9 +521,9 @@ class PollFailureDetector:
             # If the address belonged to a client, a server may now have taken over the port. So poll the address again, unless it is an
             # alias.
             contact.passive = address in self._aliases
-        if at - contact.met > 4 * HALF_S:
+        if at - contact.mentioned_at > 4 * HALF_S:
             contact.since = at
-        contact.met = max(contact.met, at)
+        contact.mentioned_at = max(contact.mentioned_at, at)
 
     def _learn_receivers(self, reply: WhoReply, shift_s: float, now: float) -> None:
         """Learn the addresses to which a node has recently sent frames.
@@ -538,9 +541,9 @@ class PollFailureDetector:
         We believe that a peer is gone only if the reporting server is the leader, such as the leading NameNode.
         If the server's program has no leader, we always believe the report.
         """
-        missed_before = contact.misses
+        missed_before = contact.lost_peers
         has_authority = server.leading or not server.has_leader
-        contact.misses = {other.address: other for other in knows if other.seen is not None and has_authority}
+        contact.lost_peers = {other.address: other for other in knows if other.seen is not None and has_authority}
         for other in knows:
             if other.seen is None:
                 self._note_mention(other.address, now, other.kind)
@@ -548,9 +551,9 @@ class PollFailureDetector:
                 if has_authority and (back := self.history.at(other.address)) is not None:
                     back.gone = None
             elif has_authority and not self._is_replaced(other):
-                self._mark_gone(other, other.seen + contact.shift * HALF_S, (server.name, now if contact.heard else None))
+                self._mark_gone(other, other.seen + contact.shift * HALF_S, (server.name, now if contact.answered_at else None))
         if has_authority:
-            for address in missed_before.keys() - contact.misses.keys():
+            for address in missed_before.keys() - contact.lost_peers.keys():
                 self._no_longer_missed(address)
 
     def _mark_gone(self, other: PeerStatus, seen: float, gone: tuple[str, float | None]) -> None:
@@ -562,7 +565,7 @@ class PollFailureDetector:
             contact = self._contact(other.address)
             contact.kind = other.kind
             contact.identity = other.identity
-            contact.met = seen
+            contact.mentioned_at = seen
             self._add_unheard(other.address)
         if (server := self._current(other.address)) is not None:
             server.gone = server.gone or gone
@@ -578,7 +581,7 @@ class PollFailureDetector:
         """
         if (server := self._current(address)) is not None:
             server.gone = None
-            if not server.until and address not in self._named and self._last_round_at - self.contacts[address].met > _PAUSED_S:
+            if not server.until and address not in self._named and self._last_round_at - self.contacts[address].mentioned_at > _PAUSED_S:
                 self._drop(address)
 
 
@@ -587,7 +590,7 @@ def _is_successor(server: ServerHistory, reply: WhoReply) -> bool:
 
     The process can count as that server even if it has a new disk.
     """
-    return not server.until or (server.kind == reply.kind and server.given == reply.name)
+    return not server.until or (server.kind == reply.kind and server.configured_name == reply.name)
 
 
 def _shifted(recording: dict[str, object] | None, shift_s: float) -> dict[str, object] | None:

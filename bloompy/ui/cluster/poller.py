@@ -103,12 +103,12 @@ class ClusterPoller:
         now = time.time()
         for address in [server.address for server in self.history.members.values() if server.leading][:LEADERS]:
             self._warmup.want(address, time.monotonic())
-        return self.history.told(after, now, self._silent(), self._detector.missing(now))
+        return self.history.overview_json(after, now, self._silent(), self._detector.missing(now))
 
     async def stories(self) -> list[dict[str, Any]]:
         """Return the event log as JSON, newest story first."""
         self._keep_polling()
-        return self._event_log.told(time.time())
+        return self._event_log.stories_json(time.time())
 
     async def links(self, moment: int) -> list[LinkTraffic]:
         """Return the traffic on each link at a moment."""
@@ -154,7 +154,7 @@ class ClusterPoller:
     def _has_poll_result(self, address: str) -> bool:
         """Return whether the first poll of an address has had a result: an answer, a timeout or an error."""
         contact = self._detector.contacts[address]
-        return bool(contact.heard or contact.missed or contact.refusal or self._transport.trouble(address))
+        return bool(contact.answered_at or contact.missed or contact.refusal or self._transport.trouble(address))
 
     async def incident(self, since: float, until: float) -> Incident:
         """Fetch what all servers recorded between two times, given by this machine's clock."""
@@ -275,7 +275,7 @@ class ClusterPoller:
         except UsageError as error:
             detector.refused(address, error.message)
             return
-        detector.heard(address, reply, time.time())
+        detector.record_answer(address, reply, time.time())
         self._feed_event_log(address, reply)
         if len(detector.contacts) > contact_count:
             self._send_polls(detector.newcomers())
@@ -288,7 +288,7 @@ class ClusterPoller:
         if reply.address == address and (server := self.history.at(address)) is not None:
             fellows = frozenset(reply.replicas) or frozenset(other.address for other in reply.knows if other.kind == reply.kind)
             answer = PollAnswer(server.id, server.name, address, reply.kind, reply.identity, reply.began, reply.now, fellows, reply.stories)
-            self._event_log.heard(answer, time.time())
+            self._event_log.record_answer(answer, time.time())
 
 
 class LiveClusterSource(BlockingClient[ClusterPoller]):

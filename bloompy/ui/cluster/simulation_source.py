@@ -55,12 +55,12 @@ class SimulationSource:
 
     def overview(self, after: int) -> dict[str, Any]:
         """Return the activity of all nodes. The answer always covers the whole run, because moments get longer as the run grows."""
-        return self._current_history().told(0, self._sim.now)
+        return self._current_history().overview_json(0, self._sim.now)
 
     def stories(self) -> list[dict[str, Any]]:
         """Return the latest crashes, restarts and changes of leader, newest first."""
         stories = [story for server in self._current_history().members.values() for story in _stories(server)]
-        return [story.told() for story in sorted(stories, key=lambda story: -story.at)[:SHOWN]]
+        return [story.as_json() for story in sorted(stories, key=lambda story: -story.at)[:SHOWN]]
 
     def links(self, moment: int) -> list[LinkTraffic]:
         """Return the traffic on each link at a moment."""
@@ -220,12 +220,12 @@ def _stories(server: ServerHistory) -> Iterator[EventLogEntry]:
         if until is not None:
             lasted = [f"It was down for {until - at:.3g} s"]
             yield EventLogEntry(
-                f"back {server.id} {number}", "back", until, until, f"{server.name} is back", lasted, [server.id], wrong=False
+                f"back {server.id} {number}", "back", until, until, f"{server.name} is back", lasted, [server.id], is_bad_news=False
             )
     for number, (since, _) in enumerate(server.leads):
         at = since or 0.0
         yield EventLogEntry(
-            f"leads {server.id} {number}", "leads", at, at, f"{server.name} became the leader", nodes=[server.id], wrong=False
+            f"leads {server.id} {number}", "leads", at, at, f"{server.name} became the leader", nodes=[server.id], is_bad_news=False
         )
 
 
@@ -266,4 +266,4 @@ class _LeaderTracker:
             for row in deleted:
                 self.held.pop(self._key_of(row), None)
             self.held.update((self._key_of(row), row) for row in inserted)
-            self._server.says(leader_in(self.held) == self._server.address, time)
+            self._server.record_leader_claim(leader_in(self.held) == self._server.address, time)

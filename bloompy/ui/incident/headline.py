@@ -61,7 +61,7 @@ def _leader_lost(joined: MergedTrace, down: Event, leads: Sequence[LeaderChange]
     lost = f"{down.node}, the leader, {_down_verb(down)}"
     leads = changes_near(joined, leads, down.node)
     takeover = next((change.event for change in leads if change.event.no > down.no and change.event.node in change.nodes), None)
-    if any(life.window.header.group for life in joined.lives if life.address == down.node):
+    if any(life.window.header.group for life in joined.windows if life.address == down.node):
         # A replica records only the ticks of its program, which may be far apart. So we cannot tell how long the election took.
         successor = "no recorded replica" if takeover is None else takeover.node
         return Headline("", f"{lost}; {successor} ran a later tick as the leader", takeover or down)
@@ -85,13 +85,13 @@ def _fell_silent(joined: MergedTrace, leads: Sequence[LeaderChange]) -> Headline
 
     Without its recording, the only evidence is that other servers kept sending to it and received nothing more.
     """
-    recorded = {life.name for life in joined.lives}
+    recorded = {life.name for life in joined.windows}
     last_delivery_from = {
         event.peer: event
         for event in joined.events
         if event.kind == "deliver" and event.incarnation and joined.names[event.peer] not in recorded
     }
-    last_sent_to = {frame.target: frame.sent_at for frame in joined.passages.values()}
+    last_sent_to = {frame.target: frame.sent_at for frame in joined.frames.values()}
     silent = [
         delivery
         for peer, delivery in last_delivery_from.items()

@@ -25,7 +25,7 @@ def leader_changes_of(joined: MergedTrace) -> list[LeaderChange]:
     # The replica of a group gains or loses the lead between two ticks, and the earlier one may be long ago. So we take the later one.
     leads_by_tick = {
         (life.address, life.incarnation, step + bool(life.window.header.group)): leads
-        for life in joined.lives
+        for life in joined.windows
         for step, leads in life.window.reigns
     }
     changes: list[LeaderChange] = []
@@ -40,7 +40,7 @@ def leader_changes_of(joined: MergedTrace) -> list[LeaderChange]:
 
 def changes_near(joined: MergedTrace, changes: Sequence[LeaderChange], node: str) -> list[LeaderChange]:
     """Return the changes of leader that concern a node. The partitions of a group have a leader each, so the others are left out."""
-    places = {life.address: (life.window.header.group, life.window.header.parameters.get(PLACE)) for life in joined.lives}
+    places = {life.address: (life.window.header.group, life.window.header.parameters.get(PLACE)) for life in joined.windows}
     return [change for change in changes if node not in places or places[change.event.node] == places[node]]
 
 
@@ -56,8 +56,8 @@ def recording_gaps_of(joined: MergedTrace) -> dict[str, list[RecordingGap]]:
 
     A gap is a period in which the node may have run, but has no recording. The page draws gaps as dotted lines.
     """
-    gaps: dict[str, list[RecordingGap]] = {life.name: [] for life in joined.lives}
-    for life in joined.lives:
+    gaps: dict[str, list[RecordingGap]] = {life.name: [] for life in joined.windows}
+    for life in joined.windows:
         gaps[life.name] += [gap for gap in _gaps_around(life) if max(0.0, gap.since) < (joined.end_s if gap.until is None else gap.until)]
     for address, name in joined.names.items():
         gaps.setdefault(name, [RecordingGap(0.0, None, _no_recording_text(name, address, joined.incident.missing.get(address)))])

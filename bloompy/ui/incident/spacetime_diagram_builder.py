@@ -27,7 +27,7 @@ def diagram_of(joined: MergedTrace, programs: Mapping[str, Program], without: It
         builder.take(event)
     story = builder.story(None, [])
     for arrow in story.arrows:
-        arrow.about = joined.passages[arrow.frame].about or arrow.begin in (None, arrow.end)
+        arrow.has_unknown_delay = joined.frames[arrow.frame].about or arrow.begin in (None, arrow.end)
     for last in [moment for moment in story.moments if moment.kind == "fault"][-1:]:
         last.kind = "failure"
     return story
@@ -41,7 +41,7 @@ class _IncidentDiagramBuilder(DiagramBuilder):
         # The next three attributes are keyed by node, incarnation and tick number.
         self._ticks: dict[tuple[str, int, int], DiagramMoment] = {}
         self._unread_arrivals: dict[tuple[str, int, int], list[DiagramMoment]] = {}  # arrivals that wait for the tick that reads them
-        self._bases = {(life.address, life.incarnation, life.base) for life in joined.lives}  # the ticks at which recordings begin
+        self._bases = {(life.address, life.incarnation, life.base) for life in joined.windows}  # the ticks at which recordings begin
 
     def take(self, event: Event) -> None:
         """Add an event to the diagram. A "start" event with a tick number above 0 marks the start of the recording, not of the node."""

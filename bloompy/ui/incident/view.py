@@ -87,9 +87,9 @@ def history_of_incident(recorded: IncidentProvers) -> RunHistory:
 
     def rows_of_frame(frame: int) -> Sequence[tuple[str, PlainRow]]:
         recorded.read()
-        return rows_if_delivered(recorded, recorded.letters[frame]) if frame in recorded.letters else ()
+        return rows_if_delivered(recorded, recorded.frames[frame]) if frame in recorded.frames else ()
 
-    tables = {(life.address, life.incarnation): life.window.tables_after(life.base) for life in recorded.joined.lives}
+    tables = {(life.address, life.incarnation): life.window.tables_after(life.base) for life in recorded.joined.windows}
     return RunHistory(
         recorded.joined.events,
         recorded.programs,
@@ -97,7 +97,7 @@ def history_of_incident(recorded: IncidentProvers) -> RunHistory:
         missed=partial(undelivered_message_for, recorded),
         would_give=rows_of_frame,
         replayed=lambda: recorded.replayed,
-        post=recorded,
+        undelivered=recorded,
         explains=recorded.explains,
         tables=lambda *life: {name: list(rows.values()) for name, rows in tables[life].items()},
         servers=recorded.joined.names,
@@ -108,7 +108,7 @@ class IncidentPresenter(RunPresenter):
     """Describes an incident to the page. It also fills the fields of `RunStory` and `Moment` that only an incident has."""
 
     def __init__(self, recorded: IncidentProvers, without: Iterable[str] = ()) -> None:
-        super().__init__(RunOutcome(past=history_of_incident(recorded), title="an incident"), without)
+        super().__init__(RunOutcome(history=history_of_incident(recorded), title="an incident"), without)
         self._recorded = recorded
         self._joined = recorded.joined
         self._leads = leader_changes_of(self._joined)
@@ -126,7 +126,7 @@ class IncidentPresenter(RunPresenter):
         """
         opening_event = self._headline.event.no if self._headline.event else None
         with gc_paused(len(self._joined.events)):
-            story = story_from_diagram(self._story, self.case.past, self._numbered, opening_event if focus is None else focus)
+            story = story_from_diagram(self._story, self.case.history, self._numbered, opening_event if focus is None else focus)
         for moment in story.moments:
             if moment.kind in ("fault", "failure"):
                 self._add_failure(moment)
@@ -164,7 +164,7 @@ class IncidentPresenter(RunPresenter):
         """
         names = self._joined.names
         peers = [end for arrow in story.arrows for end in (arrow.sender, arrow.receiver)]
-        servers = [*(life.address for life in self._joined.lives), *self._joined.incident.missing]
+        servers = [*(life.address for life in self._joined.windows), *self._joined.incident.missing]
         server_names, peer_names = (
             sorted({names.get(node, node) if ":" in node else node for node in nodes}, key=natural_sort_key) for nodes in (servers, peers)
         )
@@ -182,9 +182,9 @@ class IncidentPresenter(RunPresenter):
     def _run_headline(self) -> RunHeadline:
         """Return the headline, with the incident's time and its counts of ticks and frames."""
         joined = self._joined
-        lost = sum(frame.fate == "lost" for frame in joined.passages.values())
-        ticks = sum(len(life.window.ticks) for life in joined.lives)
-        figures = [Figure("ticks", f"{ticks:,}"), Figure("frames", f"{len(joined.passages):,}"), Figure("lost", f"{lost:,}")]
+        lost = sum(frame.fate == "lost" for frame in joined.frames.values())
+        ticks = sum(len(life.window.ticks) for life in joined.windows)
+        figures = [Figure("ticks", f"{ticks:,}"), Figure("frames", f"{len(joined.frames):,}"), Figure("lost", f"{lost:,}")]
         reason = f" The node saved it because {joined.incident.reason}." if joined.incident.reason else ""
         return RunHeadline(
             failure=self._headline.wrong,

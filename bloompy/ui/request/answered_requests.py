@@ -28,17 +28,17 @@ class RequestSighting(NamedTuple):
 
     Attributes:
         time: when the frame arrived or left, in the incident's time. Without a frame, it is the time of the tick.
-        life: the stretch of the server's recording that has this event.
+        window: the stretch of the server's recording that has this event.
         step: the number of the tick that read or sent the row.
-        passage: the frame. None if the row came from the node's own process, or never left that process.
+        frame: the frame. None if the row came from the node's own process, or never left that process.
     """
 
     time: float
-    life: NodeWindow
+    window: NodeWindow
     step: int
     kind: RequestChannel
     row: PlainRow
-    passage: MatchedFrame | None
+    frame: MatchedFrame | None
 
 
 @frozen(eq=False)
@@ -67,7 +67,7 @@ class AnsweredRequest:
     @property
     def text(self) -> str:
         """The request in words, such as "stat /bob/0112.log"."""
-        return self.taken.kind.said(self.taken.row)
+        return self.taken.kind.describe(self.taken.row)
 
     @property
     def kind(self) -> str:
@@ -83,20 +83,20 @@ def answered_requests_in(recorded: IncidentProvers) -> list[AnsweredRequest]:
         if not is_answer:
             waiting.setdefault(_identity(sighting.kind, sighting.row, sighting.kind.schema.index), []).append(sighting)
             continue
-        identity = _identity(sighting.kind, sighting.row, recorded.programs[sighting.life.address].schemas[sighting.kind.reply].index)
+        identity = _identity(sighting.kind, sighting.row, recorded.programs[sighting.window.address].schemas[sighting.kind.reply].index)
         tries = waiting.get(identity, [])
-        if taken := next((arrival for arrival in tries if arrival.life is sighting.life and arrival.step <= sighting.step), None):
-            text = taken.kind.said(taken.row)
+        if taken := next((arrival for arrival in tries if arrival.window is sighting.window and arrival.step <= sighting.step), None):
+            text = taken.kind.describe(taken.row)
             answered.append(
                 AnsweredRequest(
-                    [arrival for arrival in tries if arrival is taken or arrival.kind.said(arrival.row) == text], taken, sighting
+                    [arrival for arrival in tries if arrival is taken or arrival.kind.describe(arrival.row) == text], taken, sighting
                 )
             )
             # If a client asks several servers at once, each of them may still answer.
             waiting[identity] = [
                 arrival
                 for arrival in tries
-                if (arrival.step > sighting.step if arrival.life is sighting.life else _is_parallel(arrival, taken))
+                if (arrival.step > sighting.step if arrival.window is sighting.window else _is_parallel(arrival, taken))
             ]
     return answered
 
@@ -107,7 +107,7 @@ def _is_parallel(arrival: RequestSighting, taken: RequestSighting) -> bool:
     `taken` is the arrival that has just been answered. Another answer is possible if `arrival` is later than `taken`, and no recorded node
     forwarded it.
     """
-    return arrival.time > taken.time and not (arrival.passage and arrival.passage.sent)
+    return arrival.time > taken.time and not (arrival.frame and arrival.frame.sent)
 
 
 def _identity(kind: RequestChannel, row: PlainRow, index: Mapping[str, int]) -> Any:
@@ -140,15 +140,15 @@ def _kinds(recorded: IncidentProvers, life: NodeWindow) -> list[RequestChannel]:
 
 def _sightings(recorded: IncidentProvers) -> Iterator[tuple[float, bool, RequestSighting]]:
     """Yield a tuple for each recorded arrival and answer: its time, whether it is an answer, and the sighting."""
-    kinds = {life: _kinds(recorded, life) for life in recorded.joined.lives}
+    kinds = {life: _kinds(recorded, life) for life in recorded.joined.windows}
     names = {name for channels in kinds.values() for kind in channels for name in (kind.request, kind.reply)}
     received: _Frames = {}
     sent: _Frames = {}
-    for passage in recorded.joined.passages.values():
-        for frames, end in ((received, passage.received), (sent, passage.sent)):
+    for matched in recorded.joined.frames.values():
+        for frames, end in ((received, matched.received), (sent, matched.sent)):
             if end is not None:
                 for key in ((end.life, name, row) for name in names.intersection(end.frame.rows) for row in end.frame.rows[name]):
-                    frames.setdefault(key, []).append(passage)
+                    frames.setdefault(key, []).append(matched)
     for life, channels in kinds.items():
         for tick in life.window.ticks[bool(life.base) :] if channels else ():
             for kind in channels:
@@ -173,5 +173,5 @@ def _arrival(life: NodeWindow, tick: TickRecord, kind: RequestChannel, row: Plai
 
 def _answer(life: NodeWindow, tick: TickRecord, kind: RequestChannel, row: PlainRow, sent: _Frames) -> RequestSighting:
     """Describe an answer that a tick sent, with the first frame that carried it."""
-    passage = next((frame for frame in sent.get((life, kind.reply, row), ()) if frame.sent and frame.sent.frame.step >= tick.step), None)
-    return RequestSighting(passage.sent_at if passage else life.clock(tick.end), life, tick.step, kind, row, passage)
+    matched = next((frame for frame in sent.get((life, kind.reply, row), ()) if frame.sent and frame.sent.frame.step >= tick.step), None)
+    return RequestSighting(matched.sent_at if matched else life.clock(tick.end), life, tick.step, kind, row, matched)

@@ -64,7 +64,7 @@ class CriticalPathStep(NamedTuple):
         what: "asks", "again", "sends", "timer", "inserted" or "answers".
         source, target: the addresses of the sender and the receiver.
         derivation: how the sender's rule derived the message, if that is known.
-        passage: the frame that carried the message, if any.
+        frame: the frame that carried the message, if any.
     """
 
     what: str
@@ -74,7 +74,7 @@ class CriticalPathStep(NamedTuple):
     sent: float
     arrived: float
     derivation: Derivation | None = None
-    passage: MatchedFrame | None = None
+    frame: MatchedFrame | None = None
 
 
 @define
@@ -85,14 +85,14 @@ class CriticalPath:
         steps: the messages and timers on the path, oldest first.
         parts: the seconds for each cause of latency. They add up to `served.took_s`.
         ticks: the ticks on the path, each as a node's window and a tick number.
-        lacks: the errors that explain why parts of the derivation are missing.
+        derivation_errors: the errors that explain why parts of the derivation are missing.
     """
 
     served: AnsweredRequest
     steps: list[CriticalPathStep] = Factory(list)
     parts: dict[LatencyPart, float] = Factory(lambda: defaultdict(float))
     ticks: set[tuple[NodeWindow, int]] = Factory(set)
-    lacks: list[BloomError] = Factory(list)
+    derivation_errors: list[BloomError] = Factory(list)
 
 
 class CriticalPathFinder:
@@ -101,7 +101,7 @@ class CriticalPathFinder:
     def __init__(self, recorded: IncidentProvers) -> None:
         self.recorded = recorded
         self.joined = recorded.joined
-        self.doings = {life: ServerActivity(life) for life in self.joined.lives}
+        self.doings = {life: ServerActivity(life) for life in self.joined.windows}
         recorded.read()
 
     def of(self, served: AnsweredRequest) -> CriticalPath:
@@ -118,7 +118,7 @@ class CriticalPathFinder:
     def quickest_s(self) -> Mapping[tuple[str, str], float]:
         """The shortest time that any frame took, by sender and receiver."""
         fastest: dict[tuple[str, str], float] = {}
-        for frame in self.joined.passages.values():
+        for frame in self.joined.frames.values():
             if frame.sent and frame.received:
                 took_s = frame.arrived_at - frame.sent_at
                 fastest[frame.source, frame.target] = min(took_s, fastest.get((frame.source, frame.target), took_s))
@@ -132,7 +132,7 @@ class CriticalPathFinder:
         header = life.window.header
         if not header.declared.keys() & {"leader", "leading"}:
             return 0.0
-        replicas = {other.address for other in self.joined.lives if other.window.header.program == header.program}
+        replicas = {other.address for other in self.joined.windows if other.window.header.program == header.program}
         changes = [(-float("inf"), ()), *self._leads]
         ends = [*(time for time, _ in self._leads), until]
         spans = ((start, end) for (start, nodes), end in zip(changes, ends, strict=True) if replicas.isdisjoint(nodes))
@@ -166,7 +166,7 @@ class _BackwardPathWalk:
         self.path = CriticalPath(served)
         self.choices = 1
         self.is_straight = False
-        self._life = served.answer.life
+        self._life = served.answer.window
         self._now = served.answer.time
         # What the server was waiting for just before `_now`. All time back to the next cause that the walk finds is attributed to this
         # wait.
@@ -177,26 +177,26 @@ class _BackwardPathWalk:
         """Fill `path`, going from server to server until the walk reaches the request or has no derivation to follow."""
         answer = self._served.answer
         first = self._served.tries[0]
-        fact = Fact(answer.life.address, answer.life.incarnation, answer.step, answer.kind.reply, answer.row, answer.time)
-        target = answer.passage.target if answer.passage else _source(first)
-        message = Message(answer.life.address, target, 0, 0, answer.time, answer.time, answer.life.incarnation, answer.step)
-        derivation = self._pass_send("answers", fact, message, answer.passage)
+        fact = Fact(answer.window.address, answer.window.incarnation, answer.step, answer.kind.reply, answer.row, answer.time)
+        target = answer.frame.target if answer.frame else _source(first)
+        message = Message(answer.window.address, target, 0, 0, answer.time, answer.time, answer.window.incarnation, answer.step)
+        derivation = self._pass_send("answers", fact, message, answer.frame)
         step = answer.step
         while derivation is not None and self._now > self._served.since:
             derivation, step = self._walk_on_server(derivation, step)
         self._wait_since(self._served.since)
         self.path.steps.append(_arrival_step("asks", first))
         self.path.steps.reverse()
-        self.path.ticks.add((first.life, first.step))
+        self.path.ticks.add((first.window, first.step))
 
-    def _pass_send(self, what: str, fact: Fact, message: Message, passage: MatchedFrame | None) -> Derivation | None:
+    def _pass_send(self, what: str, fact: Fact, message: Message, matched: MatchedFrame | None) -> Derivation | None:
         """Add a message to the path, and move back to the start of the tick that sent it. Return its derivation, or None if unknown."""
         try:
             derivation = next(self._recorded.prover(message.source, message.incarnation).sent(fact, message), None)
         except BloomError as error:
-            self.path.lacks.append(error)
+            self.path.derivation_errors.append(error)
             derivation = None
-        step = CriticalPathStep(what, message.source, message.target, fact.collection, message.sent, message.delivered, derivation, passage)
+        step = CriticalPathStep(what, message.source, message.target, fact.collection, message.sent, message.delivered, derivation, matched)
         self.path.steps.append(step)
         self.path.ticks.add((self._life, message.tick))
         self._ready_since(self._start(message.tick))
@@ -215,13 +215,13 @@ class _BackwardPathWalk:
                 if (sender := self._sender(cause)) is not None:
                     return self._cross(cause, *sender)
                 if arrival := next(
-                    (attempt for attempt in self._served.tries if attempt.life is self._life and attempt.step == cause.fact.tick), None
+                    (attempt for attempt in self._served.tries if attempt.window is self._life and attempt.step == cause.fact.tick), None
                 ):
                     self._reach_request(arrival)
                     break
                 self._add_external_cause(cause)
         except BloomError as error:  # the current version of the program does not reproduce a recorded tick
-            self.path.lacks.append(error)
+            self.path.derivation_errors.append(error)
         return None, 0
 
     def _choose_cause(self, causes: Sequence[WaitCause]) -> WaitCause:
@@ -244,18 +244,18 @@ class _BackwardPathWalk:
         The number of steps matters because a heartbeat may arrive in the same tick as the real cause.
         The heartbeat can then appear deep in the derivation, for example as the input of a maximum.
         """
-        first = next((attempt for attempt in self._served.tries if attempt.life is self._life), None)
+        first = next((attempt for attempt in self._served.tries if attempt.window is self._life), None)
         is_first = first is not None and (first.step, first.row) == (cause.fact.tick, cause.fact.row)
         arrived = cause.message.delivered if cause.message else 0.0
         return is_first, self._sender(cause) is not None, cause.message is not None, -cause.depth, arrived
 
     def _sender(self, cause: WaitCause) -> tuple[NodeWindow, MatchedFrame, int] | None:
         """Return the sender's window, the frame and the sending tick. Return None unless the cause is a message from a recorded tick."""
-        passage = self._finder.joined.passages[cause.message.frame] if cause.message else None
-        if cause.message is None or passage is None or passage.sent is None:
+        matched = self._finder.joined.frames[cause.message.frame] if cause.message else None
+        if cause.message is None or matched is None or matched.sent is None:
             return None
-        step = cause.message.tick or passage.sent.frame.step
-        return (passage.sent.life, passage, step) if step else None
+        step = cause.message.tick or matched.sent.frame.step
+        return (matched.sent.life, matched, step) if step else None
 
     def _reach(self, cause: WaitCause) -> None:
         """Move back to the start of the tick that read a cause."""
@@ -266,21 +266,21 @@ class _BackwardPathWalk:
         self._wait_since(self._life.clock(self._life.window.tick(cause.fact.tick).end))
         self._ready_since(self._start(cause.fact.tick))
 
-    def _cross(self, cause: WaitCause, sender: NodeWindow, passage: MatchedFrame, step: int) -> tuple[Derivation | None, int]:
+    def _cross(self, cause: WaitCause, sender: NodeWindow, matched: MatchedFrame, step: int) -> tuple[Derivation | None, int]:
         """Follow a message back to its sender. Return the message's derivation, or None, and the sender's tick.
 
         A frame counts as arrived only when the receiver reads it. So a frame may seem slower than the fastest frame on its link.
         The extra time is attributed to whatever kept the receiver busy.
         """
         network = LatencyPart(self._life.name, "network", cause.fact.collection)
-        self._ready_since(passage.arrived_at)
-        self._busy_since(passage.sent_at + self._finder.quickest_s[passage.source, passage.target], network)
-        self.path.parts[network] += self._back_to(passage.sent_at)
+        self._ready_since(matched.arrived_at)
+        self._busy_since(matched.sent_at + self._finder.quickest_s[matched.source, matched.target], network)
+        self.path.parts[network] += self._back_to(matched.sent_at)
         self._life = sender
-        times = (passage.sent_at, passage.arrived_at)
+        times = (matched.sent_at, matched.arrived_at)
         row = cause.message.row if cause.message else None
-        message = Message(sender.address, passage.target, passage.no, 0, *times, sender.incarnation, step, row=row)
-        return self._pass_send("sends", cause.fact, message, passage), step
+        message = Message(sender.address, matched.target, matched.no, 0, *times, sender.incarnation, step, row=row)
+        return self._pass_send("sends", cause.fact, message, matched), step
 
     def _reach_request(self, arrival: RequestSighting) -> None:
         """End the walk at an arrival of the request. If that was a retry, the earlier time is attributed to the client."""
@@ -300,7 +300,7 @@ class _BackwardPathWalk:
             self._ready_since(time)
             self._waiting_for = LatencyPart(self._life.name, "peer", self._finder.joined.names.get(source, source))
             self.path.steps.append(
-                CriticalPathStep("sends", source, me, name, time, time, None, self._finder.joined.passages[cause.message.frame])
+                CriticalPathStep("sends", source, me, name, time, time, None, self._finder.joined.frames[cause.message.frame])
             )
         else:
             is_timer = self._recorded.program_of(me).by_name[name].kind in ("periodic", "expired")
@@ -348,7 +348,7 @@ class _BackwardPathWalk:
             return
         self._busy_since(max(time, self._held_since(time)), self._waiting_for)
         took_s = self._back_to(time)
-        leaderless_s = self._finder.leaderless_s(self._served.answer.life, self._now, self._now + took_s)
+        leaderless_s = self._finder.leaderless_s(self._served.answer.window, self._now, self._now + took_s)
         self._attribute([(LatencyPart(self._life.name, "leaderless"), leaderless_s), (self._waiting_for, took_s - leaderless_s)])
 
     def _held_since(self, time: float) -> float:
@@ -370,11 +370,11 @@ class _BackwardPathWalk:
 
 def _source(arrival: RequestSighting) -> str:
     """Return the address from which a request arrived. Without a frame, that is the server's own address."""
-    return arrival.passage.source if arrival.passage else arrival.life.address
+    return arrival.frame.source if arrival.frame else arrival.window.address
 
 
 def _arrival_step(what: str, arrival: RequestSighting) -> CriticalPathStep:
     """Return the step for an arrival of the request. `what` is "asks" for the first arrival, and "again" for a retry."""
     return CriticalPathStep(
-        what, _source(arrival), arrival.life.address, arrival.kind.request, arrival.time, arrival.time, None, arrival.passage
+        what, _source(arrival), arrival.window.address, arrival.kind.request, arrival.time, arrival.time, None, arrival.frame
     )

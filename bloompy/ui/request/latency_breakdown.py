@@ -89,7 +89,7 @@ def lines_of(path: CriticalPath, unrecorded: Sequence[str]) -> list[BreakdownLin
     """
     lines: dict[str, BreakdownLine] = {}
     for part, seconds in sorted(path.parts.items(), key=lambda item: -item[1]):
-        is_other = part.server != path.served.answer.life.name and part.what not in _BLAMELESS
+        is_other = part.server != path.served.answer.window.name and part.what not in _BLAMELESS
         own_label = "no known leader" if part.what == "leaderless" and unrecorded else _label(part)
         label = f"waiting for {part.server}" if is_other else own_label
         line = lines.get(label, BreakdownLine("server" if is_other else part.what, label, ()))
@@ -113,7 +113,7 @@ def sentence(path: CriticalPath, unrecorded: Sequence[str], usual_s: Mapping[str
     start = f"{took(line.s)} of it"
     if line.what == "server":
         why = _OTHER_SERVER_CLAUSES[part.what].format(took=took(seconds), name=part.name)
-        return f"{start} {path.served.answer.life.name} waited for {part.server}", f", {why}."
+        return f"{start} {path.served.answer.window.name} waited for {part.server}", f", {why}."
     if part.what == "leaderless" and unrecorded:
         return f"{start} no recorded server led", f". There is no recording of {' and '.join(unrecorded)}."
     if part.what == "network" and seconds < 0.8 * line.s:

@@ -77,7 +77,7 @@ class RequestView:
             raise
         if question == "why":
             return requests.why(served, number(params, "number"))
-        return requests.told(served) if question == "path" else requests.usual(served)
+        return requests.request_json(served) if question == "path" else requests.usual(served)
 
     def _requests(self, node: str, since: float, until: float) -> IncidentRequests:
         """Return the requests between two times on a node's clock, from the cache if possible.

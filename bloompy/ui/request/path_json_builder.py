@@ -53,9 +53,9 @@ If the recordings have fewer similar requests, the page shows no comparison.
 def link_of(served: AnsweredRequest) -> SlowRequest:
     """Return the fields that identify a request. A node reports its slowest request in the same form."""
     taken = served.taken
-    at = taken.life.window.tick(taken.step).batch.now
+    at = taken.window.window.tick(taken.step).batch.now
     key = taken.kind.key(taken.row)
-    return SlowRequest(served.took_s, served.text, key, step=taken.step, at=at, answered=served.answer.step, node=taken.life.address)
+    return SlowRequest(served.took_s, served.text, key, step=taken.step, at=at, answered=served.answer.step, node=taken.window.address)
 
 
 class IncidentRequests:
@@ -79,12 +79,14 @@ class IncidentRequests:
             UsageError: the recordings do not have the request.
         """
         links = [
-            (request, link_of(request)) for request in self.served if (request.answer.life.address, request.answer.step) == (node, answered)
+            (request, link_of(request))
+            for request in self.served
+            if (request.answer.window.address, request.answer.step) == (node, answered)
         ]
         matches = [
             (request, link)
             for request, link in links
-            if any(_is_at(arrival.life, arrival.step, node, step, at) for arrival in request.tries)
+            if any(_is_at(arrival.window, arrival.step, node, step, at) for arrival in request.tries)
         ]
         matches = [(request, link) for request, link in matches if link.key == key] or (matches if len(matches) == 1 else [])
         if not matches:
@@ -94,7 +96,7 @@ class IncidentRequests:
     def _not_found(self, node: str) -> UsageError:
         """Return an error that explains why the recordings lack a request of this node."""
         name = self._joined.names.get(node, node)
-        lives = [life for life in self._joined.lives if life.address == node]
+        lives = [life for life in self._joined.windows if life.address == node]
         if why := self._joined.incident.missing.get(node):
             return UsageError(f"there is no recording of {name}: {why}", hint="a path needs the recording of the server that answered")
         if why := next((life.window.header.left_out for life in lives if life.window.header.left_out), ""):
@@ -111,7 +113,7 @@ class IncidentRequests:
         """Return the slowest requests, slowest first."""
         return [*map(link_of, sorted(self.served, key=lambda request: -request.took_s)[:_SLOWEST])]
 
-    def told(self, served: AnsweredRequest) -> RequestPath:
+    def request_json(self, served: AnsweredRequest) -> RequestPath:
         """Return the page's main answer about a request: its path, its diagram, and where the time went."""
         path = self.path_of(served)
         similar = self._similar(served)
@@ -125,7 +127,7 @@ class IncidentRequests:
             kind=served.kind,
             took_s=served.took_s,
             at=self._joined.began + served.since,
-            server=served.answer.life.name,
+            server=served.answer.window.name,
             own_s=served.answer.time - served.taken.time,
             tries=len(served.tries),
             cause=Cause(*sentence(path, unrecorded, {})),
@@ -184,10 +186,10 @@ class IncidentRequests:
 
         All addresses of the client share one column, since each retry may use a new connection.
         """
-        is_server = address in self._joined.incident.missing or any(life.address == address for life in self._joined.lives)
-        client_addresses = [arrival.passage.source for arrival in served.tries if arrival.passage]
-        if served.answer.passage:
-            client_addresses.append(served.answer.passage.target)
+        is_server = address in self._joined.incident.missing or any(life.address == address for life in self._joined.windows)
+        client_addresses = [arrival.frame.source for arrival in served.tries if arrival.frame]
+        if served.answer.frame:
+            client_addresses.append(served.answer.frame.target)
         return "client" if address in client_addresses and not is_server else self._name(address)
 
     def _step(self, served: AnsweredRequest, step: CriticalPathStep) -> PathStep:
@@ -210,14 +212,14 @@ class IncidentRequests:
         same channel. Those frames also get arrows.
         """
         served = path.served
-        on_path = {step.passage: step.channel for step in path.steps if step.passage}
+        on_path = {step.frame: step.channel for step in path.steps if step.frame}
         origins = {
             (frame.sent.life, frame.sent.frame.step, name)
             for frame, name in on_path.items()
-            if frame.sent and frame is not served.answer.passage
+            if frame.sent and frame is not served.answer.frame
         }
-        beside = {arrival.passage: arrival.kind.request for arrival in served.tries if arrival.passage}
-        for frame in self._joined.passages.values():
+        beside = {arrival.frame: arrival.kind.request for arrival in served.tries if arrival.frame}
+        for frame in self._joined.frames.values():
             for channel in frame.sent.frame.rows if frame.sent else ():
                 if frame.sent and (frame.sent.life, frame.sent.frame.step, channel) in origins:
                     beside[frame] = channel
@@ -239,7 +241,7 @@ class IncidentRequests:
 
     def _columns(self, path: CriticalPath, arrows: Sequence[PathArrow]) -> list[str]:
         """Return the diagram's columns: the client first, and then the servers in natural order."""
-        used = {path.served.answer.life.name, *(end for arrow in arrows for end in (arrow.sender, arrow.receiver))}
+        used = {path.served.answer.window.name, *(end for arrow in arrows for end in (arrow.sender, arrow.receiver))}
         return sorted(used, key=lambda name: (name != "client", name.rstrip("0123456789"), len(name), name))
 
     def _bars(self, path: CriticalPath, columns: Sequence[str]) -> list[ActivityBar]:
@@ -249,7 +251,7 @@ class IncidentRequests:
         """
         since = path.served.since
         until = path.served.answer.time
-        lives = [life for life in self._joined.lives if life.name in columns]
+        lives = [life for life in self._joined.windows if life.name in columns]
         busy_spans = [
             (life, span) for life in lives for span in self._finder.doings[life].between(since, until) if span.shares.get(IDLE, 0) < 0.5
         ]
@@ -262,11 +264,11 @@ class IncidentRequests:
 
     def _caveat_texts(self, path: CriticalPath) -> Iterator[tuple[str, str]]:
         """Yield a sentence and a hint (or "") for each piece of information that is missing from the recordings."""
-        yield from ((f"No derivation: {error.message}.", error.hint or "") for error in path.lacks)
+        yield from ((f"No derivation: {error.message}.", error.hint or "") for error in path.derivation_errors)
         yield from ((f"No recording of {self._name(address)}: {why}.", "") for address, why in self._joined.incident.missing.items())
-        for header in (life.window.header for life in self._joined.lives if life.window.header.left_out):
+        for header in (life.window.header for life in self._joined.windows if life.window.header.left_out):
             yield f"{self._name(header.address)} did not record its rows: {header.left_out}.", ""
-        if any(step.passage and step.passage.sent and step.passage.received and step.passage.about for step in path.steps):
+        if any(step.frame and step.frame.sent and step.frame.received and step.frame.about for step in path.steps):
             yield "Messages went in one direction only, so the clocks could not be compared: times on the network are estimates.", ""
 
 

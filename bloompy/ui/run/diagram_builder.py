@@ -103,9 +103,9 @@ def _moments(story: DiagramModel, chosen: Sequence[DiagramMoment | OmittedMoment
         shown.hidden_changes = tracker.silent()
         if isinstance(entry, DiagramMoment) and (changes := tracker.take(entry)):
             if tracker.recorded:
-                shown.changes = tracker.tell(entry.node, changes)
+                shown.changes = tracker.page_changes(entry.node, changes)
             else:
-                shown.hidden_changes = {entry.node: tracker.tell(entry.node, changes)}
+                shown.hidden_changes = {entry.node: tracker.page_changes(entry.node, changes)}
         shown.table_sizes = tracker.sizes()
         moments.append(shown)
         next_index = until if isinstance(entry, OmittedMoments) else entry.index + 1
@@ -131,7 +131,7 @@ def _arrows(story: DiagramModel, places: dict[int, tuple[int, bool]], moments: l
         # Each end is a pair of its position and whether it is hidden in a gap.
         begin = places.get(arrow.begin.index) if arrow.begin is not None else None
         end = places.get(arrow.end.index) if arrow.end is not None else None
-        if arrow.about and arrow.begin is None:
+        if arrow.has_unknown_delay and arrow.begin is None:
             begin = end
         if begin is None or (begin[1] and (end is None or end[1])):
             continue
@@ -158,7 +158,7 @@ def _arrow(arrow: MessageArrow, begin: int, end: int) -> Arrow:
         ordinal=0,  # `story_from_diagram` looks it up
         rows=rows[:_ROWS],
         omitted_rows=max(0, len(rows) - _ROWS),
-        approximate=arrow.about,
+        approximate=arrow.has_unknown_delay,
         reason="" if arrow.why == "lost" else arrow.why,
     )
 

@@ -30,13 +30,13 @@ class FailureRows:
 
     Attributes:
         wrong: the rows that led to the failure, oldest first.
-        lacks: the rows that are missing.
+        missing: the rows that are missing.
         refused: the derivations of a wrong row whose tick was rolled back. They are stored here because the trace does not have the row.
         pauses: an explanation for each stale row. A row is stale if it exists only because its node has not ticked for a while.
     """
 
     wrong: Sequence[Fact] = ()
-    lacks: Sequence[Lack] = ()
+    missing: Sequence[Lack] = ()
     refused: Mapping[Fact, tuple[Derivation, ...]] = field(factory=dict)
     pauses: Mapping[Fact, str] = field(factory=dict)
 

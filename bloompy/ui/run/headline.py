@@ -91,7 +91,7 @@ def _fault_sentence(case: RunOutcome) -> list[str]:
     """Return the sentence that lists the faults of a failed run. The result has two parts: the emphasised start, and the rest."""
     if case.supposed:
         return [f"{'Also if' if case.alike else 'If'} {case.supposed}", "."]
-    wording = FaultDescriptions(case.past.events, case.past.programs)
+    wording = FaultDescriptions(case.history.events, case.history.programs)
     words = [one_line(wording.fault(decision)) for decision in case.schedule.decisions if is_change(decision)]
     words += map(one_line, case.faults)
     note = f" {case.note}" if case.note else ""
@@ -99,7 +99,7 @@ def _fault_sentence(case: RunOutcome) -> list[str]:
         return ["", f"It fails even without faults.{note}"]
     fault_list = "; ".join(words)
     first = fault_list.partition(" ")[0]
-    if first not in case.past.programs and "(" not in first:  # do not capitalise the name of a node or a channel
+    if first not in case.history.programs and "(" not in first:  # do not capitalise the name of a node or a channel
         fault_list = fault_list[0].upper() + fault_list[1:]
     return [fault_list, f"{', and nothing else' if len(words) == 1 else ''}.{note}"]
 
@@ -118,8 +118,8 @@ def _summary(case: RunOutcome, story: RunStory) -> str:
         if not story.moments:
             return "Nothing has happened yet" if not case.untraced else "This simulation keeps no trace"
         if len(story.nodes) > 1:
-            return f"{number(len(story.nodes), 'node')}, {number(len(case.past.events), 'event')} in {time_text(case.end_s)}"
-        return f"{case.title}: {number(max(event.step for event in case.past.events), 'tick')}"
+            return f"{number(len(story.nodes), 'node')}, {number(len(case.history.events), 'event')} in {time_text(case.end_s)}"
+        return f"{case.title}: {number(max(event.step for event in case.history.events), 'tick')}"
     node = down.node
     time = down.time
     before: list[str] = next((leadership.nodes for leadership in reversed(story.leaders) if leadership.since < time), [])

@@ -85,7 +85,7 @@ def _lost(cluster: SimulationProvenance) -> Iterator[Lack]:
 
 def _forgotten(cluster: SimulationProvenance, final_tables: Mapping[str, Any]) -> Iterator[Lack]:
     """Yield the rows that nodes had when they went down."""
-    for (node, incarnation), run in cluster.runs.items():
+    for (node, incarnation), run in cluster.incarnations.items():
         if node in final_tables and run.batches and run.ended is not None:
             held = _tables(cluster, node, incarnation, run.last)
             yield from ((node, name, row) for name, rows in held.items() for row in rows)

@@ -123,15 +123,15 @@ class MapView:
         with self._sim.turn:
             version = self._version()
             case = live_case(self._sim, cluster=self._provenance)
-        map_links = links(case.past)
-        steps = moments(case.past, [link.ends for link in map_links], case.end_s)
-        return NetworkMap(list(case.past.programs), map_links, steps, version, self._notice_s(), failed=case.error is not None)
+        map_links = links(case.history)
+        steps = moments(case.history, [link.ends for link in map_links], case.end_s)
+        return NetworkMap(list(case.history.programs), map_links, steps, version, self._notice_s(), failed=case.error is not None)
 
     def _why(self, params: Mapping[str, str]) -> PageProvenance:
         """Return the derivation of a route. The parameters name the `event` that inserted it, and its `row` as text."""
         case = live_case(self._sim, cluster=self._provenance)
         wanted = number(params, "event")
-        event = next((event for event in case.past.events if event.no == wanted), None)
+        event = next((event for event in case.history.events if event.no == wanted), None)
         rows = event.tick.inserted.get(ROUTE, ()) if event is not None and event.tick is not None else ()
         row = next((route for route in rows if ", ".join(cells(route)) == params.get("row")), None)
         if event is None or row is None:

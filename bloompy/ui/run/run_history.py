@@ -43,7 +43,7 @@ class RunHistory:
         would_give: returns the collections and rows that an undelivered frame would have added.
         partitions: the network partitions of the run.
         replayed: returns how many ticks have been replayed for provenance so far, and the total.
-        post: what is known about undelivered messages.
+        undelivered: what is known about undelivered messages.
         explains: returns whether there is a prover for an incarnation of a node.
         tables: returns the initial tables of an incarnation of a node. If this is None, `restored` asks the prover instead.
         servers: the server name of each node. Nodes with the same name are one server at different addresses.
@@ -57,7 +57,7 @@ class RunHistory:
     would_give: Callable[[int], Sequence[tuple[str, PlainRow]]] = lambda frame: ()
     partitions: Sequence[Any] = ()
     replayed: Callable[[], tuple[int, int]] = lambda: (0, 0)
-    post: UndeliveredMessages | None = None
+    undelivered: UndeliveredMessages | None = None
     explains: Callable[[str, int], bool] = lambda node, incarnation: True
     tables: Callable[[str, int], Mapping[str, Sequence[PlainRow]]] | None = None
     servers: Mapping[str, str] = field(factory=dict)
@@ -97,7 +97,7 @@ def of_events(
         cluster.prover,
         leaders,
         lambda absence: undelivered_message_for(cluster, absence),
-        lambda frame: rows_if_delivered(cluster, cluster.letters[frame]) if frame in cluster.letters else (),
+        lambda frame: rows_if_delivered(cluster, cluster.frames[frame]) if frame in cluster.frames else (),
         partitions,
         lambda: cluster.replayed,
         cluster,

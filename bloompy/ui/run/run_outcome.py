@@ -21,7 +21,7 @@ class RunOutcome:
     """Everything that the UI's Run view presents about one run. Other modules call it a case.
 
     Attributes:
-        past: the history of the run.
+        history: the history of the run.
         title: the run in a few words.
         error: the error that ended the run, or None.
         blamed: the rows that caused the error.
@@ -39,7 +39,7 @@ class RunOutcome:
         folded: a sentence that says how to see what the trace leaves out, or "".
     """
 
-    past: RunHistory
+    history: RunHistory
     title: str
     error: BaseException | None = None
     blamed: FailureRows = field(factory=FailureRows)
@@ -75,7 +75,7 @@ def live_case(run: SimulationCore | Bloom, cluster: SimulationProvenance | None 
     """
     if isinstance(run, SimulationCore):
         return simulated_case(run, run.failure, cluster, {"title": f"a simulation from seed {run.seed}", **fields})
-    return RunOutcome(**{"past": of_program(run), "title": type(run).__name__, "end_s": run.now, **fields})
+    return RunOutcome(**{"history": of_program(run), "title": type(run).__name__, "end_s": run.now, **fields})
 
 
 def simulated_case(
@@ -89,7 +89,7 @@ def simulated_case(
     programs = [type(node.program) for node in sim.nodes.values()]
     cluster = cluster or cluster_of(sim)
     return RunOutcome(
-        past=of_simulation(sim, cluster),
+        history=of_simulation(sim, cluster),
         error=error,
         blamed=failure_rows_of(sim, error, cluster),
         schedule=sim.schedule,

@@ -66,7 +66,7 @@ class _NodeTables:
 class TableChangeTracker:
     """Tracks the tables of all nodes.
 
-    Call `take` for each moment in order. Pass the result to `tell` if the moment is shown, and to `keep_silent` if it is omitted.
+    Call `take` for each moment in order. Pass the result to `page_changes` if the moment is shown, and to `keep_silent` if it is omitted.
     `silent` returns the changes of omitted moments, and `sizes` returns the new sizes of big tables.
     Both report only what is new since their last call.
 
@@ -176,7 +176,7 @@ class TableChangeTracker:
             if before is None and (node, change.collection) not in self._big_tables:
                 silent[change.collection, change.row] = change
 
-    def tell(self, node: str, changes: list[TableRowEvent]) -> list[RowChange]:
+    def page_changes(self, node: str, changes: list[TableRowEvent]) -> list[RowChange]:
         """Convert the changes of a shown moment for the page, keeping at most `SHOWN_CHANGES` for each big table."""
         quota = Counter({name: SHOWN_CHANGES for owner, name in self._big_tables if owner == node})
         reported = []

@@ -100,7 +100,7 @@ class RunPresenter:
         """Return the story without derivations. If the run is too long for the diagram, keep the part around the event number `focus`."""
         case = self.case
         failure = f"{type(case.error).__name__}: {getattr(case.error, 'message', case.error)}".removesuffix(": ") if case.error else ""
-        story = build_story(case.past, self._numbered, failure, focus, self._without)
+        story = build_story(case.history, self._numbered, failure, focus, self._without)
         blamed = case.blamed
         number = self._numbered.number
         story.wrong_facts = [number(fact) for fact in blamed.wrong]
@@ -111,14 +111,14 @@ class RunPresenter:
             story.headline.detail += f" {case.folded}"
         story.replay_text = case.again
         story.counts_steps = isinstance(case.end_s, StepNumber)
-        story.unrecorded = case.past.prover is None
-        story.missing_rows = [MissingRow(node, row, why) for node, row, why in blamed.lacks]
+        story.unrecorded = case.history.prover is None
+        story.missing_rows = [MissingRow(node, row, why) for node, row, why in blamed.missing]
         story.stale_notes = {number(fact): text for fact, text in blamed.pauses.items()}
         return story
 
     def why(self, facts: Iterable[Fact], limit: int = FOLLOWED, known: Mapping[int, Any] | None = None) -> PageProvenance:
         """Return the derivations of some facts, except the facts in `known`. The result is empty if the run kept no provenance."""
-        prover = self.case.past.prover
+        prover = self.case.history.prover
         if prover is None:
             return PageProvenance({}, {})
         latest = LatestDerivations()
@@ -127,9 +127,9 @@ class RunPresenter:
             facts, lambda fact: refused.get(fact) or latest(prover(fact.node, fact.incarnation), fact), limit, known or {}
         )
 
-    def went(self, fact: Fact) -> str:
+    def deletion_reason(self, fact: Fact) -> str:
         """Explain in words why a deleted row is missing at the end of its tick. Return "" if the run kept no provenance."""
-        prover = self.case.past.prover
+        prover = self.case.history.prover
         if prover is None:
             return ""
         node_prover = prover(fact.node, fact.incarnation)
@@ -137,7 +137,7 @@ class RunPresenter:
         replaced = schema.key_of(fact.row) in node_prover.replay.at(fact.tick)[fact.collection]
         # If another row has the key now, ask about the exact old row. Otherwise ask why there is no row with this key.
         row = fact.row if replaced else tuple(value if i in schema.key_indexes else ... for i, value in enumerate(fact.row))
-        return str(why_not(node_prover, fact.collection, row, fact.tick, self.case.past.post))
+        return str(why_not(node_prover, fact.collection, row, fact.tick, self.case.history.undelivered))
 
     def fact(self, number: str) -> Fact:
         """Return the fact that has this number. The page got the number in an earlier answer.
@@ -153,7 +153,7 @@ class RunPresenter:
     def would_give(self, frame: int) -> list[CollectionRow]:
         """Return the rows that an undelivered frame would have added, except those of generated collections."""
         declared = set[str]().union(*(description.collections for description in self._program_descriptions()))
-        return [CollectionRow(name, cells(row)) for name, row in self.case.past.would_give(frame) if name in declared][:FOLLOWED]
+        return [CollectionRow(name, cells(row)) for name, row in self.case.history.would_give(frame) if name in declared][:FOLLOWED]
 
     def saved(self) -> RunStory:
         """Return the story with as many derivations as a saved page may hold.
@@ -165,7 +165,7 @@ class RunPresenter:
         rules: dict[int, PageRule] = {}
         changes = [change for moment in reversed(story.moments) for change in moment.changes or ()]
         rows = [change.fact for change in changes if change.how == "+" and change.fact is not None]
-        is_short = sum(event.kind == "tick" for event in self.case.past.events) <= SAVED_TICKS
+        is_short = sum(event.kind == "tick" for event in self.case.history.events) <= SAVED_TICKS
         for root in (*story.wrong_facts, *(rows if is_short else ())):
             if len(facts) < SAVED_FACTS and root not in facts:
                 provenance = self.why([self.fact(str(root))], FOLLOWED, facts)
@@ -181,7 +181,7 @@ class RunPresenter:
 
     def _program_descriptions(self) -> Iterable[_ProgramDescription]:
         """Yield the description of each node's program. Descriptions are cached."""
-        for program in self.case.past.programs.values():
+        for program in self.case.history.programs.values():
             if id(program) not in self._descriptions:
                 self._descriptions[id(program)] = _ProgramDescription.of(program)
             yield self._descriptions[id(program)]
@@ -202,10 +202,10 @@ class RunPresenter:
 
     def _missed_message(self, absence: Any) -> PageMissedMessage | None:
         """Return the lost or late message that would have brought an absent row, or None."""
-        message: MissedMessage | None = self.case.past.missed(absence)
+        message: MissedMessage | None = self.case.history.missed(absence)
         if message is None:
             return None
-        sent = message.letter.sent
+        sent = message.frame.sent
         return PageMissedMessage(message.channel, cells(message.row), sent.node, sent.step, message.fate, message.time, message.late_s)
 
 
@@ -276,7 +276,7 @@ class RunView:
 
     def _went(self, params: Mapping[str, str]) -> dict[str, Any]:
         presenter = self._presenter(params.get("fork", ""))
-        return {"text": presenter.went(presenter.fact(params.get("row", "")))}
+        return {"text": presenter.deletion_reason(presenter.fact(params.get("row", "")))}
 
     def _would(self, params: Mapping[str, str]) -> list[CollectionRow]:
         frame = params.get("frame", "")
@@ -297,7 +297,7 @@ class RunView:
         return presenter
 
     def _progress(self) -> str:
-        counts = [presenter.case.past.replayed() for presenter in list(self._presenters.values())]
+        counts = [presenter.case.history.replayed() for presenter in list(self._presenters.values())]
         done = sum(replayed for replayed, _ in counts)
         ticks = sum(total for _, total in counts)
         return f"replaying tick {done:,} of {ticks:,}" if done < ticks else self._activity

@@ -83,10 +83,10 @@ class ColumnarStep:
         if self.obstacle == NO_PYARROW:
             return None
         context = self._context
-        work, placed = builder.work(context.flow.__name__, context.flow, context.parameters, context.place)
+        work, placed = builder.work(context.flow.__name__, context.flow, context.parameters, context.work_directory)
         tell = (lambda _: None) if is_copy else self._tell
         if context.threads:
-            result = self._in_threads(work, placed, context.place.directory, tell)
+            result = self._in_threads(work, placed, context.work_directory.directory, tell)
             while self._reduced and not is_copy:  # Otherwise they would pile up from tick to tick.
                 Path(self._reduced.pop().split.path).unlink()
         else:
@@ -115,13 +115,13 @@ class ColumnarStep:
         return "lists records in a job that it shares, or that has partial results" if has_records else ""
 
     def _task(self, directory: str) -> TaskContext:
-        return TaskContext(0, 0, Path(directory), TaskProgress(), self._context.place.secret)
+        return TaskContext(0, 0, Path(directory), TaskProgress(), self._context.work_directory.secret)
 
     def _in_threads(
         self, work: RuleWork, placed: list[PlacedSplit], directory: str, tell: Callable[[float], object]
     ) -> ColumnarResult | str:
         splits = [part.split for part in placed]
-        return in_threads(work, splits, self._task(directory), self._context.threads or 1, tell, self._context.again, self._passed_on)
+        return in_threads(work, splits, self._task(directory), self._context.threads or 1, tell, self._context.input_cache, self._passed_on)
 
     def _submit(self, stage: Work, placed: list[PlacedSplit]) -> list[PlacedSplit]:
         self._jobs.append(self._context.submit(stage, placed, None))
@@ -130,7 +130,7 @@ class ColumnarStep:
     def _share(self, data: CollectionData, directory: str) -> None:
         """Move a result that is in a local directory to the work directory, where tasks can read it."""
         if data.found is not None and all(part.split.path.startswith(directory) for part in data.found.splits):
-            splits = tuple(stored_bytes(Path(part.split.path).read_bytes(), self._context.place) for part in data.found.splits)
+            splits = tuple(stored_bytes(Path(part.split.path).read_bytes(), self._context.work_directory) for part in data.found.splits)
             data.found = evolve(data.found, splits=splits)
 
     def _builder(self, partners: Iterable[str], most_row_bytes: int) -> JobBuilder:
@@ -169,7 +169,7 @@ class ColumnarStep:
         keys = data.collection.schema.key_indexes
         if self.obstacle or data.found is None or not keys:
             return None
-        data.first_rows(self._context.place)  # This shows a wrong declaration even of a column that no rule reads.
+        data.first_rows(self._context.work_directory)  # This shows a wrong declaration even of a column that no rule reads.
         # Text must be parsed whole, so a copy keeps the other columns for later. In Parquet, they cost nothing until then.
         is_parquet = data.found.reader.packed
         if not is_parquet or data.size > _CLIENT_FACTOR * self._context.small:
@@ -185,7 +185,7 @@ class ColumnarStep:
         from bloompy_mr.flows.columns.files.reader_dispatch import kinds_of, tables
         from bloompy_mr.flows.columns.key_deduplication import count_if_distinct
 
-        place = self._context.place
+        place = self._context.work_directory
         files = data.stored(place)
         kinds = kinds_of(files.reader, lambda: data.first_rows(place)) or {}
         wanted = {i: kinds.get(i) for i in keys}
@@ -207,7 +207,7 @@ class ColumnarStep:
         for rule in rules:
             scans = [clause for clause in rule.query.body if isinstance(clause, nodes.Scan)]
             driver = max(scans, key=lambda scan: self._held[scan.collection].weight)
-            self._held[driver.collection].first_rows(self._context.place)  # This checks the whole declaration.
+            self._held[driver.collection].first_rows(self._context.work_directory)  # This checks the whole declaration.
             # Python computes what stands around the aggregates, so the collections that it reads there must be rows.
             grouped = tuple(filter(has_aggregate, rule.query.head))
             finishing = replaced(grouped, lambda node: nodes.Const(0) if isinstance(node, nodes.Aggregate) else None)
@@ -220,7 +220,7 @@ class ColumnarStep:
             partners += [name for name in reads(rule.query) if name != driver.collection and name not in as_rows]
             driven.append(DrivenRule(rule, driver, self._held[driver.collection], {}))
         builder = self._builder(partners, self._context.small)
-        builder.fill_head(head, driven, self._context.place)
+        builder.fill_head(head, driven, self._context.work_directory)
         return builder
 
     def _with_own_names(self, rule: nodes.Rule, number: int) -> nodes.Rule:

@@ -41,7 +41,7 @@ class CsvLayout:
 
     Attributes:
         dialect: the keyword arguments for Python's `csv.reader`.
-        places: the position in a record of each declared column; None for an optional column that this file lacks.
+        positions: the position in a record of each declared column; None for an optional column that this file lacks.
         width: the number of fields in a record.
         begin: the byte offset of the first record, which follows the header.
         header: the text of the header line; "" if the file has no header.
@@ -49,7 +49,7 @@ class CsvLayout:
     """
 
     dialect: dict[str, Any]
-    places: tuple[int | None, ...]
+    positions: tuple[int | None, ...]
     width: int
     begin: int = 0
     header: str = ""
@@ -116,7 +116,7 @@ class CsvLayout:
             meant = fields_of(line, {**self.dialect, "escapechar": BACKSLASH})
         if not len(meant) == len(fields) == self.width:
             return True
-        return any(meant[place] != fields[place] for i, place in enumerate(self.places) if place is not None and i not in self.unread)
+        return any(meant[place] != fields[place] for i, place in enumerate(self.positions) if place is not None and i not in self.unread)
 
     def _width_hint(self, line: str, field_count: int) -> str:
         """Return the hint for a record that has `field_count` fields, which is the wrong number."""

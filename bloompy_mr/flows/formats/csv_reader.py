@@ -258,6 +258,6 @@ def _raw_records(
         problems: the records that are known to be bad, by their index among the parsed lines.
     """
     # Fill each column that the file lacks with empty strings. For such a column, fetch field 0 first, only to learn the number of records.
-    columns = [fields_at(0 if position is None else position) for position in layout.places]
-    columns = [[""] * len(fields) if position is None else fields for fields, position in zip(columns, layout.places, strict=True)]
+    columns = [fields_at(0 if position is None else position) for position in layout.positions]
+    columns = [[""] * len(fields) if position is None else fields for fields, position in zip(columns, layout.positions, strict=True)]
     return piece.records(columns, line_indices=line_indices, problems=problems, is_none=layout.is_none)

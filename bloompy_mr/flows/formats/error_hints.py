@@ -66,31 +66,31 @@ class MismatchedColumn:
         name: the declared name of the column.
         kind: its declared type, without `| None`.
         optional: whether it allows None.
-        given: its unconverted values in the current batch of records, including the bad value.
-        spelling: its declared notation; None for JSON and Parquet, whose values have types of their own.
+        raw_values: its unconverted values in the current batch of records, including the bad value.
+        notation: its declared notation; None for JSON and Parquet, whose values have types of their own.
     """
 
     name: str
     kind: Any
     optional: bool
-    given: Sequence[Any]
-    spelling: ValueNotation | None = None
+    raw_values: Sequence[Any]
+    notation: ValueNotation | None = None
 
     @property
     def kinds(self) -> set[type]:
         """The types of the unconverted values, ignoring missing ones. In CSV, all values are strings."""
-        return set(map(type, self.given)) - {type(None), type(msgspec.UNSET)}
+        return set(map(type, self.raw_values)) - {type(None), type(msgspec.UNSET)}
 
     def alike(self, text: str) -> list[str]:
         """Return `text`, followed by other strings of the column. Together they show which notation the column uses."""
-        samples = (value.strip() for value in self.given[:_SAMPLE_SIZE] if isinstance(value, str))
+        samples = (value.strip() for value in self.raw_values[:_SAMPLE_SIZE] if isinstance(value, str))
         return [text, *(value for value in samples if not is_missing(value))]
 
     def fraction_type(self, thousands: str = "", decimal: str = "") -> str:
         """Return "float", or "Decimal" if a float would round one of the values, which have these separators."""
-        texts = (plain_number(str(value).strip(f"{_CURRENCIES}()- "), thousands, decimal) for value in self.given)
+        texts = (plain_number(str(value).strip(f"{_CURRENCIES}()- "), thousands, decimal) for value in self.raw_values)
         # The JSON decoder has rounded such a float already, so its digits in the file are unknown.
-        has_long_floats = any(isinstance(value, float) and _MAX_EXACT_INTEGER <= abs(value) < inf for value in self.given)
+        has_long_floats = any(isinstance(value, float) and _MAX_EXACT_INTEGER <= abs(value) < inf for value in self.raw_values)
         return "Decimal" if has_long_floats or any(map(float_changes, texts)) else "float"
 
     @property
@@ -104,7 +104,7 @@ class MismatchedColumn:
 
     def spelled(self, notation: ValueNotation, kind: str = "") -> str:
         """Return the advice to declare a different notation. If `kind` is not empty, the advice also declares that type."""
-        current = self.spelling.given if self.spelling else {}
+        current = self.notation.given if self.notation else {}
         changed = [f"{name}={as_source(value)}" for name, value in notation.given.items() if current.get(name) != value]
         if not changed:
             return self.declared(kind)
@@ -132,8 +132,8 @@ class MismatchedColumn:
         code = convert(value if holds_strings else f"str({value})")
         if not self.optional:
             return code
-        if self.spelling and self.spelling.null:  # The option does not apply to a column without a type, and -999 would be a number.
-            return f"None if {value}.strip() in {('', *self.spelling.null)!r} else {code}"
+        if self.notation and self.notation.null:  # The option does not apply to a column without a type, and -999 would be a number.
+            return f"None if {value}.strip() in {('', *self.notation.null)!r} else {code}"
         return f"{code} if {value} else None" if holds_strings else f"None if {value} is None else {code}"
 
 
@@ -160,14 +160,14 @@ def remedy_for(column: MismatchedColumn, value: Any) -> str:
 
 def _hint_for_missing(column: MismatchedColumn, text: str) -> str:
     """Return the hint for a string such as "NA", which probably means a missing value."""
-    if column.spelling is None:
+    if column.notation is None:
         missing_values = (None, "", text) if column.optional else ("", text)
         code = f"None if row.{column.name} in {missing_values!r} else {_conversion_code(column)}"
         return f"if that means a missing value, {column.without_type}: {code}"
     # Suggest every missing-value marker that occurs in this batch, not only `text`. List each marker once.
-    other_markers = (value.strip() for value in column.given if is_missing(value))
-    markers = tuple(dict.fromkeys(filter(None, [*column.spelling.null, text, *other_markers])))
-    notation = evolve(column.spelling, null=markers)
+    other_markers = (value.strip() for value in column.raw_values if is_missing(value))
+    markers = tuple(dict.fromkeys(filter(None, [*column.notation.null, text, *other_markers])))
+    notation = evolve(column.notation, null=markers)
     new_type = "" if column.optional else _type_name(column.kind)
     return f"if that means a missing value, {evolve(column, optional=True).spelled(notation, new_type)}"
 
@@ -210,7 +210,7 @@ def _hint_for_bool(column: MismatchedColumn, text: str) -> str:
 
 def _known_truths(column: MismatchedColumn) -> dict[str, bool]:
     """Return the meaning of the known words in a column, and of their opposites."""
-    words = {str(value).strip().lower() for value in column.given}
+    words = {str(value).strip().lower() for value in column.raw_values}
     pairs = [next(pair for pair in _TRUTH_WORDS if word in pair) for word in sorted(words & _TRUTH_BY_WORD.keys())]
     return {word: _TRUTH_BY_WORD[word] for pair in pairs for word in pair}
 
@@ -238,7 +238,7 @@ def _hint_for_number(column: MismatchedColumn, text: str) -> str:
     readings = number_separators(texts) or number_separators(texts[:1])
     if sign_template:
         return _hint_to_convert_numbers(column, symbols, readings, sign_template) if readings else ""
-    if ("", ".") in readings and not symbols and (column.spelling is None or column.spelling.decimal == "."):
+    if ("", ".") in readings and not symbols and (column.notation is None or column.notation.decimal == "."):
         # The string may be an ordinary float. The other readings are listed first, because the declared type suggests that the user expects
         # whole numbers.
         readings.remove(("", "."))
@@ -270,8 +270,8 @@ def _hint_for_separators(column: MismatchedColumn, symbols: str, readings: list[
     undeclarable = list[tuple[str, str]]()
     for thousands, decimal in readings:
         kind = column.fraction_type(thousands, decimal) if decimal and column.kind is int else ""
-        notation = column.spelling.with_signs(thousands, decimal) if column.spelling and not symbols else None
-        if notation and (kind or notation != column.spelling):
+        notation = column.notation.with_signs(thousands, decimal) if column.notation and not symbols else None
+        if notation and (kind or notation != column.notation):
             hints.append(f"for {_describe_separators(thousands, decimal)}, {column.spelled(notation, kind)}")
         else:
             undeclarable.append((thousands, decimal))
@@ -291,7 +291,7 @@ def _hint_to_convert_numbers(column: MismatchedColumn, symbols: str, readings: l
         sign_template: one of the templates in `_NEGATIVE_NOTATIONS`; "" if the numbers have ordinary signs.
     """
     conversions = dict[str, Convert]()
-    declared = column.spelling or ValueNotation()
+    declared = column.notation or ValueNotation()
     has_separators = bool(declared.thousands) or declared.decimal != "."
     # The declared separators do not apply to a column without a type. But they show which reading the user means.
     readings = [reading for reading in readings if has_separators and declared.with_signs(*reading) == declared] or readings
@@ -347,7 +347,7 @@ def _hint_for_date(column: MismatchedColumn, text: str) -> str:
     dates_by_format = date_formats(kind, column.alike(text)) or date_formats(kind, [text])
     if not dates_by_format:
         return f"write it like {_ISO_EXAMPLES[column.kind]}, or {column.without_type}"
-    notations = [column.spelling and column.spelling.with_dates(date_format) for date_format in dates_by_format]
+    notations = [column.notation and column.notation.with_dates(date_format) for date_format in dates_by_format]
     # The rule must convert the value if the option `dates=` cannot help. That option does not apply to times, JSON or Parquet, and it must
     # not contradict a format that is already declared.
     if kind is datetime.time or not all(notations):

@@ -113,30 +113,30 @@ class DateRearrangement:
     This avoids `strptime`, which takes several microseconds for each date.
 
     Attributes:
-        given: a template of the source format, with a 0 for each digit and a final LF, such as "00.00.0000".
-        made: the corresponding template in ISO 8601, such as "0000-00-00", also with a final LF.
-        moves: maps the position of each digit in `made` to its position in `given`.
+        source_template: a template of the source format, with a 0 for each digit and a final LF, such as "00.00.0000".
+        iso_template: the corresponding template in ISO 8601, such as "0000-00-00", also with a final LF.
+        moves: maps the position of each digit in `iso_template` to its position in `source_template`.
     """
 
-    given: bytes
-    made: bytes
+    source_template: bytes
+    iso_template: bytes
     moves: Mapping[int, int]
 
     def dates(self, texts: Sequence[str]) -> Sequence[str] | None:
         """Return the dates in ISO 8601, or None if a string does not fit the template. This does not check that the dates exist."""
         lines = "\n".join([*texts, ""]).encode(errors="replace")
-        width = len(self.given)
+        width = len(self.source_template)
         if len(lines) != width * len(texts):
             return None
         # All lines have the same width, so a slice with that step takes the same character from every line.
-        for i, expected in enumerate(self.given):
+        for i, expected in enumerate(self.source_template):
             characters = lines[i::width]
             fits = characters.isdigit() if expected == ord("0") else characters == bytes([expected]) * len(texts)
             if not fits:
                 return None
-        output = bytearray(self.made * len(texts))
+        output = bytearray(self.iso_template * len(texts))
         for target, source in self.moves.items():
-            output[target :: len(self.made)] = lines[source::width]
+            output[target :: len(self.iso_template)] = lines[source::width]
         return output.decode().split("\n")[:-1]
 
 

@@ -162,7 +162,7 @@ class RawRecords:
         text: given the index of a record, returns its text for error messages. It returns None for something that only
             looks like a record, such as an empty line.
         line: given the index of a record, returns its line number in the file, from 1.
-        wrong: the problems of the records that are already known to be bad, by index.
+        problems: the problems of the records that are already known to be bad, by index.
     """
 
     count: int
@@ -171,7 +171,7 @@ class RawRecords:
     places: Callable[[], Iterable[int]]
     text: Callable[[int], str | None]
     line: Callable[[int], int]
-    wrong: dict[int, RecordProblem] = field(factory=dict)
+    problems: dict[int, RecordProblem] = field(factory=dict)
 
 
 @frozen(slots=False)
@@ -212,7 +212,7 @@ class RowShape:
         Raises:
             InputError: a record is bad, and the data set does not allow skipping.
         """
-        problems = dict(records.wrong)
+        problems = dict(records.problems)
         file_position = len(self.columns)
         last_wanted = max(wanted, default=-1)
         columns: list[Iterable[Any]] = [repeat(None)] * (last_wanted + 1)

@@ -238,7 +238,7 @@ def _infer_csv(
         remarks.append(_PARTIAL_REMARK)
     return InferredSchema(
         columns,
-        options={**arguments, **inferred.spelling.given},
+        options={**arguments, **inferred.notation.given},
         left_out=tuple(left_out),
         notes=tuple(inferred.notes.values()),
         remarks=tuple(remarks),

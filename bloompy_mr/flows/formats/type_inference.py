@@ -51,14 +51,14 @@ _UNLIKELY = 9
 class InferredTypes:
     """The types and the notation of a table, while they are being inferred.
 
-    `infer_types` calls the methods in their order. Each refines `types`, `spelling` and `notes`.
+    `infer_types` calls the methods in their order. Each refines `types`, `notation` and `notes`.
 
     Attributes:
         names: the name of each column.
         columns: the sample strings of each column.
         filled: the distinct strings among these, stripped, and without those that mean a missing value.
         types: the type of each column, as source code such as "int | None"; "" for a column of strings.
-        spelling: the notation that these types need.
+        notation: the notation that these types need.
         notes: comments for the user, by column position. A column gets a comment if it is ambiguous, and therefore stays a string.
         remarks: other comments for the user, about types that may surprise.
     """
@@ -67,7 +67,7 @@ class InferredTypes:
     columns: Sequence[Sequence[str]]
     filled: list[list[str]]
     types: list[str]
-    spelling: ValueNotation = ValueNotation()
+    notation: ValueNotation = ValueNotation()
     notes: dict[int, str] = Factory(dict)
     remarks: list[str] = Factory(list)
 
@@ -111,7 +111,7 @@ class InferredTypes:
                 self._note(i, choices)
             elif reading := _reading_in_style(readings, best_styles[0]):
                 thousands, decimal = reading
-                self.spelling = self.spelling.with_signs(thousands, decimal) or self.spelling
+                self.notation = self.notation.with_signs(thousands, decimal) or self.notation
                 if reading not in _PYTHON_SEPARATORS:
                     self.types[i] = "float" if decimal else "int"
             elif readings:  # These strings are numbers only in another style, and a data set can declare just one style.
@@ -132,7 +132,7 @@ class InferredTypes:
         for i in sorted(formats_by_column, key=lambda i: len(formats_by_column[i])):
             # A candidate is a format, with the notation that results from adding it.
             candidates = [
-                (date_format, notation) for date_format in formats_by_column[i] if (notation := self.spelling.with_dates(date_format))
+                (date_format, notation) for date_format in formats_by_column[i] if (notation := self.notation.with_dates(date_format))
             ]
             # Prefer formats that put day and month in the same order as the formats chosen so far. This comparison ignores the time part of
             # each format.
@@ -143,7 +143,7 @@ class InferredTypes:
             ]
             candidates = consistent or candidates
             if len(candidates) == 1:
-                date_format, self.spelling = candidates[0]
+                date_format, self.notation = candidates[0]
                 self.types[i] = _type_for_format(date_format)
                 if "%y" in date_format:
                     self.remarks.append(f"{self.names[i]}: the last two digits of a date are read as a year from 1969 to 2068.")
@@ -158,7 +158,7 @@ class InferredTypes:
                 self.types[i] += self._none_suffix(i)
             if self.types[i] or i in self.notes:
                 markers |= dict.fromkeys(text.strip() for text in texts if is_missing(text) and text.strip())
-        self.spelling = evolve(self.spelling, null=tuple(markers))
+        self.notation = evolve(self.notation, null=tuple(markers))
 
     def _none_suffix(self, i: int) -> str:
         """Return " | None" if column `i` has missing values, and "" otherwise."""

@@ -89,21 +89,21 @@ class CompressedWriter(FormatWriter):
 
     Attributes:
         inner: the writer of the format.
-        packing: the suffix of the compression, such as ".gz".
+        compression_suffix: the suffix of the compression, such as ".gz".
     """
 
     inner: FormatWriter
-    packing: str
+    compression_suffix: str
 
     def check(self, schema: Schema) -> None:
         self.inner.check(schema)
 
     def write(self, out: BinaryIO, schema: Schema, rows: Iterable[PlainRow]) -> None:
-        with _COMPRESSORS[self.packing](out) as compressed:
+        with _COMPRESSORS[self.compression_suffix](out) as compressed:
             self.inner.write(compressed, schema, rows)
 
     def write_records(self, out: BinaryIO, schema: Schema, blocks: Iterable[bytes]) -> None:
-        with _COMPRESSORS[self.packing](out) as compressed:
+        with _COMPRESSORS[self.compression_suffix](out) as compressed:
             self.inner.write_records(compressed, schema, blocks)
 
 

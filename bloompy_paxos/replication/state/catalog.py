@@ -158,7 +158,7 @@ class DeclaredTables:
             raise GroupMismatch(message, hint="`bloompy group repartition` makes the stores of a group with other partitions")
         if table.layout == self.layouts[name]:
             return Source(table, None)
-        added = dict(self._stored.pasts[name.removesuffix(lifetimes_of(""))].added)
+        added = dict(self._stored.histories[name.removesuffix(lifetimes_of(""))].added)
         layout = table.layout
         return Source(table, plan_migration(self.place, name, table.written, self.schemas[name], added, layout.schema, layout.columns))
 
@@ -195,7 +195,7 @@ def _describe(program: type[Bloom]) -> tuple[dict[str, Schema], dict[str, Layout
             key = [schema.columns[index] for index in schema.key_indexes]
             schemas[lifetimes_of(name)] = schema_of([*key, Column("bloompy_expiry", float, "float", key=False)])
     layouts = {name: _layout_of(schema) for name, schema in schemas.items()}
-    former_names = {name: past.names for name, past in stored.pasts.items()}
+    former_names = {name: past.names for name, past in stored.histories.items()}
     described = msgspec.json.encode([layouts, former_names, migration_names(program.program_ir)], order="deterministic")
     return schemas, layouts, int.from_bytes(blake2b(described, digest_size=7).digest()) or 1
 

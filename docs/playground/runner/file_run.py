@@ -73,7 +73,7 @@ class FileRun:
         session = Session(
             replay=self._request.replay or None,
             progress=self._note_progress,
-            told=self._note_summary,
+            on_search_end=self._note_summary,
             covered=lambda sentence: None,
             show=self._note_failing_run,
         )

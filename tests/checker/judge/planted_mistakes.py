@@ -63,8 +63,8 @@ def returning(owner, name: str, value) -> AbstractContextManager:
 
 
 def _without_failing_batches(outcomes, automaton, local, stimuli):
-    local.outcomes[stimuli] = tuple(outcome for outcome in outcomes if len(stimuli) < 2 or outcome.error is None)
-    return local.outcomes[stimuli]
+    local.transitions[stimuli] = tuple(outcome for outcome in outcomes if len(stimuli) < 2 or outcome.error is None)
+    return local.transitions[stimuli]
 
 
 def _without_equal_messages(intakes, *_):

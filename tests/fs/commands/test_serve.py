@@ -169,7 +169,7 @@ def test_what_ends_again_and_again_is_left_alone_longer_and_longer() -> None:
 
     def after(passed_s: float) -> None:
         clock[0] += passed_s
-        keeper.look(servers[-1], start)
+        keeper.check_for_exits(servers[-1], start)
 
     for _ in range(3_000):
         after(0.1)

@@ -108,7 +108,7 @@ def test_random_damage_is_a_value_error_or_another_message(seeds: Seeds) -> None
                 found = message.decode(bytes(data))
             except ValueError:
                 continue
-            assert found.keys() == message.unsent.keys(), name
+            assert found.keys() == message.defaults.keys(), name
 
 
 def test_parts() -> None:

@@ -131,7 +131,7 @@ def test_every_operation_is_answered() -> None:
         own = {"chunk": open_chunk, "lease": lease, "successor": successor} if op in ("reserve", "renumber") else {"chunk": chunk}
         code, result = stepped.outcome(op, path, *asked_of(op, **own))
         assert code == ("ENOTSUP" if op == "members" else ""), op
-        assert operation.tells or result == (), op
+        assert operation.has_result or result == (), op
 
 
 OPEN_TO_ALL = {

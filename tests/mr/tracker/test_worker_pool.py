@@ -173,7 +173,7 @@ def test_a_part_is_kept_after_leave_to_commit_for_which_its_process_does_not_wai
     assert "status 3" in bench.wait(bench.start(Job(map=map), taskid=4, jobid=job), tracker_protocol.Failed).error
     until(lambda: sum(len(worker.written) for worker in bench.pool._workers) == 4)
     for attempt in written:
-        bench.attempts[attempt].tell(tracker_protocol.Commit())
+        bench.attempts[attempt].send(tracker_protocol.Commit())
         bench.wait(attempt, tracker_protocol.Committed)
     assert {part.read_text() for part in bench.directory.rglob("part-*")} == {"a rose is\t1\na rose\t1\n"}
     assert not (bench.directory / "out").exists()  # the last task lets it appear
@@ -183,9 +183,9 @@ def test_a_reduce_that_cannot_fetch_says_so_and_takes_the_next_address(bench: Be
     job = bench.job()
     bench.wait(bench.start(wordcount.make(), jobid=job), tracker_protocol.Done)
     reduce = bench.start(wordcount.make(), taskid=1, kind="reduce", jobid=job)
-    bench.attempts[reduce].tell(tracker_protocol.MapOutputAt(0, 7, "127.0.0.1:2"))
+    bench.attempts[reduce].send(tracker_protocol.MapOutputAt(0, 7, "127.0.0.1:2"))
     assert bench.wait(reduce, tracker_protocol.FetchProblem) == tracker_protocol.FetchProblem(0, 7)
-    bench.attempts[reduce].tell(tracker_protocol.MapOutputAt(0, 0, "127.0.0.1:1"))  # its own tracker's: read from the disk
+    bench.attempts[reduce].send(tracker_protocol.MapOutputAt(0, 0, "127.0.0.1:1"))  # its own tracker's: read from the disk
     bench.wait(reduce, tracker_protocol.Done)
 
 
@@ -314,7 +314,7 @@ def test_the_key_at_which_a_reduce_crashed_is_told(bench: Bench) -> None:
     job, number = Job(map=wordcount.map, reduce=reduce), bench.job()
     bench.wait(bench.start(job, jobid=number), tracker_protocol.Done)
     last = bench.start(job, taskid=1, kind="reduce", jobid=number)
-    bench.attempts[last].tell(tracker_protocol.MapOutputAt(0, 0, "127.0.0.1:1"))
+    bench.attempts[last].send(tracker_protocol.MapOutputAt(0, 0, "127.0.0.1:1"))
     error = bench.wait(last, tracker_protocol.Failed).error
     assert re.search(r"(?s)signal SIGSEGV\n.*, in reduce\n.*, in segfault\n.*\nkey: 'rose'$", error), error
 
@@ -350,7 +350,7 @@ def test_what_a_stopped_worker_is_told_keeps_nobody_waiting(bench: Bench) -> Non
     reduce = bench.start(wordcount.make(), taskid=1, kind="reduce", maps=10_000)
     os.kill(bench.running(reduce), signal.SIGSTOP)
     for taskid in range(10_000):
-        bench.attempts[reduce].tell(tracker_protocol.MapOutputAt(taskid, 0, "127.0.0.1:2"))
+        bench.attempts[reduce].send(tracker_protocol.MapOutputAt(taskid, 0, "127.0.0.1:2"))
     bench.wait(bench.start(wordcount.make()), tracker_protocol.Done)
     bench.pool.kill(reduce)
 
@@ -384,7 +384,7 @@ def test_limits_name_themselves_and_nothing_is_left_of_a_closed_pool(tmp_path: P
         slow, number = Job(map=lambda at, line: ((f"{at} {i}", 1) for i in range(3)), reduce=reduce), bench.job()
         bench.wait(bench.start(slow, jobid=number), tracker_protocol.Done)
         last = bench.start(slow, taskid=1, kind="reduce", jobid=number)
-        bench.attempts[last].tell(tracker_protocol.MapOutputAt(0, 0, "127.0.0.1:1"))
+        bench.attempts[last].send(tracker_protocol.MapOutputAt(0, 0, "127.0.0.1:1"))
         for take in (lambda: bytearray(4 << 30), share):
             error = bench.wait(bench.start(that(take)), tracker_protocol.Failed).error
             assert re.search(r"(?s)MemoryError\n.*the limit for a task is 150 MiB; --memory-mb sets it", error)

@@ -35,9 +35,9 @@ def test_many_elections_are_one_line_with_their_cause(held_up_by: str, cause: st
     assert f"the leader keeps changing: {MANY} elections" in line
     assert cause in line
     assert one.notes("elections", "count") == [(20,)]
-    assert "20 elections" in one.watch.told(0)["why"]
+    assert "20 elections" in one.watch.status_json(0)["why"]
     one.wait(CALM_S)
-    assert one.watch.told(0)["why"] == ""
+    assert one.watch.status_json(0)["why"] == ""
     elect(one, MANY)
     assert (len(caplog.messages), one.notes("elections", "count")) == (2, [(20,), (MANY,)])
 
@@ -52,5 +52,5 @@ def test_few_or_rare_elections_are_no_news(times: int, apart_s: float, caplog: p
 def test_a_follower_that_misses_the_same_leader_again_and_again_counts_no_elections() -> None:
     one = Watched()
     for turn in range(100):
-        one.watch.noticing.elections.sees("" if turn % 2 else "a:1", False, one.now + 2 * turn)
+        one.watch.event_detector.elections.sees("" if turn % 2 else "a:1", False, one.now + 2 * turn)
     assert one.notes("elections") == []

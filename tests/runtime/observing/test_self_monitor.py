@@ -74,7 +74,7 @@ class Watched:
             self.watch.beat()
 
     def figures(self) -> list[Any]:
-        return list(self.watch.told(0)["figures"])
+        return list(self.watch.status_json(0)["figures"])
 
     def notes(self, kind: str, *keys: str) -> list[Any]:
         return [tuple(one[key] for key in keys) for one in self.watch.stories(0)["notes"] if one["kind"] == kind]
@@ -98,7 +98,7 @@ def test_a_request_lasts_from_its_first_arrival_until_the_answer_has_left() -> N
     slowest = {"s": 1.5, "text": "get k2", "kind": "get", "request": "ask", "key": '["local", "c", 2]', "step": 2, "answered": 4}
     assert (last[0], last[6]) == (2_003, slowest | {"at": 1_000.004})
     assert one.notes("slow", "at", "slowest") == [(1_000.004, last[6])]
-    assert one.watch.told(2_002)["figures"] == [last]
+    assert one.watch.status_json(2_002)["figures"] == [last]
 
 
 def test_a_request_is_counted_in_the_half_second_that_has_its_time() -> None:
@@ -208,9 +208,9 @@ def test_a_diary_keeps_a_day_and_what_still_lasts() -> None:
     book.add("rows", 0, None)
     for at in range(1_000):
         book.add("rows", at, at)
-    notes = book.told(0, 1_000)["notes"]
+    notes = book.notes_since(0, 1_000)["notes"]
     assert (len(notes), notes[0]["kind"], notes[1]["until"]) == (1 + event_log.MOST, "leads", None)
-    assert [one["at"] for one in book.told(0, event_log.KEPT_S + 998)["notes"]] == [0, 999]
+    assert [one["at"] for one in book.notes_since(0, event_log.KEPT_S + 998)["notes"]] == [0, 999]
 
 
 @pytest.mark.parametrize(("attribute", "value", "said"), [
@@ -254,9 +254,9 @@ async def test_a_live_node_tells_its_name_and_requests_and_is_the_same_at_anothe
         async with Node(Desk(), "127.0.0.1:0") as node:
             await client.call("ask", (node.address, client.address, 1, ("put", "k1")), reply="answer")
             assert node._driver is not None
-            watch = node._driver.watch
+            watch = node._driver.monitor
             assert watch is not None
-            await until(lambda: any(one[6] for one in watch.told(0)["figures"]))
+            await until(lambda: any(one[6] for one in watch.status_json(0)["figures"]))
             bare = await ask(node.address, "who")
     assert said[0]["identity"] == said[1]["identity"] != said[2]["identity"]
     assert (said[0]["name"], said[0]["stories"]["notes"][0]["kind"], said[0]["data_bytes"] > 0) == ("desk1", "started", True)

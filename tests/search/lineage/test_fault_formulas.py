@@ -73,7 +73,7 @@ def formula(made, tree):
 def truth(tree, faults):
     """The meaning of a tree, without formulas."""
     if isinstance(tree, MessageLeaf | NodeAliveLeaf):
-        return tree.stands(faults)
+        return tree.holds(faults)
     return (all if tree[0] else any)(truth(part, faults) for part in tree[1])
 
 
@@ -89,7 +89,7 @@ def test_a_formula_means_what_the_tree_means(tree, faults):
     found = formula(FormulaFactory(), tree)
     proof = found.proof(faults)
     assert (proof is not None) == truth(tree, faults)
-    assert all(leaf.stands(faults) for leaf in proof or ())
+    assert all(leaf.holds(faults) for leaf in proof or ())
 
 
 @given(trees)

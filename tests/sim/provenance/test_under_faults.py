@@ -42,7 +42,7 @@ def test_replayed_ticks_are_those_that_happened_and_every_row_leads_back_to_its_
 
 def assert_replayed_ticks_are_those_that_happened(sim):
     cluster = cluster_of(sim)
-    for (node, incarnation), run in cluster.runs.items():
+    for (node, incarnation), run in cluster.incarnations.items():
         replay = cluster.prover(node, incarnation).replay
         for number, tick in enumerate(run.ticks, 1):
             again = replay.tick(number)

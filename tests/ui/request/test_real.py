@@ -53,7 +53,7 @@ def recorded(addresses: Sequence[str], since: float) -> IncidentRequests:
 
 
 def told_of(requests: IncidentRequests, text: str) -> Any:
-    told = requests.told(max((one for one in requests.served if one.text == text), key=lambda one: one.took_s))
+    told = requests.request_json(max((one for one in requests.served if one.text == text), key=lambda one: one.took_s))
     assert sum(one.took_s for one in told.lines) == pytest.approx(told.took_s, abs=1e-5)
     return told
 
@@ -137,7 +137,7 @@ def test_commands_in_a_batch_wait_for_the_disk_of_a_follower() -> None:
             disk.delay_s = 0.0
         requests = recorded(members, since)
     for no in range(4):
-        told = requests.told(next(one for one in requests.served if one.text == f"put k{no}"))  # a later answer is to a forwarded copy
+        told = requests.request_json(next(one for one in requests.served if one.text == f"put k{no}"))  # a later answer is to a forwarded copy
         assert channels(told)[-3:] == ["log.p2a", "log.p2b", "reply"]
         assert within_s(told, "disk") >= 0.29
 
@@ -152,7 +152,7 @@ def test_requests_by_webhdfs_and_hdfs_come_from_the_process_of_the_namenode(tmp_
             hand.call(1, "mkdirs", src="/rpc", permission={"bits": 0o755}, parents=True)
         requests = recorded([server.address], since)
     for path in ("/web", "/rpc"):
-        told = requests.told(next(one for one in requests.served if one.text.endswith(path) and one.kind != "stat"))
+        told = requests.request_json(next(one for one in requests.served if one.text.endswith(path) and one.kind != "stat"))
         assert [(one.sender, one.what) for one in told.steps] == [("client", "asks"), (told.server, "answers")]
         assert {"rules", "disk"} <= {one.what for one in told.lines}
         assert not told.caveats

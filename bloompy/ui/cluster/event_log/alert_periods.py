@@ -20,7 +20,7 @@ class AlertPeriod:
     """A period in which one server process had at least one alert.
 
     Attributes:
-        life: the server process, from its start to its end.
+        lifetime: the server process, from its start to its end.
         notes: the overlapping notes of kind "rows", one for each alert.
         at: when the first alert began.
         until: when the last alert ended, or when we could no longer observe that alert. None if an alert is still active.
@@ -28,7 +28,7 @@ class AlertPeriod:
     """
 
     server: ObservedServer
-    life: ServerLifetime
+    lifetime: ServerLifetime
     notes: list[Note]
     at: float
     until: float | None

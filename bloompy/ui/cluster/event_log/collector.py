@@ -41,7 +41,7 @@ class PollAnswer:
         id, name: the id and the name that the page uses for the server. The id stays the same across restarts.
         address, kind, identity: its address, the kind of its program, and the identity of its data, as the server reports them.
         began, now: when its process started, and when it answered, by its own clock.
-        fellows: the addresses of its known peers, which are servers of the same kind.
+        peers: the addresses of its known peers, which are servers of the same kind.
         stories: the `version` of its event log, and the new `notes`. None if the node's release is too old to send them.
     """
 
@@ -52,15 +52,15 @@ class PollAnswer:
     identity: str
     began: float
     now: float
-    fellows: frozenset[str] = frozenset()
+    peers: frozenset[str] = frozenset()
     stories: Mapping[str, Any] | None = None
 
 
 class EventLogCollector:
     """Builds the event log of a cluster.
 
-    While polling, call `round` every half second, `heard` for each answer, and `hung_up` when a connection ends.
-    `told` returns the stories.
+    While polling, call `round` every half second, `record_answer` for each answer, and `hung_up` when a connection ends.
+    `stories_json` returns the stories.
     """
 
     def __init__(self) -> None:
@@ -79,7 +79,7 @@ class EventLogCollector:
         """Return the last received version of a node's event log. The next poll asks the node only for later notes."""
         return self._versions.get(address, 0)
 
-    def heard(self, answer: PollAnswer, now: float) -> None:
+    def record_answer(self, answer: PollAnswer, now: float) -> None:
         """Record an answer that arrived at `now`."""
         server = self._servers[answer.id] = (
             self._servers.get(answer.id) or self._pop_returning_server(answer) or ObservedServer(answer.id, answer.name, answer.kind)
@@ -88,7 +88,7 @@ class EventLogCollector:
         server.name = answer.name
         server.kind = answer.kind
         server.identity = answer.identity
-        life = next((life for life in server.lives[-2:] if (life.address, life.own_began) == (answer.address, answer.began)), None)
+        life = next((life for life in server.lifetimes[-2:] if (life.address, life.own_began) == (answer.address, answer.began)), None)
         # A poll asks only for the notes after the last known log version. After a restart, that version belongs to the previous process, so
         # the answer may be missing some notes.
         is_whole = life is not None or not self.version(answer.address)
@@ -96,11 +96,11 @@ class EventLogCollector:
             if (before := self._process_at.get(answer.address)) is not None:
                 before.refused = True  # two processes cannot have one address
             life = self._process_at[answer.address] = ServerLifetime(answer.address, answer.began)
-            server.lives[:] = [*server.lives[-_MAX_PROCESSES:], life]
+            server.lifetimes[:] = [*server.lifetimes[-_MAX_PROCESSES:], life]
             self._has_news = True
         life.delays.append(now - answer.now)
         self._record_answer(life, answer.now + life.behind_s)
-        life.fellows = answer.fellows or life.fellows
+        life.peers = answer.peers or life.peers
         if answer.stories is not None:
             self._versions[answer.address] = answer.stories["version"] if is_whole else 0
             self._store_notes(life, answer.stories["notes"])
@@ -112,7 +112,7 @@ class EventLogCollector:
         returns. So only the identity connects the answer to the server's earlier history.
         """
         for key, server in self._servers.items():
-            if answer.identity and (server.identity, server.kind) == (answer.identity, answer.kind) and server.lives[-1].refused:
+            if answer.identity and (server.identity, server.kind) == (answer.identity, answer.kind) and server.lifetimes[-1].refused:
                 return self._servers.pop(key)
         return None
 
@@ -122,9 +122,9 @@ class EventLogCollector:
             life.silences.append((life.silent, answered))
             self._has_news = True
         if life.lost is not None and answered < life.lost:  # the answer was in flight when the connection ended
-            life.heard = answered
+            life.answered_at = answered
             return
-        life.heard = answered
+        life.answered_at = answered
         life.lost = None
         life.silent = None
         life.refused = False
@@ -162,12 +162,12 @@ class EventLogCollector:
                 if refused and not life.refused:
                     life.refused = True
                     self._has_news = True
-                since = max(life.heard, self._polling_since)
+                since = max(life.answered_at, self._polling_since)
                 if life.silent is None and not life.refused and now - since >= _SILENT_S:
                     life.silent = since
                     self._has_news = True
 
-    def told(self, now: float) -> list[dict[str, Any]]:
+    def stories_json(self, now: float) -> list[dict[str, Any]]:
         """Return the stories of the last day as JSON, newest first. `EventLogEntry` explains the fields.
 
         The result is cached. If there are very many stories, it may be some seconds old.
@@ -182,20 +182,20 @@ class EventLogCollector:
         return self._cached_stories
 
     def _build_stories(self, now: float) -> list[dict[str, Any]]:
-        """Build the list that `told` returns."""
+        """Build the list that `stories_json` returns."""
         self._forget(now - KEPT_S)
         stories = stories_of(list(self._servers.values()), self._refused, now)
         recent = [story for story in stories if story.until is None or now - story.until < KEPT_S]
         # Stories that are still going on sort first, so that the `SHOWN` limit drops finished stories.
         recent.sort(key=lambda story: (story.until is not None, -story.at))
-        return [story.told() for story in sorted(recent[:SHOWN], key=lambda story: -story.at)]
+        return [story.as_json() for story in sorted(recent[:SHOWN], key=lambda story: -story.at)]
 
     def _forget(self, before: float) -> None:
         """Drop the processes that last answered before this time. Then drop the servers that have no process left."""
         for server in list(self._servers.values()):
-            server.lives[:] = [life for life in server.lives if life.heard > before]
-            if not server.lives:
+            server.lifetimes[:] = [life for life in server.lifetimes if life.answered_at > before]
+            if not server.lifetimes:
                 del self._servers[server.id]
-        for address in [address for address, life in self._process_at.items() if life.heard <= before]:
+        for address in [address for address, life in self._process_at.items() if life.answered_at <= before]:
             del self._process_at[address]
             self._versions.pop(address, None)

@@ -37,7 +37,7 @@ class ElectionStorm:
         If both report their peers, they must also have a peer in common.
         """
         first, first_life, _ = self.notes[0]
-        return server.kind == first.kind and not (life.fellows and first_life.fellows and life.fellows.isdisjoint(first_life.fellows))
+        return server.kind == first.kind and not (life.peers and first_life.peers and life.peers.isdisjoint(first_life.peers))
 
     def title(self, is_open: bool) -> str:
         """Return the title of the story.
@@ -60,7 +60,7 @@ def find_election_storms(servers: list[ObservedServer]) -> list[ElectionStorm]:
 
     Notes of one group belong to the same storm if they are less than `CALM_S` seconds apart.
     """
-    notes = [(server, life, note) for server in servers for life in server.lives for note in life.noted("elections")]
+    notes = [(server, life, note) for server in servers for life in server.lifetimes for note in life.noted("elections")]
     storms: list[ElectionStorm] = []
     for server, life, note in sorted(notes, key=lambda entry: entry[2]["at"]):
         ongoing = next((storm for storm in storms if storm.concerns(server, life) and note["at"] < storm.last + CALM_S), None)

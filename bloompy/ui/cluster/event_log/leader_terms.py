@@ -35,7 +35,7 @@ class LeaderTerms:
         self.all = [
             LeaderTerm(server, life, note["at"], note["until"], f"{life.own_began}#{note['no']}")
             for server in servers
-            for life in server.lives
+            for life in server.lifetimes
             for note in life.noted("leads")
         ]
         self.all.sort(key=lambda term: term.at)
@@ -45,10 +45,10 @@ class LeaderTerms:
 
         Two servers are in one group if they are of the same kind. If both report their peers, they must also have a peer in common.
         """
-        life = life or next(iter(server.lives), None)
-        fellows = life.fellows if life else frozenset([server.id])
+        life = life or next(iter(server.lifetimes), None)
+        fellows = life.peers if life else frozenset([server.id])
         same_kind = (term for term in self.all if term.server.kind == server.kind)
-        return [term for term in same_kind if not (fellows and term.life.fellows and fellows.isdisjoint(term.life.fellows))]
+        return [term for term in same_kind if not (fellows and term.life.peers and fellows.isdisjoint(term.life.peers))]
 
     def before(self, current: LeaderTerm) -> LeaderTerm | None:
         """Return the last known term before `current` in the same group, or None."""
@@ -64,20 +64,20 @@ class LeaderTerms:
         The term is None if no successor is known. It is also None if the old leader's process survived the outage, and had recovered before
         the next term began.
         """
-        earlier = [term for term in self.among(outage.server, outage.life) if term.at < outage.at]
+        earlier = [term for term in self.among(outage.server, outage.lifetime) if term.at < outage.at]
         # If another process took over just before the outage was noted, the outage had probably begun already.
         # So we do not count that process's term as earlier than the outage.
-        if earlier and earlier[-1].life is not outage.life and outage.at - earlier[-1].at < _UNSURE_S:
+        if earlier and earlier[-1].life is not outage.lifetime and outage.at - earlier[-1].at < _UNSURE_S:
             earlier.pop()
         last = earlier[-1] if earlier else None
         # If the process is unknown, we have no notes of its terms. So we rely on what the other servers report.
-        if outage.life is None:
-            led = outage.led
+        if outage.lifetime is None:
+            led = outage.was_leader
             since = outage.at - _UNSURE_S
         else:
-            led = last is not None and last.life is outage.life and (last.until is None or last.until >= outage.at)
+            led = last is not None and last.life is outage.lifetime and (last.until is None or last.until >= outage.at)
             since = last.at if last else outage.at
-        following = self.after(outage.server, outage.life, since) if led else None
-        if following is not None and outage.how != "down" and following.at > (outage.until or following.at):
+        following = self.after(outage.server, outage.lifetime, since) if led else None
+        if following is not None and outage.kind != "down" and following.at > (outage.until or following.at):
             return led, None
         return led, following

@@ -35,22 +35,22 @@ class ServerLifetime:
     Attributes:
         address: where the process listens.
         own_began: when it started, by its own clock.
-        heard: when it last answered.
-        fellows: the addresses of the servers in its group, which elect a leader together. Empty if it reports none.
+        answered_at: when it last answered.
+        peers: the addresses of the servers in its group, which elect a leader together. Empty if it reports none.
         notes: the notes of its event log, by number.
-        lost: when its connection to the poller ended. None if the connection has not ended since `heard`, or if the poller was paused at
-            that time.
+        lost: when its connection to the poller ended.
+            None if the connection has not ended since `answered_at`, or if the poller was paused at that time.
         silent: when it stopped answering polls, or None if it still answers.
-        refused: whether the process is known to have ended. The evidence is that its address has refused a connection since `heard`, or
-            that another process has answered there.
+        refused: whether the process is known to have ended.
+            The evidence is that its address has refused a connection since `answered_at`, or that another process has answered there.
         silences: the start and end of each earlier period in which it did not answer.
         delays: for each recent answer, the time of arrival minus the time that the process put into the answer.
     """
 
     address: str
     own_began: float
-    heard: float = 0.0
-    fellows: frozenset[str] = frozenset()
+    answered_at: float = 0.0
+    peers: frozenset[str] = frozenset()
     notes: dict[int, Note] = field(factory=dict)
     lost: float | None = None
     silent: float | None = None
@@ -92,17 +92,17 @@ class ObservedServer:
     Attributes:
         id, name: its id and name on the page.
         kind, identity: the kind of its program, and the identity of its data.
-        lives: its processes that have answered, oldest first.
+        lifetimes: its processes that have answered, oldest first.
     """
 
     id: str
     name: str
     kind: str
     identity: str = ""
-    lives: list[ServerLifetime] = field(factory=list)
+    lifetimes: list[ServerLifetime] = field(factory=list)
 
     def is_meant(self, note: Note) -> bool:
         """Return whether a note that another server wrote is about this server."""
         if note["identity"] and note["identity"] == self.identity:
             return True
-        return note["of"] == self.kind and any(life.address == note["address"] for life in self.lives)
+        return note["of"] == self.kind and any(life.address == note["address"] for life in self.lifetimes)

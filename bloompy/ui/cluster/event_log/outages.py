@@ -37,27 +37,27 @@ class Outage:
     """A period in which a server was unavailable.
 
     Attributes:
-        how: the kind of outage.
+        kind: the kind of outage.
         at, until: when it began and ended. `until` is None while it lasts.
         key: distinguishes the outages of one server, and never changes.
-        life: the affected process, or None if that process never answered a poll.
+        lifetime: the affected process, or None if that process never answered a poll.
         timed: whether `at` is the real start. If not, `at` is the last time that the server was known to be alive.
-        back: the new process whose start ended the outage.
+        next_lifetime: the new process whose start ended the outage.
         silent_s: for how long the server had not answered before it went down.
-        led: whether another server considered this server the leader at the time.
+        was_leader: whether another server considered this server the leader at the time.
         note: for a stall, the server's own note about it.
     """
 
     server: ObservedServer
-    how: How
+    kind: How
     at: float
     until: float | None
     key: str
-    life: ServerLifetime | None = None
+    lifetime: ServerLifetime | None = None
     timed: bool = True
-    back: ServerLifetime | None = None
+    next_lifetime: ServerLifetime | None = None
     silent_s: float = 0.0
-    led: bool = False
+    was_leader: bool = False
     note: Note = field(factory=dict)
 
 
@@ -79,7 +79,7 @@ class ObservationIndex:
         self._servers = servers
         self._server_by_key: dict[tuple[str, str, str], ObservedServer] = {}
         self.seen: dict[ObservedServer, PeerObservations] = {server: PeerObservations() for server in servers}
-        for life in (life for server in servers for life in server.lives):
+        for life in (life for server in servers for life in server.lifetimes):
             for note in life.witnessed("hung up"):
                 self.seen[self.about(note)].hung_up.append(note)
             for note in life.noted("missed"):
@@ -108,11 +108,11 @@ def outages_of(server: ObservedServer, seen: PeerObservations, refused: Containe
         seen: the notes of other servers about it.
         refused: the addresses that refuse connections.
     """
-    if not server.lives:
+    if not server.lifetimes:
         yield from _outages_of_unpolled(server, seen, refused)
         return
     # Each process is paired with its successor. None stands for the time before the first process, and after the last.
-    for life, back in zip([None, *server.lives], [*server.lives, None], strict=True):
+    for life, back in zip([None, *server.lifetimes], [*server.lifetimes, None], strict=True):
         if life is not None:
             yield from _survived_outages(server, life)
         if back is not None or (life is not None and life.refused):
@@ -138,7 +138,7 @@ def _outages_between(
 
     Other processes may have run in between without answering a poll, so there can be several outages.
     """
-    after = life.heard - _CLOCKS_S if life else -math.inf
+    after = life.answered_at - _CLOCKS_S if life else -math.inf
     before = back.began + _CLOCKS_S if back else math.inf
     poller_notes = [{"at": life.lost}] if life and life.lost else []
     ends = _disconnect_bursts([note for note in (*seen.hung_up, *poller_notes) if after <= note["at"] <= before])
@@ -146,7 +146,7 @@ def _outages_between(
     # after the last recorded disconnect. In that case another process of the server ran, and nobody observed its end.
     alive_after = ends[-1][0] + _BURST_S if ends else after
     signs = [note["seen"] for note in seen.missed if alive_after <= note["seen"] <= before]
-    unobserved_ends = [max([*signs, life.heard] if life else signs)] if signs or (life is not None and not ends) else []
+    unobserved_ends = [max([*signs, life.answered_at] if life else signs)] if signs or (life is not None and not ends) else []
     # Each outage lasts until the next of these times.
     times = [*(at for at, _ in ends), *unobserved_ends, back.began if back else None]
     for number, (at, led) in enumerate(ends):
@@ -156,12 +156,12 @@ def _outages_between(
             silent_s = at - life.silent if life.silent is not None else 0.0
             outage = Outage(server, "down", at, until, str(life.own_began), life, silent_s=silent_s)
         else:
-            outage = Outage(server, "down" if is_last else "hung up", at, until if is_last else at, f"{at:.0f}", led=led)
-        outage.back = back if is_last else None
+            outage = Outage(server, "down" if is_last else "hung up", at, until if is_last else at, f"{at:.0f}", was_leader=led)
+        outage.next_lifetime = back if is_last else None
         yield outage
     for at in unobserved_ends:
         last = None if ends else life
-        yield Outage(server, "down", at, times[-1], str(last.own_began) if last else f"{at:.0f}", last, timed=False, back=back)
+        yield Outage(server, "down", at, times[-1], str(last.own_began) if last else f"{at:.0f}", last, timed=False, next_lifetime=back)
 
 
 def _outages_of_unpolled(server: ObservedServer, seen: PeerObservations, refused: Container[str]) -> Iterator[Outage]:
@@ -171,11 +171,11 @@ def _outages_of_unpolled(server: ObservedServer, seen: PeerObservations, refused
     last_sign = max((note["seen"] for note in seen.missed if note["until"] is None), default=None)
     if ends and (last_sign is None or last_sign <= ends[-1][0] + _CLOCKS_S) and (is_down or last_sign is not None):
         at, led = ends.pop()
-        yield Outage(server, "down" if is_down else "silent", at, None, f"{at:.0f}", led=led)
+        yield Outage(server, "down" if is_down else "silent", at, None, f"{at:.0f}", was_leader=led)
     elif last_sign is not None:
         yield Outage(server, "down" if is_down else "silent", last_sign, None, f"{last_sign:.0f}", timed=False)
     for at, led in ends:
-        yield Outage(server, "hung up", at, at, f"{at:.0f}", led=led)
+        yield Outage(server, "hung up", at, at, f"{at:.0f}", was_leader=led)
 
 
 def _disconnect_bursts(notes: list[Note]) -> list[tuple[float, bool]]:

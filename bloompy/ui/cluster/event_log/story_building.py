@@ -47,8 +47,8 @@ class EventLogEntry:
         title: what happened, without a full stop.
         sentences: further details, each without a full stop.
         nodes: the ids of the servers involved. The story is mainly about the first.
-        wrong: whether it is bad news.
-        spells: the alert periods that belong to the story.
+        is_bad_news: whether it is bad news.
+        alert_periods: the alert periods that belong to the story.
     """
 
     id: str
@@ -58,8 +58,8 @@ class EventLogEntry:
     title: str
     sentences: list[str] = field(factory=list)
     nodes: list[str] = field(factory=list)
-    wrong: bool = True
-    spells: list[AlertPeriod] = field(factory=list)
+    is_bad_news: bool = True
+    alert_periods: list[AlertPeriod] = field(factory=list)
 
     def add(self, server: ObservedServer, *sentences: str) -> None:
         """Append sentences to the story, and list `server` as involved."""
@@ -67,19 +67,19 @@ class EventLogEntry:
         if server.id not in self.nodes:
             self.nodes.append(server.id)
 
-    def told(self) -> dict[str, Any]:
+    def as_json(self) -> dict[str, Any]:
         """Return the entry as the JSON of a `Story`."""
         story = Story(
             id=self.id,
             mark=self.mark,
-            wrong=self.wrong,
+            wrong=self.is_bad_news,
             at=self.at,
             until=self.until,
             open=self.until is None,
             title=self.title,
             text=" ".join(f"{sentence}." for sentence in self.sentences),
             nodes=self.nodes,
-            spells=[StorySpell(spell.at, spell.until, spell.until is None, spell.sentences()[0]) for spell in self.spells],
+            spells=[StorySpell(spell.at, spell.until, spell.until is None, spell.sentences()[0]) for spell in self.alert_periods],
         )
         answer: dict[str, Any] = to_builtins(story)
         return answer
@@ -113,7 +113,7 @@ class _EventCorrelator:
         yield from self._leader_stories()
         yield from (_storm_story(storm, self._now) for storm in self._storms)
         for server in self._servers:
-            for life in server.lives:
+            for life in server.lifetimes:
                 yield from self._alert_stories(server, life)
                 yield from self._slow_request_stories(server, life)
         yield from self._merged_outage_stories()
@@ -126,7 +126,7 @@ class _EventCorrelator:
         """
         groups: list[list[Outage]] = []
         for outage, story in sorted(self._outage_stories.items(), key=lambda item: item[0].at):
-            if outage.how != "still" or story.sentences != _describe_outage(outage)[1]:
+            if outage.kind != "still" or story.sentences != _describe_outage(outage)[1]:
                 yield story
             elif (group := next((group for group in groups[-_MAX_NAMES:] if _is_same_time(group[0], outage)), None)) is not None:
                 group.append(outage)
@@ -142,9 +142,9 @@ class _EventCorrelator:
 
         A restart after a known outage gets its own story. Other starts share a story if they are close in time.
         """
-        outage_ended_by = {outage.back: outage for outage in self._outage_stories if outage.back is not None}
+        outage_ended_by = {outage.next_lifetime: outage for outage in self._outage_stories if outage.next_lifetime is not None}
         groups: list[list[tuple[ObservedServer, ServerLifetime]]] = []
-        lives = [(server, life) for server in self._servers for life in server.lives]
+        lives = [(server, life) for server in self._servers for life in server.lifetimes]
         for server, life in sorted(lives, key=lambda pair: pair[1].began):
             if life in outage_ended_by:
                 yield _restart_story(outage_ended_by[life], life)
@@ -166,7 +166,7 @@ class _EventCorrelator:
             following = self._terms.after(term.server, term.life, term.at)
             if term.until is not None and (following.at if following else self._now) - term.until >= _VACANT_S:
                 is_covered = any(
-                    outage.life is term.life and outage.at <= term.until <= (outage.until or outage.at) + _TOLERANCE_S
+                    outage.lifetime is term.life and outage.at <= term.until <= (outage.until or outage.at) + _TOLERANCE_S
                     for outage in leader_outages
                 )
                 if not (is_covered and following):
@@ -182,20 +182,22 @@ class _EventCorrelator:
     def _alert_stories(self, server: ObservedServer, life: ServerLifetime) -> Iterator[EventLogEntry]:
         """Add each alert period of a process to the story of the outage that caused it. Yield a separate story if no cause is known."""
         # We cannot tell whether an alert ended while its process was down. The same is true after another process became the leader.
-        blind = [outage.at for outage in self._outage_stories if outage.life is life and (outage.how == "down" or outage.until is None)]
+        blind = [
+            outage.at for outage in self._outage_stories if outage.lifetime is life and (outage.kind == "down" or outage.until is None)
+        ]
         blind += [term.at for term in self._terms.among(server, life) if term.life is not life]
         for period in alert_periods_of(server, life, blind):
             first, *rest = sentences = period.sentences()
             if (outage := self._cause(period)) is None:
                 end = _closing_sentences(period, f"That lasted {duration_text((period.until or 0.0) - period.at)}")
                 key = f"short {server.id} {life.own_began}#{period.notes[0]['no']}"
-                yield EventLogEntry(key, "short", period.at, period.until, first, [*rest, *end], [server.id], spells=[period])
+                yield EventLogEntry(key, "short", period.at, period.until, first, [*rest, *end], [server.id], alert_periods=[period])
                 continue
-            began = {"down": "it went down", "still": "it stopped"}.get(outage.how) if outage.timed else None
+            began = {"down": "it went down", "still": "it stopped"}.get(outage.kind) if outage.timed else None
             over = f"That was over {duration_text((period.until or 0.0) - outage.at)} after {began or 'it last answered'}"
             story = self._outage_stories[outage]
             story.add(server, *sentences, *_closing_sentences(period, over))
-            story.spells.append(period)
+            story.alert_periods.append(period)
             story.until = None if story.until is None or period.until is None else max(story.until, period.until)
 
     def _cause(self, period: AlertPeriod) -> Outage | None:
@@ -204,7 +206,7 @@ class _EventCorrelator:
         The cause is clear if the alerting process declared exactly one server missing when the period began.
         No other server may have been declared missing during the period.
         """
-        missed = [note for note in period.life.noted("missed") if period.at - _TOLERANCE_S <= note["at"] <= (period.until or math.inf)]
+        missed = [note for note in period.lifetime.noted("missed") if period.at - _TOLERANCE_S <= note["at"] <= (period.until or math.inf)]
         if len(missed) != 1 or missed[0]["at"] > period.at + _TOLERANCE_S:
             return None
         missed_server = self._observations.about(missed[0])
@@ -252,9 +254,9 @@ def _outage_story(outage: Outage, led: bool, following: LeaderTerm | None) -> Ev
     server = outage.server
     happened, sentences = _describe_outage(outage)
     title = f"{server.name}{', the leader,' if led else ''} {happened}"
-    story = EventLogEntry(f"{outage.how} {server.id} {outage.key}", "down", outage.at, outage.until, title, sentences, [server.id])
+    story = EventLogEntry(f"{outage.kind} {server.id} {outage.key}", "down", outage.at, outage.until, title, sentences, [server.id])
     if following is not None:
-        about = "" if outage.how in ("down", "hung up") and outage.timed else "about "
+        about = "" if outage.kind in ("down", "hung up") and outage.timed else "about "
         story.add(following.server, f"{following.server.name} became the leader {about}{duration_text(following.at - outage.at)} later")
     elif led and outage.until is None:
         story.add(server, "No other server has said that it leads")
@@ -264,7 +266,7 @@ def _outage_story(outage: Outage, led: bool, following: LeaderTerm | None) -> Ev
 def _describe_outage(outage: Outage) -> tuple[str, list[str]]:
     """Return the end of an outage's title, such as "went down", and the first sentences of its story."""
     length_s = (outage.until or 0.0) - outage.at
-    match outage.how:
+    match outage.kind:
         case "down" if not outage.timed:
             return "went down", ["This is when it last answered; nobody saw it end"]
         case "down":
@@ -311,7 +313,7 @@ def _restart_story(outage: Outage, life: ServerLifetime) -> EventLogEntry:
     """Create the story of a restart after an outage. `life` is the new process."""
     server = outage.server
     sentences = [f"It was down for {duration_text(life.began - outage.at)}"] if outage.timed else []
-    if outage.life is not None and outage.life.address != life.address:
+    if outage.lifetime is not None and outage.lifetime.address != life.address:
         sentences.append(f"Its address is now {life.address}")
     key = f"back {server.id} {life.own_began}"
     return EventLogEntry(key, "back", life.began, life.began, f"{server.name} is back", sentences, [server.id], False)
@@ -331,7 +333,7 @@ def _election_story(term: LeaderTerm, before: LeaderTerm | None) -> EventLogEntr
     server = term.server
     again = " again" if before is not None and before.server is server else ""
     story = EventLogEntry(
-        f"leads {server.id} {term.key}", "leads", term.at, term.at, f"{server.name} became the leader{again}", wrong=False
+        f"leads {server.id} {term.key}", "leads", term.at, term.at, f"{server.name} became the leader{again}", is_bad_news=False
     )
     story.add(server)
     if before is not None and not again and before.until is not None and abs(term.at - before.until) < _VACANT_S:

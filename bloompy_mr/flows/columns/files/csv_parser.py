@@ -102,14 +102,14 @@ class _SelectedLines(TextPiece):
     """A piece whose lines are not adjacent in the file. The parser uses it to pass the odd lines to the row reader.
 
     Attributes:
-        places: the byte offset of each line in the file.
+        offsets: the byte offset of each line in the file.
     """
 
-    places: list[int]
+    offsets: list[int]
 
     def number(self, line: int) -> int:
         """Convert the index of a line in this piece to its line number in the file. Return 0 if the number is unknown."""
-        return line_number(self.files, self.split, self.places[line]) or 0
+        return line_number(self.files, self.split, self.offsets[line]) or 0
 
 
 @define
@@ -123,8 +123,8 @@ class TextTableParser:
         wanted: the types of the columns that the rules read, by position.
         bad: counts the good and the bad records. This class counts only the records that pyarrow has parsed, because `rows` counts the
             others.
-        odd: the non-numeric strings found so far in numeric columns. pyarrow is told to read them as nulls.
-        as_texts: whether pyarrow now reads numeric columns as strings, because `odd` could not handle all of their invalid values.
+        non_numeric: the non-numeric strings found so far in numeric columns. pyarrow is told to read them as nulls.
+        as_texts: whether pyarrow now reads numeric columns as strings, because `non_numeric` could not handle all of their invalid values.
             A regex then finds the numbers among these strings, which is slower.
     """
 
@@ -133,7 +133,7 @@ class TextTableParser:
     rows: Callable[[TextPiece], Iterable[RowBatch]]
     wanted: Mapping[int, Any]
     bad: Bad
-    odd: list[str] = field(factory=list)
+    non_numeric: list[str] = field(factory=list)
     as_texts: bool = False
 
     def tables(self, piece: TextPiece) -> Iterator[ColumnTable]:
@@ -184,7 +184,7 @@ class TextTableParser:
         columns = dict[int, Array]()
         is_good_row = np.ones(table.num_rows, bool)
         for i, column in self._needed.items():
-            position = self.layout.places[i]
+            position = self.layout.positions[i]
             # If the file lacks an optional column, all its fields count as empty.
             fields = pa.repeat(to_scalar(""), table.num_rows) if position is None else concatenated(table.column(f"{position}").chunks)
             if (kind := kind_of(column)) in TYPES_WITH_MANY_NOTATIONS:
@@ -251,20 +251,20 @@ class TextTableParser:
         Numeric columns are parsed as numbers if possible. All other columns stay strings.
         """
         numeric_columns = {i: (column, kind) for i, column in self._needed.items() if (kind := kind_of(column)) in (int, float)}
-        numeric_types = {f"{self.layout.places[i]}": ARROW_TYPES[kind] for i, (_, kind) in numeric_columns.items()}
+        numeric_types = {f"{self.layout.positions[i]}": ARROW_TYPES[kind] for i, (_, kind) in numeric_columns.items()}
         if not self.as_texts and not (pa.int64() in numeric_types.values() and _may_have_hexadecimal(data)):
             has_optional = any(without_none(column.type)[1] for column, _ in numeric_columns.values())
-            # pyarrow stops at the first string that is not a number. Add that string to `odd`, and try again:
+            # pyarrow stops at the first string that is not a number. Add that string to `non_numeric`, and try again:
             # pyarrow then reads it as a null, and the null marks its line as odd.
-            while len(self.odd) < _MAX_ODD_TEXTS:
+            while len(self.non_numeric) < _MAX_ODD_TEXTS:
                 try:
                     return self._read_as(data, numeric_types)
                 except pa.ArrowInvalid as error:
                     match = _INVALID_VALUE_MESSAGE.search(str(error))
                     # Give up if a column is optional, because a null for an invalid string would look like a missing value.
-                    if match is None or match[1] in self.odd or has_optional:
+                    if match is None or match[1] in self.non_numeric or has_optional:
                         break
-                    self.odd.append(match[1])
+                    self.non_numeric.append(match[1])
             self.as_texts = True
         # Now the numbers are read as strings. `_convert_column` parses them later, but supports only "." as the decimal mark.
         if self._notation.decimal != ".":
@@ -283,7 +283,7 @@ class TextTableParser:
             skipped.append(row.number - 1)  # pyarrow counts lines from 1.
             return "skip"
 
-        wanted = [f"{position}" for i in self._needed if (position := self.layout.places[i]) is not None]
+        wanted = [f"{position}" for i in self._needed if (position := self.layout.positions[i]) is not None]
         table = csv.read_csv(
             pa.BufferReader(data),
             csv.ReadOptions(column_names=names, use_threads=False, block_size=len(data) + 1),
@@ -296,7 +296,7 @@ class TextTableParser:
             csv.ConvertOptions(
                 include_columns=wanted or names[:1],  # An empty list would make pyarrow convert all columns.
                 column_types={**dict.fromkeys(names, pa.string()), **types},
-                null_values=[*self._missing.to_pylist(), *self.odd],
+                null_values=[*self._missing.to_pylist(), *self.non_numeric],
                 decimal_point=self._notation.decimal,
                 strings_can_be_null=False,
                 check_utf8=False,  # `check_characters` has checked that already.

@@ -65,14 +65,14 @@ class _DatetimeLayout:
 
     Attributes:
         time: a template of the date and time, with a 0 for each digit, such as "00.00.0000 00:00".
-        places: the position in the template of each digit, in the order year, month, day, hour, minute, second, fraction.
+        digit_positions: the position in the template of each digit, in the order year, month, day, hour, minute, second, fraction.
             The tuple ends early if the strings have no time, no seconds or no fraction.
         end: the text of the time zone that follows the time in every string, such as "Z"; "" if there is none.
         zone: pyarrow's name for that time zone, such as "+00:00"; "" if there is none.
     """
 
     time: str
-    places: tuple[int, ...]
+    digit_positions: tuple[int, ...]
     end: str = ""
     zone: str = ""
 
@@ -96,7 +96,7 @@ class _DatetimeLayout:
             is_valid = is_valid & (characters[position] == ord(expected))
 
         # The first 14 digits form up to seven numbers of two digits. All further digits are the fraction of a second.
-        digits = [digits_by_position[position] for position in self.places]
+        digits = [digits_by_position[position] for position in self.digit_positions]
         pairs = [tens * np.uint8(10) + units for tens, units in zip(digits[:14:2], digits[1:14:2], strict=True)]
         century, year, month, day, *time_of_day = pairs
 
@@ -138,7 +138,7 @@ def _layout_of(text: str, notation: ValueNotation, iso: re.Pattern[str]) -> _Dat
     for date_format in notation.dates:
         if (digit_moves := rearrangement(date_format)) is None:
             return None  # This format has no fixed positions, so only `strptime` can tell whether it matches.
-        template = digit_moves.given.decode()[:-1]  # The slice drops the newline.
+        template = digit_moves.source_template.decode()[:-1]  # The slice drops the newline.
         if re.sub("[0-9]", "0", text) == template:
             if _separators(template) in earlier_separators:
                 return None

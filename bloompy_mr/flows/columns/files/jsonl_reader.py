@@ -89,7 +89,7 @@ class _JsonTableParser:
 
     Attributes:
         reader: the row reader of the data set.
-        called: the name of each column's field in the JSON objects of this file.
+        field_names: the name of each column's field in the JSON objects of this file.
         wanted: the types of the columns that the rules read, by position.
         rows: parses a piece with the row reader, which also counts its good and bad records.
         bad: counts the good and the bad records. This class counts only the records that pyarrow has parsed, because `rows` counts the
@@ -97,7 +97,7 @@ class _JsonTableParser:
     """
 
     reader: JsonLinesReader
-    called: Sequence[str]
+    field_names: Sequence[str]
     wanted: Mapping[int, Any]
     rows: Callable[[TextPiece], RowBatch]
     bad: Bad
@@ -127,7 +127,7 @@ class _JsonTableParser:
         _check_lines(piece, starts)
         needed = {i: shape.columns[i] for i in shape.needed(frozenset(self.wanted))}
         types = {i: _type_for_parsing(column, self.wanted.get(i)) for i, column in needed.items()}
-        schema = pa.schema([(self.called[i], type_) for i, type_ in types.items()])
+        schema = pa.schema([(self.field_names[i], type_) for i, type_ in types.items()])
         try:
             table = json.read_json(
                 pa.BufferReader(data),
