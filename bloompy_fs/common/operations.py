@@ -93,7 +93,7 @@ class NameNodeOperation:
 
 
 def write(
-    at: str, *, tells: bool = False, adds: tuple[str, ...] | None = None, optional: Mapping[str, Any] | None = None, **arguments: type
+    at: str, *, has_result: bool = False, adds: tuple[str, ...] | None = None, optional: Mapping[str, Any] | None = None, **arguments: type
 ) -> NameNodeOperation:
     """Describe an operation that goes through the log. Any other keyword arguments are its required arguments, with their types."""
     return NameNodeOperation(at, arguments, True, has_result, adds, optional or {})
