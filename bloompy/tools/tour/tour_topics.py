@@ -1,7 +1,7 @@
 """The parts of the tour, called stops. The argument of `bloompy tour` names a stop.
 
-To add a tutorial, write a page in `docs/start` with commands that a newcomer can copy, and list the page in `PAGES`.
-The pages ship with the package, so they are available in every installation.
+To add a tutorial, write a page with commands that a newcomer can copy, and list it in `PAGES` and `_PAGE_FILES`.
+Also add it to the wheel in `pyproject.toml`, so that every installation has it.
 """
 
 from __future__ import annotations
@@ -29,23 +29,21 @@ LISTED = {
 }
 """The commands that the tour suggests after the first stop, each with a short description."""
 
+_PAGE_FILES = {"protocol": "start/protocol.md", "files": "files.md", "job": "mapreduce.md"}
 _PACKAGE = Path(bloompy.__file__).parent
 
 
 def page_of(name: str) -> str:
     """Return the tutorial of a stop, as Markdown."""
-    return (_docs("pages", "start") / f"{name}.md").read_text(encoding="utf-8")
+    return (_docs() / _PAGE_FILES[name]).read_text(encoding="utf-8")
 
 
 def bugs() -> dict[str, str]:
     """Return the source code of each protocol with a famous bug, by file name."""
-    return {path.name: path.read_text(encoding="utf-8") for path in sorted(_docs("bugs", "bugs").glob("*.py"))}
+    return {path.name: path.read_text(encoding="utf-8") for path in sorted(_docs().glob("bugs/*.py"))}
 
 
-def _docs(packed: str, checkout: str) -> Path:
-    """Return a folder of the documentation.
-
-    It is `tools/tour/<packed>` in an installed package, and `docs/<checkout>` in a source checkout.
-    """
-    folder = _PACKAGE / "tools" / "tour" / packed
-    return folder if folder.exists() else _PACKAGE.parent / "docs" / checkout
+def _docs() -> Path:
+    """Return the folder of the manual. An installed package has a copy of the parts that the tour needs."""
+    packed = _PACKAGE / "tools" / "tour" / "docs"
+    return packed if packed.exists() else _PACKAGE.parent / "docs"
