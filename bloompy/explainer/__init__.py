@@ -17,7 +17,7 @@ The answers:
 - `tick_index.py`: finds the record of a tick in the recording's files.
 - `window_transfer.py`: sends parts of the recording to a client.
 
-`introspection_rpc.py` is the protocol of these questions. `page_data.py` builds what the web pages show of a program, live or replayed.
+`observer_protocol.py` is the protocol of these questions. `page_data.py` builds what the web pages show of a program, live or replayed.
 
 `incident_autosave_process.py` is a separate process, which saves an incident when a node raises an alarm.
 """

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from bloompy.base.human_readable_text import json_value
 from bloompy.errors import UsageError
-from bloompy.explainer.introspection_rpc import answer_or_error, as_json
+from bloompy.explainer.observer_protocol import answer_or_error, as_json
 from bloompy.explainer.program_pickling import IMPORTABLE, ProgramRecipe, unpack_program
 from bloompy.explainer.socket_protocol import ExplainerRequest
 from bloompy.explainer.tick_index import Unreadable

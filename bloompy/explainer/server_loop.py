@@ -17,7 +17,7 @@ from time import monotonic
 from typing import Any
 
 from bloompy.explainer.child_process import IDLE_S, ChildProcess, fork_child, lower_priority, timeout_error
-from bloompy.explainer.introspection_rpc import answer_or_error, as_error
+from bloompy.explainer.observer_protocol import answer_or_error, as_error
 from bloompy.explainer.program_pickling import ProgramRecipe
 from bloompy.explainer.socket_protocol import ExplainerRequest, receive, send
 

@@ -10,7 +10,7 @@ from bloompy.explainer.tick_index import TickIndex, Unreadable
 from bloompy.recording.event_tuple_format import EVENTS, FAILED, SENT, STEP, TAG, TICK, Note
 from bloompy.recording.reader import RecordingFile
 from bloompy.recording.records import TickRecord
-from bloompy.recording.replayable_tick_range import Tables
+from bloompy.recording.window import Tables
 from bloompy.schema import Key, PlainRow
 
 _MAX_SNAPSHOTS = 400

@@ -16,8 +16,8 @@ from typing import Any
 
 from bloompy.errors import UsageError, WireError
 from bloompy.recording.reader import RecordingReader
-from bloompy.recording.replayable_tick_range import Window
 from bloompy.recording.values import dumps, loads
+from bloompy.recording.window import Window
 
 PIECE_BYTES = 1_000_000
 _MAX_PARCELS = 4

@@ -11,7 +11,7 @@ from bloompy.engine.provenance.timeline import CollectionTimeline
 from bloompy.errors import UsageError
 from bloompy.program import Bloom
 from bloompy.recording.replay import compare_tick, replay_of
-from bloompy.recording.replayable_tick_range import Window
+from bloompy.recording.window import Window
 
 STRETCH_TICKS = 1_000
 """The length of a stretch. A stretch begins by recomputing all views, which costs as much as a few hundred ticks."""

@@ -18,7 +18,7 @@ from bloompy.engine.timers import PeriodicTimer
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.records import TickRecord
 from bloompy.recording.replay import instance_of, start_of
-from bloompy.recording.replayable_tick_range import Window
+from bloompy.recording.window import Window
 
 
 def state_after(window: Window, step: int, cls: type[Bloom]) -> MachineState:

@@ -10,7 +10,7 @@ from bloompy.base.default_server_display_names import default_name
 from bloompy.incidents.clock_offsets import ClockCorrection
 from bloompy.recording.header import RecordingHeader
 from bloompy.recording.incident import Incident
-from bloompy.recording.replayable_tick_range import Window
+from bloompy.recording.window import Window
 
 
 @define(eq=False)

@@ -20,7 +20,7 @@ from bloompy.program import Bloom
 from bloompy.recording.header import RecordingHeader
 from bloompy.recording.incident import Incident
 from bloompy.recording.program_lookup import class_of
-from bloompy.recording.replayable_tick_range import Window
+from bloompy.recording.window import Window
 
 Programs: TypeAlias = type[Bloom] | Iterable[type[Bloom]] | Mapping[str, type[Bloom]]
 """The classes to run instead of the recorded ones.

@@ -13,7 +13,7 @@ from bloompy.incidents.node_windows import names_of
 from bloompy.recording.file_ring import files_of, recording_directory_of
 from bloompy.recording.incident import Incident
 from bloompy.recording.reader import RecordingReader
-from bloompy.recording.replayable_tick_range import Window
+from bloompy.recording.window import Window
 
 
 def recordings_at(path: Path) -> list[RecordingReader]:

@@ -12,7 +12,7 @@ from bloompy.engine.rows.tick_types import TickBatch
 from bloompy.incidents.node_windows import names_of
 from bloompy.recording.incident import Incident
 from bloompy.recording.records import Rows
-from bloompy.recording.replayable_tick_range import Window
+from bloompy.recording.window import Window
 
 _PREFIXES = ((str, "text"), (bytes, "bytes"), (int, "n"), (float, "n"))
 """The prefix of a placeholder, by the type of the hidden value. All other types get the prefix "value"."""

@@ -16,7 +16,7 @@ from bloompy.program import Bloom, machine_of
 from bloompy.recording.program_lookup import rule_changes_since
 from bloompy.recording.records import FailedTickRecord, Rows, TickRecord
 from bloompy.recording.replay import compare_tick, start_of
-from bloompy.recording.replayable_tick_range import Window
+from bloompy.recording.window import Window
 
 _DISK_ERRORS = ("StoreError", "OSError")
 """A tick that failed with one of these errors is not replayed, because the failure came from the disk, not from the rules."""

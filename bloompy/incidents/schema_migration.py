@@ -16,7 +16,7 @@ from bloompy.errors import UsageError
 from bloompy.ir.program import Program
 from bloompy.recording.header import CollectionShape, RecordingHeader, shapes_of
 from bloompy.recording.records import Rows, TickRecord
-from bloompy.recording.replayable_tick_range import Window
+from bloompy.recording.window import Window
 from bloompy.schema import Key, PlainRow
 
 

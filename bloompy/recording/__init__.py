@@ -2,11 +2,11 @@
 
 A recording is a directory of files. Each file begins with a *checkpoint*, which is a copy of all tables.
 The rest of the file consists of *notes*. A note is a plain tuple that records one tick, one frame of messages, or one wait for the disk or
-the garbage collector. A reader turns the checkpoint and the notes into a `Window`, which `replayable_tick_range.py` defines.
+the garbage collector. A reader turns the checkpoint and the notes into a `Window`, which `window.py` defines.
 
 Where to begin:
 
-- `records.py` and `replayable_tick_range.py`: what a reader gets from a recording.
+- `records.py` and `window.py`: what a reader gets from a recording.
 - `recorder.py`: the `Recorder` that a running node calls. `writer.py` encodes its notes.
 - `event_tuple_format.py`: the fields of each kind of note.
 - `file_ring.py`, `block_format.py` and `values.py`: the directory, the layout of a file, and the encoding of rows.

@@ -25,8 +25,8 @@ from bloompy.program import Bloom
 from bloompy.recording import block_format
 from bloompy.recording.program_lookup import class_of, import_own
 from bloompy.recording.replay import instance_of
-from bloompy.recording.replayable_tick_range import Window
 from bloompy.recording.values import dumps, loads
+from bloompy.recording.window import Window
 
 SUFFIX = ".run"
 MAGIC = b"bloompy incident 1\n"

@@ -22,8 +22,8 @@ from bloompy.recording.block_format import MAGIC, BlockKind, RecordingBlock, rea
 from bloompy.recording.event_tuple_format import STEP, TAG, TICK
 from bloompy.recording.file_ring import files_of
 from bloompy.recording.header import RecordingHeader
-from bloompy.recording.replayable_tick_range import Tables, Window
 from bloompy.recording.values import loads
+from bloompy.recording.window import Tables, Window
 from bloompy.recording.window_builder import WindowBuilder
 
 

@@ -19,8 +19,8 @@ from bloompy.errors import UsageError
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.header import RecordingHeader
 from bloompy.recording.records import Rows, TickRecord
-from bloompy.recording.replayable_tick_range import Window
 from bloompy.recording.values import is_fully_rebuilt
+from bloompy.recording.window import Window
 from bloompy.schema import PlainRow
 
 

@@ -35,7 +35,7 @@ from bloompy.recording.event_tuple_format import (
 )
 from bloompy.recording.header import RecordingHeader
 from bloompy.recording.records import FailedTickRecord, FrameRecord, TickRecord, WaitRecord
-from bloompy.recording.replayable_tick_range import Tables, Window
+from bloompy.recording.window import Tables, Window
 from bloompy.schema import PlainRow
 
 _MAX_WAITING_TICKS = 1_000

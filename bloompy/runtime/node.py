@@ -25,8 +25,8 @@ from bloompy.engine.machine import Machine
 from bloompy.errors import AuthenticationError, InvariantViolation, TransportError, UsageError
 from bloompy.errors.rule_notes import rule_note
 from bloompy.explainer.child_process_proxy import Explainer
-from bloompy.explainer.introspection_rpc import PROGRAM as QUESTIONS
-from bloompy.explainer.introspection_rpc import IntrospectionReceiver
+from bloompy.explainer.observer_protocol import PROGRAM as QUESTIONS
+from bloompy.explainer.observer_protocol import IntrospectionReceiver
 from bloompy.groups.addresses import layout_of
 from bloompy.interfaces import Store, Transport
 from bloompy.program import Bloom, machine_of

@@ -1,7 +1,7 @@
 """The `bloompy fs` command line.
 
-Begin with `group.py`, which finds the command and gives it a client. Most other modules hold one family of commands, and are imported
-only when the user runs one of their commands. Commands use the blocking `Client`, so a Python program can do everything that a command can.
+Begin with `command_group.py`, which finds the command and gives it a client. Most other modules hold one family of commands, and are
+imported only when the user runs one of their commands. Commands use the blocking `Client`, so a Python program can do everything that a command can.
 Shared helpers:
 
 - `path_arguments.py`: turns URLs, relative paths and glob patterns into absolute paths.
@@ -12,4 +12,4 @@ Shared helpers:
 from __future__ import annotations
 
 from bloompy_fs.commands.byte_sizes import human as human
-from bloompy_fs.commands.group import fs as fs
+from bloompy_fs.commands.command_group import fs as fs

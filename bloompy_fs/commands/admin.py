@@ -9,8 +9,8 @@ import click
 
 from bloompy.base.human_readable_text import printable
 from bloompy.tools.output import number_of
+from bloompy_fs.commands.command_group import client_command
 from bloompy_fs.commands.error_reports import each
-from bloompy_fs.commands.group import client_command
 from bloompy_fs.commands.path_arguments import expand_paths
 
 if TYPE_CHECKING:

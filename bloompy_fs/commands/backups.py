@@ -10,7 +10,7 @@ import click
 from bloompy.base.human_readable_text import counted, printable
 from bloompy.tools.options import client_options
 from bloompy.tools.serving.stop_signals import termination
-from bloompy_fs.commands.group import fs, namenode_option, require_namenode
+from bloompy_fs.commands.command_group import fs, namenode_option, require_namenode
 
 if TYPE_CHECKING:  # these modules are slow to import, and --help does not need them
     from bloompy.transports.credentials import Secret

@@ -14,7 +14,7 @@ from bloompy.tools.command_base import DefaultListGroup
 from bloompy.tools.options import RenamedOption
 from bloompy.tools.output import data_of, json_option, number_of, write_json, write_table
 from bloompy_fs.commands.byte_sizes import human
-from bloompy_fs.commands.group import client_command, fs
+from bloompy_fs.commands.command_group import client_command, fs
 from bloompy_fs.commands.listings import show_chunks
 from bloompy_fs.commands.path_arguments import resolve_path
 

@@ -12,9 +12,9 @@ from bloompy.tools.credential_options import read_secret
 from bloompy.tools.options import RenamedOption
 from bloompy.tools.output import number_of
 from bloompy.tools.serving.stop_signals import termination
+from bloompy_fs.commands.command_group import client_at, connection_options, fs
 from bloompy_fs.commands.error_reports import ErrorReporter
 from bloompy_fs.commands.file_copy import progress_bar, size_of
-from bloompy_fs.commands.group import client_at, connection_options, fs
 from bloompy_fs.commands.path_arguments import address_in, expand_paths, remember, resolve_path
 
 if TYPE_CHECKING:

@@ -16,8 +16,8 @@ from bloompy.base.human_readable_text import printable
 from bloompy.tools.options import RenamedOption
 from bloompy.tools.output import as_click_error, data_of, json_option, number_of, write_json
 from bloompy_fs.commands.byte_sizes import ByteSize, human
+from bloompy_fs.commands.command_group import client_command
 from bloompy_fs.commands.error_reports import ErrorReporter, each
-from bloompy_fs.commands.group import client_command
 from bloompy_fs.commands.path_arguments import expand_paths, resolve_path
 
 if TYPE_CHECKING:  # these modules are slow to import, and --help does not need them

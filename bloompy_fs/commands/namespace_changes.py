@@ -11,8 +11,8 @@ import click
 
 from bloompy.tools.options import RenamedOption
 from bloompy_fs.commands.byte_sizes import ByteSize
+from bloompy_fs.commands.command_group import client_command
 from bloompy_fs.commands.error_reports import ErrorReporter, each
-from bloompy_fs.commands.group import client_command
 from bloompy_fs.commands.path_arguments import expand_paths, home, resolve_path
 
 if TYPE_CHECKING:

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 import click
 
+from bloompy_fs.commands.command_group import client_command
 from bloompy_fs.commands.error_reports import ErrorReporter, each
-from bloompy_fs.commands.group import client_command
 from bloompy_fs.commands.path_arguments import expand_paths
 
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ from bloompy.tools.options import settings_option
 from bloompy.tools.output import as_click_error
 from bloompy.tools.serving.options import ServerOptions, notify_systemd, serving_options
 from bloompy.tools.serving.stop_signals import StopSignal
-from bloompy_fs.commands.group import fs
+from bloompy_fs.commands.command_group import fs
 from bloompy_fs.commands.servers import hdfs_option, no_authentication_option
 
 if TYPE_CHECKING:

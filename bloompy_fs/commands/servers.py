@@ -14,7 +14,7 @@ from bloompy.tools.credential_options import server_secret_option
 from bloompy.tools.options import RenamedOption, settings_option, typed
 from bloompy.tools.serving.options import ServerOptions, address_option, data_address_option, data_listen_option, serving_options
 from bloompy_fs import DEFAULT_RACK
-from bloompy_fs.commands.group import fs, namenode_option, require_namenode
+from bloompy_fs.commands.command_group import fs, namenode_option, require_namenode
 
 if TYPE_CHECKING:
     from bloompy.transports.credentials import Secret

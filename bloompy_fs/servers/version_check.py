@@ -8,7 +8,7 @@ from collections.abc import Sequence
 import msgspec
 
 from bloompy.errors import CallTimeout
-from bloompy.explainer.introspection_rpc import ANSWER, ASK, MESSAGES
+from bloompy.explainer.observer_protocol import ANSWER, ASK, MESSAGES
 from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret

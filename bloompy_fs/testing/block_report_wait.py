@@ -12,7 +12,7 @@ from functools import partial
 from itertools import count
 
 from bloompy.errors import CallTimeout, UsageError
-from bloompy.explainer.introspection_rpc import ANSWER, ASK, MESSAGES
+from bloompy.explainer.observer_protocol import ANSWER, ASK, MESSAGES
 from bloompy.runtime.clients.blocking_client import BlockingClient
 from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.tools.serving.launchers import wait_for

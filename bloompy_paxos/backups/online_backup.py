@@ -16,7 +16,7 @@ from attrs import evolve, frozen
 
 from bloompy.base.version import version
 from bloompy.errors import BloomError
-from bloompy.explainer import introspection_rpc
+from bloompy.explainer import observer_protocol
 from bloompy.program import Bloom
 from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.stores.durable_table_schemas import tables_of
@@ -90,7 +90,7 @@ async def fetch_backup(group: RunningGroup, secret: Secret, timeout_s: float) ->
         transport = ClientTransport([source], secret=secret, is_operator=True)
         transport.greeting = evolve(transport.greeting, group=ANY_GROUP)
         messages = {name: str(group.program.program_ir.by_name[name].schema) for name in _CHANNELS}
-        async with ProtocolPeer(messages | introspection_rpc.MESSAGES, transport) as peer:
+        async with ProtocolPeer(messages | observer_protocol.MESSAGES, transport) as peer:
             download = _StateDownload(peer, source, min(timeout_s, _SNAPSHOT_S))
             if await _runs_the_program(peer, source, group) and await download.run(leader.applied):
                 break
@@ -161,7 +161,7 @@ async def _runs_the_program(peer: ProtocolPeer, source: str, group: RunningGroup
     """
     try:
         row = await peer.call(
-            introspection_rpc.ASK, (source, peer.address, 0, "who", ()), reply=introspection_rpc.ANSWER, timeout_s=_SNAPSHOT_S
+            observer_protocol.ASK, (source, peer.address, 0, "who", ()), reply=observer_protocol.ANSWER, timeout_s=_SNAPSHOT_S
         )
     except TimeoutError:
         return False

@@ -146,7 +146,7 @@ def test_saved_figures_take_the_place_of_those_before(tmp_path: Path, capsys: py
     results.save({"one": [Figure("a tick", 12.34, "µs", 10), Figure("rate, plain", 1234567, "")]}, file)
     results.save({"two": [Figure("rows", 7, "")]}, file)
     results.save({"one": [Figure("a tick", 5, "µs", 10), Figure("rate, plain", 1234567, "")]}, file)
-    assert file.read_text(encoding="utf-8").count("# Results\n") == 1
+    assert file.read_text(encoding="utf-8").count("# Results") == 1
     assert "| a tick | 5 µs | at most 10 µs: reached |" in file.read_text(encoding="utf-8")
     assert "12.3" not in file.read_text(encoding="utf-8")
     saved = results.newest(file)

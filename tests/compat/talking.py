@@ -19,8 +19,8 @@ from bloompy import Bloom, Node, channel, rule
 from bloompy.transports import TcpTransport, UdpTransport
 
 ProtocolPeer = imported("bloompy.runtime.clients.peer:ProtocolPeer", "bloompy.runtime.peer:ProtocolPeer", "bloompy.runtime.peer:Peer")
-introspection_rpc = imported("bloompy.explainer.introspection_rpc", "bloompy.runtime.introspection_rpc", "bloompy.runtime.questions")
-ANSWER, ASK, MESSAGES = introspection_rpc.ANSWER, introspection_rpc.ASK, introspection_rpc.MESSAGES
+observer_protocol = imported("bloompy.explainer.observer_protocol", "bloompy.runtime.introspection_rpc", "bloompy.runtime.questions")
+ANSWER, ASK, MESSAGES = observer_protocol.ANSWER, observer_protocol.ASK, observer_protocol.MESSAGES
 
 SECRET = "a secret that is no secret"
 PATIENCE_S = 20

@@ -13,7 +13,7 @@ from typing import Any
 
 from bloompy import Bloom, Node, channel, param, row, rule, scratch, table
 from bloompy.explainer.child_process import ProcessHandle
-from bloompy.explainer.introspection_rpc import ANSWER, ASK, MESSAGES
+from bloompy.explainer.observer_protocol import ANSWER, ASK, MESSAGES
 from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.transports.tcp import TcpTransport
 

@@ -15,7 +15,7 @@ from bloompy.incidents import Incident
 from bloompy.incidents.merged_trace import MergedTrace, merge_windows
 from bloompy.recording.header import CollectionShape, RecordingHeader
 from bloompy.recording.records import FrameRecord, TickRecord
-from bloompy.recording.replayable_tick_range import Window
+from bloompy.recording.window import Window
 from bloompy.ui.incident.headline import headline
 from bloompy.ui.incident.leaders_and_gaps import leader_changes_of, recording_gaps_of
 from bloompy.ui.incident.view import IncidentPresenter, IncidentView

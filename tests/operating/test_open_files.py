@@ -23,7 +23,7 @@ import pytest
 from bloompy import Node
 from bloompy.base.limits import Limits
 from bloompy.errors import BloomError, CallTimeout
-from bloompy.explainer.introspection_rpc import ANSWER, ASK, MESSAGES
+from bloompy.explainer.observer_protocol import ANSWER, ASK, MESSAGES
 from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.tools.serving.launchers import free_addresses, wait_for
 from bloompy.transports.addresses import split_address

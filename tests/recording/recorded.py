@@ -17,7 +17,7 @@ from bloompy.incidents.regression_replay import Deviation, WindowRerun
 from bloompy.program import machine_of
 from bloompy.recording.reader import RecordingReader
 from bloompy.recording.recorder import Recorder
-from bloompy.recording.replayable_tick_range import Window
+from bloompy.recording.window import Window
 from bloompy.sim import node_host
 
 ROOMY = Limits(recorded_bytes=2**34, recorded_share=1.0)

@@ -15,8 +15,8 @@ from bloompy.engine.provenance import why_graph_builder
 from bloompy.errors import BloomError
 from bloompy.recording.reader import RecordingReader
 from bloompy.recording.replay import instance_of, replay_of
-from bloompy.recording.replayable_tick_range import Window
 from bloompy.recording.values import dumps, loads
+from bloompy.recording.window import Window
 from bloompy.sim import Simulation
 from bloompy.stages import traced
 from bloompy_paxos.kvs import ReplicatedKeyValueStore

@@ -13,7 +13,7 @@ import pytest
 
 from bloompy import Node
 from bloompy.errors import CertificateError, UsageError
-from bloompy.explainer import introspection_rpc
+from bloompy.explainer import observer_protocol
 from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.transports import TLS, Subject, TcpTransport
 from bloompy.transports.addresses import split_address
@@ -76,12 +76,12 @@ async def test_by_default_users_cannot_connect_and_are_told(ours):
 
 async def test_users_cannot_ask_a_node_for_its_tables(ours):
     async with Node(KeyValue(), LOCAL, tls=ours.server(), users=lambda *_: True) as server:
-        async with ProtocolPeer(introspection_rpc.MESSAGES, TcpTransport(LOCAL, tls=ours.user("ann"))) as ann:
-            ann.send(introspection_rpc.ASK, (server.address, ann.address, 1, "tables", ()))
+        async with ProtocolPeer(observer_protocol.MESSAGES, TcpTransport(LOCAL, tls=ours.user("ann"))) as ann:
+            ann.send(observer_protocol.ASK, (server.address, ann.address, 1, "tables", ()))
             await until(lambda: server.counters.refused["forbidden"] == 1)
             assert ann.counters.frames_received == 0
-        async with ProtocolPeer(introspection_rpc.MESSAGES, TcpTransport(LOCAL, tls=ours.server("elsewhere"), is_client=True)) as operator:
-            row = await operator.call(introspection_rpc.ASK, (server.address, operator.address, 1, "tables", ()), reply=introspection_rpc.ANSWER, timeout_s=60)
+        async with ProtocolPeer(observer_protocol.MESSAGES, TcpTransport(LOCAL, tls=ours.server("elsewhere"), is_client=True)) as operator:
+            row = await operator.call(observer_protocol.ASK, (server.address, operator.address, 1, "tables", ()), reply=observer_protocol.ANSWER, timeout_s=60)
             assert b"copy" in row.answer
 
 

@@ -19,7 +19,7 @@ from bloompy.errors import NothingChecked, UsageError
 from bloompy.sim.vacuity.evidence import Ledger, gathering
 
 if TYPE_CHECKING:
-    from bloompy.checker.checks.monitored_histories import MonitoredHistories
+    from bloompy.checker.checks.monitor_states import MonitoredHistories
 
 MONITOR_FROM_HISTORIES = 100
 """The properties see at least this many histories themselves. That reveals most mistakes in their models."""
@@ -109,7 +109,7 @@ class HistoryChecker:
 
     def _monitor_for(self, position: int) -> MonitoredHistories | None:
         # Most models have no clients, so we import these modules on first use.
-        from bloompy.checker.checks.monitored_histories import MonitoredHistories
+        from bloompy.checker.checks.monitor_states import MonitoredHistories
         from bloompy.histories.sealed_history import sealed_questions
 
         with gathering():  # A check that ignores its history must not add to the ledger here.

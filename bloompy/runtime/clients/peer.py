@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any, Protocol, Self
 from bloompy.base.limits import Limits
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import NodeStopped, UsageError, WireError
-from bloompy.explainer.introspection_rpc import ANSWER, IntrospectionReceiver
-from bloompy.explainer.introspection_rpc import PROGRAM as QUESTIONS
+from bloompy.explainer.observer_protocol import ANSWER, IntrospectionReceiver
+from bloompy.explainer.observer_protocol import PROGRAM as QUESTIONS
 from bloompy.ir.program import Collection, Program
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.observing.activity import client_answer

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from bloompy.errors import BloomError
-from bloompy.explainer.introspection_rpc import as_json
+from bloompy.explainer.observer_protocol import as_json
 from bloompy.runtime.counters import Counters
 
 

@@ -1,6 +1,6 @@
 """Answers the questions that observers such as `bloompy ui` ask a node: who it is, what its tables hold, and why a row exists.
 
-`explainer/introspection_rpc.py` carries the questions and answers. The node reads its rows in its own thread, between ticks.
+`explainer/observer_protocol.py` carries the questions and answers. The node reads its rows in its own thread, between ticks.
 So each answer reflects one committed tick. Slow work, such as a search or a derivation, continues in another thread or process.
 The explainer is a separate process that answers questions from the node's recording.
 
@@ -24,7 +24,7 @@ from bloompy.base.throttled_failure_log import only_watches
 from bloompy.engine.rows.tick_types import Tick, TickBatch
 from bloompy.errors import UsageError
 from bloompy.explainer.child_process_proxy import Explainer
-from bloompy.explainer.introspection_rpc import as_json
+from bloompy.explainer.observer_protocol import as_json
 from bloompy.explainer.page_data import (
     busy_rules,
     describe_instance,

@@ -10,11 +10,11 @@ Read the modules in this order:
 2. `campaign_statistics.py` counts the ticks, frames and faults of the runs so far.
 3. `fault_timing_weights.py` turns these counts into the likelihood of a fault at each tick.
    `recent_ticks.py` weighs a tick by how new it is to its node in the current run.
-4. `fault_plan.py` says what a plan is. `fault_planner.py` plans the next run, in one of the shapes of `shapes.py`.
+4. `fault_plan.py` says what a plan is. `fault_planner.py` plans the next run, in one of the shapes of `fault_shapes.py`.
 5. `simulation.py` is a simulation that observes its nodes, and carries out a plan. `triggers.py` decides when each fault is due.
 6. `injector.py` begins a fault. `targets.py` chooses its nodes, and `fault_durations.py` its length.
 7. `outages.py` and `frame_delivery_faults.py` have the classes of the running faults.
-8. `situations.py` notes what a run has reached, with the help of `standings.py`. `bloompy.search.archive` goes on from there.
+8. `situations.py` notes what a run has reached, with the help of `peer_standings.py`. `bloompy.search.archive` goes on from there.
 
 All faults become ordinary decisions in the run's schedule, so replays and shrinking do not depend on this package.
 `python -m tests.bugs` measures how often the nemesis finds realistic bugs.

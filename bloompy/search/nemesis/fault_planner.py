@@ -1,4 +1,4 @@
-"""Plans the next run of a campaign: the shape of its faults (`shapes.py`), and how it spreads lost and late frames.
+"""Plans the next run of a campaign: the shape of its faults (`fault_shapes.py`), and how it spreads lost and late frames.
 
 Delays and duplicates may gather on a few channels. Losses do so only if the test also allows partitions.
 """
@@ -12,9 +12,9 @@ from attrs import evolve
 
 from bloompy.search.nemesis.campaign_statistics import CampaignStatistics
 from bloompy.search.nemesis.fault_plan import Branch, FaultPlan
+from bloompy.search.nemesis.fault_shapes import SCALE_OF, Shape, ShapePlanner
 from bloompy.search.nemesis.fault_timing_weights import TickWeights
 from bloompy.search.nemesis.random_draws import pick
-from bloompy.search.nemesis.shapes import SCALE_OF, Shape, ShapePlanner
 from bloompy.sim.faults import Faults
 
 _SHAPES: dict[Shape, float] = {"scattered": 3.7, "lagging": 2.3, "absent": 1, "rolling": 1.7, "racing": 1.3}

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import NamedTuple, TypeAlias
 
-from bloompy.search.nemesis.standings import StandingReader
+from bloompy.search.nemesis.peer_standings import StandingReader
 from bloompy.search.nemesis.tick_signatures import TickFeature
 from bloompy.sim.node_host import SimHost
 

@@ -25,7 +25,7 @@ from bloompy.sim.argument_checks import check_choice, check_count, check_seconds
 from bloompy.sim.clock import Call, CallQueue
 from bloompy.sim.cluster_invariants import Watchdog
 from bloompy.sim.coroutines.asyncio_loop import LoopClock, SimulatedLoop
-from bloompy.sim.coroutines.stdlib.escapes import EscapeWatch, is_watched_run
+from bloompy.sim.coroutines.stdlib.escape_warnings import EscapeWatch, is_watched_run
 from bloompy.sim.coroutines.stdlib.sources import TaskSources
 from bloompy.sim.evaluator_pool import EvaluatorPool
 from bloompy.sim.faults import NO_FAULTS, Faults, check_faults

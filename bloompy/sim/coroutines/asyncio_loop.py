@@ -28,7 +28,7 @@ from bloompy.sim.coroutines.anyio_order import keep_order_of_cancel_scopes
 from bloompy.sim.coroutines.as_completed_order import keep_order_of_coroutines
 from bloompy.sim.coroutines.nested_loops import allow_nested_loops
 from bloompy.sim.coroutines.stdlib.datetime_and_uuid import simulate_datetime_and_uuid
-from bloompy.sim.coroutines.stdlib.escapes import EscapeWatch
+from bloompy.sim.coroutines.stdlib.escape_warnings import EscapeWatch
 from bloompy.sim.coroutines.stdlib.replacements import REPLACEMENTS
 from bloompy.sim.coroutines.stdlib.sources import TaskSources
 from bloompy.sim.coroutines.unsimulated_io import LoopWithoutIO

@@ -10,7 +10,7 @@ copies of them. The node then runs the rule as it was written.
 
 `localized`, below, is the entry point. It uses these modules, in this order:
 
-- `rule_classification` decides which rules are global, and collects all rules in a `PlacedRules` (`placed_rules`).
+- `rule_classification` decides which rules are global, and collects all rules in a `PlacedRules` (`program_builder`).
 - `subquery_placement` chooses the node that computes a value such as `len(…)`.
 - `rule_placement` chooses the node at which each global rule runs, finds its remote reads, and rejects rules that no node can run.
 - `key_conflicts` rejects views that could have two values for a key while messages are in flight.

@@ -22,7 +22,7 @@ from bloompy.errors import Misplaced
 from bloompy.ir.nodes import Program, Rule
 from bloompy.ir.program import plain_name
 from bloompy.lang.hidden_temporaries import ASKED
-from bloompy.stages.localize.placed_rules import PlacedRules
+from bloompy.stages.localize.program_builder import PlacedRules
 from bloompy.stages.localize.rule_placement import Unreached, is_own
 from bloompy.stages.localize.subquery_placement import add_with_subqueries, with_renamed_collections
 

@@ -53,7 +53,7 @@ from bloompy.ir.rewrite import rebuild, replaced
 from bloompy.ir.walk import free_names, has_aggregate, target_names
 from bloompy.lang.hidden_temporaries import ASKED, GROUPS
 from bloompy.schema import Column, schema_of
-from bloompy.stages.localize.placed_rules import PlacedRules
+from bloompy.stages.localize.program_builder import PlacedRules
 from bloompy.stages.localize.rule_placement import Unreached, equivalences_of
 
 

@@ -16,7 +16,7 @@ from typing import Any, Self
 from attrs import evolve
 
 from bloompy.errors import CallTimeout, UsageError
-from bloompy.explainer.introspection_rpc import ANSWER, ASK, MESSAGES
+from bloompy.explainer.observer_protocol import ANSWER, ASK, MESSAGES
 from bloompy.groups.addresses import members_of
 from bloompy.program import Bloom
 from bloompy.recording.incident import Incident

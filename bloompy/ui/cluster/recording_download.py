@@ -9,7 +9,7 @@ from typing import Any, NamedTuple, TypeAlias
 from bloompy.errors import BloomError, CallTimeout, UsageError
 from bloompy.explainer.window_transfer import windows_of_node
 from bloompy.recording.incident import NOT_RECORDING, Incident
-from bloompy.recording.replayable_tick_range import Window
+from bloompy.recording.window import Window
 
 _WINDOW_S = 25.0
 """The timeout for fetching a recording.

@@ -24,7 +24,7 @@ import pytest
 import bloompy
 from bloompy import Bloom, Node, channel, invariant, rule, table
 from bloompy.base.limits import Limits
-from bloompy.explainer.introspection_rpc import ASK, MESSAGES
+from bloompy.explainer.observer_protocol import ASK, MESSAGES
 from bloompy.monitoring import Monitor
 from bloompy.recording import recorder
 from bloompy.runtime.clients.peer import ProtocolPeer

@@ -18,7 +18,7 @@ from bloompy import Bloom, Node, channel, row, rule, table
 from bloompy.engine.incremental import evaluator
 from bloompy.engine.rule_codegen.tick_function import TickFunctionWriter
 from bloompy.errors import UsageError
-from bloompy.explainer.introspection_rpc import ANSWER, ASK, MESSAGES, as_json
+from bloompy.explainer.observer_protocol import ANSWER, ASK, MESSAGES, as_json
 from bloompy.explainer.page_data import find, key_of_json
 from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.runtime.observing.introspection import AnswerThrottle

@@ -7,7 +7,17 @@ from random import Random
 import pytest
 
 from bloompy import Bloom, interface, rule, table
-from bloompy.search.nemesis.standings import AHEAD, BEHIND, CONFLICT, EQUAL, FAR_AHEAD, FAR_BEHIND, HAS_ROWS, StandingReader, compare_tables
+from bloompy.search.nemesis.peer_standings import (
+    AHEAD,
+    BEHIND,
+    CONFLICT,
+    EQUAL,
+    FAR_AHEAD,
+    FAR_BEHIND,
+    HAS_ROWS,
+    StandingReader,
+    compare_tables,
+)
 from bloompy.sim import Simulation
 
 OPPOSITES = {EQUAL: EQUAL, CONFLICT: CONFLICT, AHEAD: BEHIND, BEHIND: AHEAD, FAR_AHEAD: FAR_BEHIND, FAR_BEHIND: FAR_AHEAD}

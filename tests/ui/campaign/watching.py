@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from bloompy.errors import BloomError
-from bloompy.explainer import introspection_rpc
+from bloompy.explainer import observer_protocol
 from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.transports.tcp import TcpTransport
 from bloompy_fs import Client
@@ -118,9 +118,9 @@ class Probes:
 
     async def _ask(self, over: threading.Event) -> None:
         numbers = count()
-        async with ProtocolPeer(MESSAGES, TcpTransport("127.0.0.1:0")) as fs, ProtocolPeer(introspection_rpc.MESSAGES, TcpTransport("127.0.0.1:0")) as any_node:
+        async with ProtocolPeer(MESSAGES, TcpTransport("127.0.0.1:0")) as fs, ProtocolPeer(observer_protocol.MESSAGES, TcpTransport("127.0.0.1:0")) as any_node:
             fs.listen("status", self._has_status)
-            any_node.listen(introspection_rpc.ANSWER, self._is_alive)
+            any_node.listen(observer_protocol.ANSWER, self._is_alive)
             while not over.is_set():
                 since = time.time()
                 for name, address in list(self._addresses.items()):
@@ -129,7 +129,7 @@ class Probes:
                     if name.startswith("namenode"):
                         fs.send("status_request", (address, fs.address, number))
                     else:  # that it cannot answer this is answer enough
-                        any_node.send(introspection_rpc.ASK, (address, any_node.address, number, "are you there", ()))
+                        any_node.send(observer_protocol.ASK, (address, any_node.address, number, "are you there", ()))
                 await asyncio.sleep(EVERY_S)
                 if time.time() - since > GAP_S:
                     self._log("stalled", since=since)

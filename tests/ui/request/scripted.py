@@ -16,7 +16,7 @@ from bloompy.program import machine_of
 from bloompy.recording.header import RecordingHeader
 from bloompy.recording.incident import Incident
 from bloompy.recording.records import FrameRecord, TickRecord, WaitRecord
-from bloompy.recording.replayable_tick_range import Window
+from bloompy.recording.window import Window
 
 BEGAN = 1_700_000_000.0
 WAITING = ("tea", "post", "key", "milk")

@@ -3,5 +3,5 @@
 - `sources.py` holds the time and the random numbers of one event loop.
 - `replacements.py` puts simulated functions in the place of those of `time` and `random`, while such a loop runs.
 - `datetime_and_uuid.py` does the same for `datetime.now` and `uuid4`, which programs usually import by name.
-- `escapes.py` warns of the calls that these replacements cannot reach.
+- `escape_warnings.py` warns of the calls that these replacements cannot reach.
 """
