@@ -11,8 +11,8 @@ from bloompy.errors import CertificateError, IncompatibleVersion, UsageError
 from bloompy.runtime.clients.blocking_client import BlockingClient
 from bloompy.runtime.clients.blocking_wrappers import blocking_iterator, blocking_method
 from bloompy.transports.credentials import GivenTLS, Secret, credentials_of
-from bloompy_paxos.batches import request_fault
 from bloompy_paxos.client_session import ReplicaSession
+from bloompy_paxos.entry_sizes import request_fault
 from bloompy_paxos.errors import RequestRefused
 from bloompy_paxos.key_listing_pagination import PAGE_KEYS, PageRequest
 from bloompy_paxos.member_changes import CANDIDATE_S, STATUS_S, MemberChange

@@ -20,8 +20,8 @@ from bloompy.errors import WireError
 from bloompy.tools.text_file_decoding import decoded
 from bloompy.transports.value_codec import encoded, unpack
 from bloompy_paxos.backups.errors import BadExport
-from bloompy_paxos.batches import request_fault, weight_of
 from bloompy_paxos.client import AsyncClient
+from bloompy_paxos.entry_sizes import request_fault, weight_of
 
 _BATCH_KEYS = 500
 _BATCH_BYTES = 1_000_000

@@ -18,7 +18,7 @@ which requests are duplicates.
 from typing import Any, NoReturn
 
 from bloompy import agg, module, param, periodic, row, rule, scratch, table
-from bloompy_paxos.batches import request_fault
+from bloompy_paxos.entry_sizes import request_fault
 from bloompy_paxos.protocol import Service
 from bloompy_paxos.rules.multipaxos import MultiPaxos
 from bloompy_paxos.rules.wings.adoption import ADOPTION, Adoption, stop_at
