@@ -12,7 +12,7 @@ from attrs import field, frozen
 
 from bloompy.analysis.collection_behavior import CollectionBehaviors
 from bloompy.analysis.lint import Finding
-from bloompy.analysis.monotonicity import Obstacle
+from bloompy.analysis.nonmonotone_reasons import Obstacle
 from bloompy.analysis.order import Point
 from bloompy.ir.nodes import Program, Rule
 

@@ -17,7 +17,7 @@ from bloompy.analysis.collection_behavior import CONSTANT, OUTSIDE, CollectionBe
 from bloompy.analysis.dependencies import references
 from bloompy.analysis.generated_collections import SourceProgram
 from bloompy.analysis.lint import Finding, lint
-from bloompy.analysis.monotonicity import Obstacle, obstacles
+from bloompy.analysis.nonmonotone_reasons import Obstacle, obstacles
 from bloompy.analysis.order import OrderAnalysis, Point, order
 from bloompy.analysis.stratification import closure_of
 from bloompy.base.notebook_cells import print_as_text

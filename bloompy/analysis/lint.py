@@ -15,7 +15,7 @@ from bloompy.analysis.collection_behavior import CONSTANT, TRANSIENT_TRAITS, Col
 from bloompy.analysis.dependencies import Reference, references
 from bloompy.analysis.generated_collections import MIRROR
 from bloompy.analysis.lost_duplicates import OF_SETS, LostDuplicates, find_lost_duplicates
-from bloompy.analysis.monotonicity import clocks
+from bloompy.analysis.nonmonotone_reasons import clocks
 from bloompy.analysis.null_joins import find_null_joins
 from bloompy.analysis.private_data_flow import PrivacyAnalysis, has_private
 from bloompy.analysis.reclaimable_rows import DeadRows, find_dead_rows

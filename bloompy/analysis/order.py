@@ -37,7 +37,7 @@ from bloompy.analysis.collection_behavior import (
 from bloompy.analysis.dependencies import expressions
 from bloompy.analysis.generated_collections import is_seen
 from bloompy.analysis.key_conflict_check import ambiguous, have_disjoint_keys
-from bloompy.analysis.monotonicity import Obstruction, aggregate_span, clocks
+from bloompy.analysis.nonmonotone_reasons import Obstruction, aggregate_span, clocks
 from bloompy.base.source_span import Span
 from bloompy.ir.nodes import Field, Get, Lookup, Program, RowVariable, Rule, Scan
 

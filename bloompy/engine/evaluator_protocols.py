@@ -12,7 +12,7 @@ from bloompy.ir.nodes import Program
 from bloompy.schema import Key
 
 if TYPE_CHECKING:
-    from bloompy.engine.explain.plan_description import EvaluatorInternals
+    from bloompy.engine.explain.explanation_builder import EvaluatorInternals
 
 
 class RowSource(Protocol):

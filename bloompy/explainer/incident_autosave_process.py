@@ -2,7 +2,7 @@
 
 An incident is a file with the part of the node's recording around the alarm. `runtime/observing/incident_triggers.py` starts the process.
 
-Its only argument is a JSON object with the `directory` of the recording, and the remaining arguments of `autosave.save_incident`.
+Its only argument is a JSON object with the `directory` of the recording, and the remaining arguments of `incident_autosave.save_incident`.
 On success it prints `{"path": ...}`. On failure it prints `{"error": ..., "shortage": ...}`, where `shortage` says if a resource ran out.
 
 The process has no time limit, because machines are often overloaded during an incident. It finishes even if its node is killed.
@@ -19,7 +19,7 @@ from typing import Any
 def _save(directory: str, **arguments: Any) -> dict[str, Any]:
     """Save the incident, and return the object to print."""
     from bloompy.base.resource_errors import described, is_shortage
-    from bloompy.recording.autosave import save_incident
+    from bloompy.recording.incident_autosave import save_incident
     from bloompy.recording.reader import RecordingReader
 
     try:

@@ -8,7 +8,7 @@ the start of a simulation.
 - One timeline for all nodes: `merged_trace.py`, which uses `node_windows.py`, `frame_matching.py`, `clock_offsets.py` and `lost_frames.py`.
 - "Why" across nodes: `provenance.py` and `lazy_replay.py`.
 - A regression test: `regression_replay.py` finds the first tick that differs, and `rule_blame.py` finds the rule that is responsible.
-- A simulation: `simulation_restore.py`, which uses `consistent_cut.py` and `node_state_reconstruction.py`.
+- A simulation: `simulation_resume.py`, which uses `consistent_cut.py` and `node_state_reconstruction.py`.
 - Running a changed program on an incident, in a test or a simulation: `program_substitution.py` and `schema_migration.py`.
 - Sharing an incident without its data: `redaction.py`.
 """

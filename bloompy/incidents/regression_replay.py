@@ -26,7 +26,7 @@ _DISK_ERRORS = ("StoreError", "OSError")
 class Deviation:
     """How a replayed tick differs from its record.
 
-    If `extra_rows` and `missing_rows` are empty and `error` is None, then the tick failed in the recording and succeeds today.
+    If `extra_rows` and `unguarded_lookups` are empty and `error` is None, then the tick failed in the recording and succeeds today.
 
     Attributes:
         recorded: the record of the tick.

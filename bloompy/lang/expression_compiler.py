@@ -35,8 +35,8 @@ from bloompy.lang import (
     collection_call_filters,
     collection_conditions,
     collection_lookup_keys,
+    expression_templates,
     keyword_heads,
-    operator_operand_splitting,
     scalar_subqueries,
     singleton_columns,
 )
@@ -99,7 +99,7 @@ class ExpressionCompiler(QueryBindings):
         """Compile a plain Python expression to a template, such as "_0 + _1", and the parts that fill its holes."""
         if isinstance(node, ast.IfExp):
             self.names.tested_for_truth.update(collection_conditions.tested_operands(node.test))
-        template, parts = operator_operand_splitting.split(node, self)
+        template, parts = expression_templates.split(node, self)
         rows_as_scalars.check_expression(self, node, parts)
         return nodes.Python(template, parts, self.span(node))
 
@@ -320,7 +320,7 @@ class ExpressionCompiler(QueryBindings):
                 return self.get(node, function)
             if aggregate_call_compiler.is_module(self.names.object_of(function.value, {**self.rows, **self.values})):
                 return aggregate_call_compiler.builtin(self, node, function.attr)
-            template, parts = operator_operand_splitting.split(node, self)
+            template, parts = expression_templates.split(node, self)
             return nodes.Python(template, parts, self.span(node), self._growth(function))
         if isinstance(function, ast.Name) and function.id not in self.rows and function.id not in self.values:
             return self._call_of_name(node, function)
@@ -364,7 +364,7 @@ class ExpressionCompiler(QueryBindings):
             if aggregate_call_compiler.is_aggregate(callee):
                 return aggregate_call_compiler.user(self, node, function.id)
             self._check_scalar_aggregate(node, function, callee)
-        template, parts = operator_operand_splitting.split(node, self, self.name(function, called=True))
+        template, parts = expression_templates.split(node, self, self.name(function, called=True))
         return nodes.Python(template, parts, self.span(node), growth_of(callee))
 
     def _expand_named_set(self, node: ast.Call) -> ast.Call:

@@ -311,7 +311,7 @@ class Bloom:
         Raises:
             UsageError: the program has no such collection or rule.
         """
-        from bloompy.engine.explain.plan_description import explain
+        from bloompy.engine.explain.explanation_builder import explain
 
         with self._machine.lock:
             return explain(self._machine.evaluator.internals(), part)

@@ -12,6 +12,6 @@ Where to begin:
 - `file_ring.py`, `block_format.py` and `values.py`: the directory, the layout of a file, and the encoding of rows.
 - `reader.py`: reads the files, and returns the windows between two times.
 - `replay.py`: runs the ticks of a window again.
-- `incident.py`: the windows of several nodes in one file. `autosave.py` keeps those that a node saves by itself.
+- `incident.py`: the windows of several nodes in one file. `incident_autosave.py` keeps those that a node saves by itself.
 - `trace_events.py`: the events of a whole run, whether it was simulated or recorded.
 """

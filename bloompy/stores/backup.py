@@ -26,8 +26,8 @@ from bloompy.errors import StoreError, UsageError
 from bloompy.stores.atomic_files import new_file
 from bloompy.stores.error_translation import translating_errors
 from bloompy.stores.main_file import FORMAT
-from bloompy.stores.ownership import is_in_use
 from bloompy.stores.recovery import open_file
+from bloompy.stores.store_lock import is_in_use
 
 _TRIES = 5
 _PAUSE_S = 0.2

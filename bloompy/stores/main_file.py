@@ -44,8 +44,8 @@ from bloompy.stores.change_codec import Encoded, add_later, decoded
 from bloompy.stores.disk_space import free_bytes
 from bloompy.stores.main_file_creation import check_not_empty, create_main_file, has_data
 from bloompy.stores.main_file_seal import MainFileChecksum
-from bloompy.stores.ownership import StoreLock
 from bloompy.stores.page_gap_erasure import PageGaps
+from bloompy.stores.store_lock import StoreLock
 from bloompy.stores.write_ahead_log import Mark, new_id
 from bloompy.transports.value_codec import ENCODER
 

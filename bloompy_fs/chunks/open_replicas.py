@@ -27,7 +27,7 @@ from bloompy.tools.serving.private_directories import private_directory
 from bloompy_fs.chunks.crash_recovery import salvage
 from bloompy_fs.chunks.disk_file_writer import ChunkTaken, ChunkWriter
 from bloompy_fs.chunks.store import ChunkDamaged, ChunkStore
-from bloompy_fs.common.ticket_signing import VALID_S
+from bloompy_fs.common.hdfs_tickets import VALID_S
 
 log = logging.getLogger(__name__)
 _OPEN = ".open"

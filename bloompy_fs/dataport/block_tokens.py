@@ -11,7 +11,7 @@ from typing import Any
 
 from msgspec import DecodeError, json
 
-from bloompy_fs.common.ticket_signing import Keys, TicketSigner
+from bloompy_fs.common.hdfs_tickets import Keys, TicketSigner
 
 
 class BlockTickets:

@@ -15,10 +15,10 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 from bloompy_fs.chunks.disk_file_writer import ChunkWriter
-from bloompy_fs.dataport.block_receiver import BlockReceiver
 from bloompy_fs.dataport.client import ChainHop, ChainSender, StoredReplicas
 from bloompy_fs.dataport.connection import LOST, WireFault
 from bloompy_fs.dataport.datanode_context import DataNodeContext
+from bloompy_fs.dataport.hdfs_receiver import BlockReceiver
 from bloompy_fs.dataport.packets import SUCCESS, Buffer, Packet, PacketStream
 
 

@@ -25,15 +25,15 @@ from bloompy_fs.chunks.checksums import PIECE_BYTES
 from bloompy_fs.chunks.disk_file_writer import ChunkTaken, ChunkWriter
 from bloompy_fs.chunks.file_format import ChunkReader
 from bloompy_fs.chunks.store import ChunkDamaged
-from bloompy_fs.common.ticket_signing import keys_for
+from bloompy_fs.common.hdfs_tickets import keys_for
 from bloompy_fs.dataport import packets
 from bloompy_fs.dataport.access_control import UserAccess
-from bloompy_fs.dataport.block_receiver import BadLink, BlockReceiver, DownstreamPipeline, PipelineReceiver
 from bloompy_fs.dataport.block_tokens import BlockTickets
 from bloompy_fs.dataport.chain import ChainReceiver
 from bloompy_fs.dataport.client import ChainHop
 from bloompy_fs.dataport.connection import LOST, WireFault
 from bloompy_fs.dataport.datanode_context import DataNodeContext
+from bloompy_fs.dataport.hdfs_receiver import BadLink, BlockReceiver, DownstreamPipeline, PipelineReceiver
 from bloompy_fs.dataport.packet_checksums import PacketChecksums
 from bloompy_fs.dataport.packets import BROKEN, CLOSED, CRC32C, DAMAGED, ERROR, NEW, NO_ACCESS, SUCCESS, PacketStream, packet_head
 

@@ -20,10 +20,10 @@ from bloompy.runtime.node import Node
 from bloompy.transports.addresses import cannot_listen, is_loopback, join_address, split_address
 from bloompy.transports.connection_admission import AdmissionControl
 from bloompy.transports.descriptor_budget import accept_backlog, lengthen_queue
+from bloompy_fs.common.hdfs_tickets import Keys
 from bloompy_fs.common.java_exceptions import RemoteException, as_remote_exception
 from bloompy_fs.common.operations import WRITES
 from bloompy_fs.common.session_names import is_user_name, session_name
-from bloompy_fs.common.ticket_signing import Keys
 from bloompy_fs.dataport.block_tokens import BlockTickets
 from bloompy_fs.dataport.hdfs_messages import ANSWERED, ASKED, MESSAGES
 from bloompy_fs.dataport.protobuf import delimited, part_at

@@ -19,7 +19,7 @@ from attrs import frozen
 
 from bloompy.web.access_control import user_of
 from bloompy.web.messages import HttpRequest
-from bloompy_fs.common import ticket_signing
+from bloompy_fs.common import hdfs_tickets
 from bloompy_fs.common.java_exceptions import RemoteException
 from bloompy_fs.common.session_names import is_user_name
 
@@ -115,13 +115,13 @@ class WebHdfsTickets:
         keys: one signing key, or a function that returns the current signing keys.
     """
 
-    def __init__(self, keys: ticket_signing.Keys) -> None:
-        self._signer = ticket_signing.TicketSigner(keys, "tickets of WebHDFS")
+    def __init__(self, keys: hdfs_tickets.Keys) -> None:
+        self._signer = hdfs_tickets.TicketSigner(keys, "tickets of WebHDFS")
 
     def issued(self, user: User, op: str, path: str) -> str:
         """Return a ticket that lets a user run the operation `op` on one path. The ticket is valid for a day."""
         payload, signatures = self._signer.issued(user.name, user.groups, op, path)
-        return ".".join(urlsafe_b64encode(signature + payload).decode().rstrip("=") for signature in ticket_signing.split_marks(signatures))
+        return ".".join(urlsafe_b64encode(signature + payload).decode().rstrip("=") for signature in hdfs_tickets.split_marks(signatures))
 
     def user(self, ticket: str, op: str, path: str) -> User | None:
         """Return the user that a ticket names, or None if the ticket is not valid for this operation and path."""
@@ -133,8 +133,8 @@ class WebHdfsTickets:
         with suppress(ValueError):
             # Restore the base64 padding, which `issued` strips.
             decoded = urlsafe_b64decode(part + "=" * (-len(part) % 4))
-            signature = decoded[: ticket_signing.MARK_BYTES]
-            payload = decoded[ticket_signing.MARK_BYTES :]
+            signature = decoded[: hdfs_tickets.MARK_BYTES]
+            payload = decoded[hdfs_tickets.MARK_BYTES :]
             match self._signer.allowed(payload, signature):
                 case [name, groups, *scope] if scope == [op, path]:
                     return User(name, tuple(groups))

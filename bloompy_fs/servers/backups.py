@@ -17,7 +17,7 @@ from bloompy.stores.backup import private_copy
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.stores.embedded import EmbeddedStore
 from bloompy.stores.members.address_change import load_tables
-from bloompy.stores.ownership import is_in_use
+from bloompy.stores.store_lock import is_in_use
 from bloompy.tools.serving.private_directories import private_directory
 from bloompy.transports.credentials import Secret
 from bloompy_fs.client import AsyncClient

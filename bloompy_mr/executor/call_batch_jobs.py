@@ -19,7 +19,7 @@ from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs import jobfile
 
 if TYPE_CHECKING:
-    from bloompy_mr.executor.job_client import JobClient
+    from bloompy_mr.executor.client_interface import JobClient
     from bloompy_mr.jobs.status import JobStatus
 
 _log = logging.getLogger("bloompy.client")

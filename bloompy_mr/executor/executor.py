@@ -29,7 +29,7 @@ from bloompy_mr.executor.future_callbacks import CallFuture, FutureCallbackRunne
 from bloompy_mr.executor.serialization import packed
 
 if TYPE_CHECKING:
-    from bloompy_mr.executor.job_client import JobClient
+    from bloompy_mr.executor.client_interface import JobClient
 
 P = ParamSpec("P")
 T = TypeVar("T")

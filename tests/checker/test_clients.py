@@ -9,7 +9,7 @@ from bloompy import Bloom, channel, param, rule, table
 from bloompy.checker.semantics.client_operations import HistoryEvent, HistoryTable
 from bloompy.errors import DoubtfulTest, NothingChecked, RowError, UsageError
 from bloompy.histories import models
-from bloompy.search.clients import Ask, Refused
+from bloompy.search.random_clients import Ask, Refused
 from bloompy.sim.exploring import Model
 from bloompy.testing.histories import linearizable
 

@@ -13,7 +13,7 @@ import pytest
 from bloompy import Bloom, agg, bootstrap, channel, interface, param, periodic, rule, scratch, table
 from bloompy.checker.checks.fairness import Fairness
 from bloompy.checker.reports.counterexample import build_counterexample
-from bloompy.checker.search import liveness, model_search, time_stops
+from bloompy.checker.search import liveness, model_search, timelocks
 from bloompy.checker.search.model_search import SearchOptions, search_model
 from bloompy.checker.semantics.assumptions import relaxed
 from bloompy.errors import CounterexampleFound, DoubtfulTest, NothingChecked, UsageError
@@ -396,7 +396,7 @@ def test_a_timelock_is_never_ruled_out_wrongly(monkeypatch):
     verdicts = Counter()
 
     def compare(search):
-        verdicts[time_stops._may_answer_without_end(search), time_stops._locked_state(search) is not None] += 1
+        verdicts[timelocks._may_answer_without_end(search), timelocks._locked_state(search) is not None] += 1
 
     monkeypatch.setattr(model_search, "require_time_passes", compare)
     for seed in range(60):

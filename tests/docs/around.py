@@ -246,7 +246,7 @@ class Store(Bloom):
     put = interface.input("key -> value")
 SAMPLE
 """,
-    "bloompy.search.clients": f"""{_STORE}
+    "bloompy.search.random_clients": f"""{_STORE}
 sim = Simulation()
 sim.add(KeyValueServer, "server")
 Protocol = KeyValueClient

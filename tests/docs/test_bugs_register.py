@@ -10,7 +10,7 @@ from bloompy import interface, invariant, row, rule, table
 from bloompy.errors import CounterexampleFound
 from bloompy.histories import models
 from bloompy.search.campaign import campaign
-from bloompy.search.clients import Ask
+from bloompy.search.random_clients import Ask
 from bloompy.sim import Faults, Simulation
 from bloompy.sim.exploring import Model, View
 from bloompy.testing.histories import linearizable

@@ -11,7 +11,7 @@ from bloompy import Bloom, channel, interface, invariant, rule, table
 from bloompy.failures.explanation import why_lines
 from bloompy.failures.failed_assertions import questions_for_expression
 from bloompy.histories import models
-from bloompy.search.clients import Ask, Clients
+from bloompy.search.random_clients import Ask, Clients
 from bloompy.sim import Decision, Schedule, Simulation
 from bloompy.testing import run_once
 from bloompy.testing.histories import linearizable

@@ -11,8 +11,8 @@ from bloompy.errors import InvariantViolation, OutcomeMissing, UsageError
 from bloompy.histories import models
 from bloompy.search import time_travel
 from bloompy.search.campaign import campaign
-from bloompy.search.clients import Ask, Clients
 from bloompy.search.lineage.search import expect, lineage_driven
+from bloompy.search.random_clients import Ask, Clients
 from bloompy.search.running import replay, run_once
 from bloompy.sim import Decision, Faults, Schedule
 from bloompy.sim.violation_witnesses import witnesses_of

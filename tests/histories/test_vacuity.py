@@ -14,7 +14,7 @@ from bloompy import Bloom, channel
 from bloompy.errors import DoubtfulTest, NothingChecked, UsageError
 from bloompy.histories import models
 from bloompy.search.campaign import campaign
-from bloompy.search.clients import Ask, Clients
+from bloompy.search.random_clients import Ask, Clients
 from bloompy.sim import Faults
 from bloompy.testing import histories, random_faults
 from bloompy.testing.histories import INCONSISTENT, History, HistoryError, Model, Operation, isolated, linearizable

@@ -14,7 +14,7 @@ import pytest
 from bloompy import Bloom, Node, interface, invariant, rule, table
 from bloompy.errors import BloomError
 from bloompy.incidents import Incident
-from bloompy.recording.autosave import FILES, KEPT_S, save_incident, saved_incidents, trim
+from bloompy.recording.incident_autosave import FILES, KEPT_S, save_incident, saved_incidents, trim
 from bloompy.recording.reader import RecordingReader
 from bloompy.runtime.observing import incident_triggers
 from bloompy.tools.serving.launchers import wait_for

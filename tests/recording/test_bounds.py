@@ -12,7 +12,7 @@ import pytest
 
 from bloompy import Node
 from bloompy.base.limits import Limits
-from bloompy.recording import autosave, disk_quota, file_ring, recorder, writer
+from bloompy.recording import disk_quota, file_ring, incident_autosave, recorder, writer
 from bloompy.recording.file_ring import NoRoom, files_of
 from bloompy.recording.reader import RecordingReader
 from bloompy.runtime.observing.incident_triggers import make_room
@@ -158,7 +158,7 @@ def test_a_full_disk_is_cleared_before_a_start(tmp_path: Path, monkeypatch: pyte
     make_room(tmp_path, LIMITS)
     assert os.listdir(tmp_path) == ["mine.run"]
     with pytest.raises(NoRoom):
-        autosave.save_incident(RecordingReader(tmp_path), "error", "", 0.0, 10**6)
+        incident_autosave.save_incident(RecordingReader(tmp_path), "error", "", 0.0, 10**6)
     assert os.listdir(tmp_path) == ["mine.run"]
 
 

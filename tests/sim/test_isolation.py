@@ -114,7 +114,7 @@ ALLOWED = {
     "stores/page_gap_erasure.py", "stores/atomic_files.py", "stores/disk_space.py",
     "transports/credentials.py", "transports/descriptor_budget.py", "transports/tls_session.py", "transports/blocking_tls.py", "transports/greeting_probe.py",
     "transports/client_transport.py", "transports/return_paths.py", "transports/tls_files.py", "transports/tls_renewal.py",  # real sockets and certificates
-    "runtime/observing/disk_watch.py", "stores/ownership.py",  # real disks
+    "runtime/observing/disk_watch.py", "stores/store_lock.py",  # real disks
     "runtime/callback_runner.py", "engine/coroutine_callbacks.py",  # start callbacks in a real loop; a simulation has its own
     "runtime/node_requests.py", "sim/coroutines/asyncio_loop.py", "sim/coroutines/unsimulated_io.py", "sim/tasks.py", "sim/coroutines/running_node.py", "sim/coroutines/insert_sites.py",  # asyncio in virtual time
     "sim/coroutines/as_completed_order.py", "sim/vacuity/audit.py", "sim/coroutines/nested_loops.py", "sim/coroutines/anyio_order.py",  # the same
@@ -124,7 +124,7 @@ ALLOWED = {
     "program/bloom.py", "runtime/counters.py", "runtime/observing/tick_rates.py",  # the default of a clock that a simulation replaces
     "engine/names/change_detection.py", "stores/migration/type_parser.py", "values/partition_hash.py",  # what a path is made of, and the type UUID
     "engine/rule_codegen/disk_cache.py",  # a file beside the source, as Python has one
-    "engine/explain/profile.py", "engine/views/numpy_threshold.py", "engine/explain/plan_description.py", "analysis/report_format.py",  # only tell
+    "engine/explain/profile.py", "engine/views/numpy_threshold.py", "engine/explain/explanation_builder.py", "analysis/report_format.py",  # only tell
 }  # fmt: skip
 
 

@@ -18,7 +18,7 @@ from click.testing import CliRunner
 
 from bloompy.engine.rows.tick_types import DurableChanges
 from bloompy.errors import StoreError, UsageError
-from bloompy.stores import embedded, ownership
+from bloompy.stores import embedded, store_lock
 from bloompy.stores.backup import back_up, check
 from bloompy.stores.embedded import EmbeddedStore
 from bloompy.tools.commands import main
@@ -159,11 +159,11 @@ def test_a_process_copies_its_own_store_and_keeps_the_lock(path: Path) -> None:
 
 
 def test_a_node_starts_while_a_backup_looks_whether_one_runs(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(ownership, "WAIT_S", 60)
+    monkeypatch.setattr(store_lock, "WAIT_S", 60)
     with closing(sqlite3.connect(path, check_same_thread=False)) as looking:
         looking.execute("PRAGMA locking_mode = EXCLUSIVE")
         looking.execute("PRAGMA schema_version")
-        assert ownership.is_in_use(str(path))
+        assert store_lock.is_in_use(str(path))
         over = Timer(0.05, looking.close)
         over.start()
         assert held_in(path) == rows_after(39)

@@ -16,7 +16,7 @@ from bloompy.analysis.dataflow import drawing, text_formats
 from bloompy.analysis.dataflow.graph_types import DataflowEdge, DataflowGraph, Vertex
 from bloompy.analysis.dependencies import references
 from bloompy.analysis.generated_collections import SourceProgram
-from bloompy.analysis.monotonicity import obstacles
+from bloompy.analysis.nonmonotone_reasons import obstacles
 from bloompy.analysis.order import Point, order
 from bloompy.base.human_readable_text import did_you_mean
 from bloompy.base.markup import svg

@@ -23,7 +23,7 @@ from bloompy.sim.vacuity.predicate_validation import check_returns_condition
 
 if TYPE_CHECKING:
     from bloompy.histories import History
-    from bloompy.search.clients import Asking
+    from bloompy.search.random_clients import Asking
 
 
 Allow: TypeAlias = str | Iterable[str]
@@ -304,7 +304,7 @@ class ModelDescription:
         # Most models have no clients, so we import these modules on first use.
         from bloompy.histories.operation import freeze
         from bloompy.runtime.reply_matching import PendingCalls
-        from bloompy.search.clients import Ask
+        from bloompy.search.random_clients import Ask
 
         self.number(address)
         operations = list(operations)

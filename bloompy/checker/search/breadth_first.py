@@ -19,7 +19,7 @@ from bloompy.checker.reductions.partial_order_reduction import PartialOrderReduc
 from bloompy.checker.reductions.symmetry import Symmetry
 from bloompy.checker.search.canonical_forms import canonical_forms
 from bloompy.checker.search.move_tables import MoveTables
-from bloompy.checker.search.single_steps import SingleSteps
+from bloompy.checker.search.reduced_moves import SingleSteps
 from bloompy.checker.search.state_packing import OBSERVED, SPECIAL, PackingOutgrown, StatePacking
 from bloompy.checker.semantics.state import Failure, Run, State
 

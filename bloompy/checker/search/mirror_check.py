@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import NoReturn
 
 from bloompy.checker.reductions.asymmetry_signs import has_sign_in_properties, sign_in_nodes
-from bloompy.checker.reductions.mirrors import Asymmetry, Mirror
+from bloompy.checker.reductions.mirrored_ticks import Asymmetry, Mirror
 from bloompy.checker.reductions.node_permutations import NodePermutation
 from bloompy.checker.search.breadth_first import BreadthFirstSearch
 from bloompy.checker.search.state_packing import OBSERVED

@@ -31,7 +31,7 @@ from bloompy.checker.search.canonical_forms import SortedSignatures
 from bloompy.checker.search.liveness import check_goals
 from bloompy.checker.search.random_walks import RandomWalker
 from bloompy.checker.search.state_packing import FIRST_COUNTER_BITS, PackingOutgrown, StatePacking
-from bloompy.checker.search.time_stops import require_time_passes
+from bloompy.checker.search.timelocks import require_time_passes
 from bloompy.checker.search.vacuity import no_end_errors, unchecked_goal_errors
 from bloompy.checker.semantics.node_automaton import RowOrderMatters
 from bloompy.checker.semantics.state import Failure
@@ -54,7 +54,7 @@ _STATES_PER_KEY = 4
 """The plain loop takes as long to put together the moves for a new key as for this many ordinary states. numpy needs far fewer keys."""
 
 EAGER_FROM_STATES = 20_000
-"""A reduced search with this many states becomes eager, so that numpy can take over. See `single_steps.py`.
+"""A reduced search with this many states becomes eager, so that numpy can take over. See `reduced_moves.py`.
 
 If it takes a single step from most states, it waits until it is ten times as large, because it then saves most ticks by being lazy.
 """

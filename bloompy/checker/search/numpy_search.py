@@ -34,7 +34,7 @@ from bloompy.checker.search.numpy_forms import NumpyForms
 from bloompy.checker.search.numpy_histories import history_numbers
 from bloompy.checker.search.numpy_moves import Expansion, NumpyMoves
 from bloompy.checker.search.numpy_parent_list import ParentList
-from bloompy.checker.search.numpy_single_steps import NumpyOffers, chosen_offers
+from bloompy.checker.search.numpy_reduced_moves import NumpyOffers, chosen_offers
 from bloompy.checker.search.state_packing import OBSERVED, WORD_BITS, PackingOutgrown
 
 CHUNK_STATES = 16_384

@@ -76,7 +76,7 @@ class ClientScript:
         """Return the progress after a tick. If the tick has inserted the reply, the running operation ends."""
         # Most models have no clients, so we import these modules on first use.
         from bloompy.histories.operation import freeze
-        from bloompy.search.clients import Refused
+        from bloompy.search.random_clients import Refused
 
         if progress.is_waiting:
             operation = self.operations[len(progress.endings)]

@@ -14,7 +14,7 @@ Begin with these modules:
 
 The other modules provide the data structures:
 
-- `dictionary_encoding`, `columns`, `attribute_classes` and `encodings` turn Python values into integers.
+- `dictionary_encoding`, `columns`, `attribute_classes` and `encoding_choice` turn Python values into integers.
 - `key_packing` packs a row into one integer, and `distinct` removes duplicates of such integers.
 - `relations` and `min_max_relation` hold the relations and their indexes during an evaluation.
 """

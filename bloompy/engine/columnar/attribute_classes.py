@@ -1,8 +1,8 @@
 """Equivalence classes of the attributes that must share an encoding.
 
 An attribute is one column of one relation. If a rule compares two attributes, or copies one into the other, then equal values
-must become equal integers in both. The compiler collects the classes, and `encodings.py` chooses one *encoding* for each class: a mapping
-from values to integers.
+must become equal integers in both.
+The compiler collects the classes, and `encoding_choice.py` chooses one *encoding* for each class: a mapping from values to integers.
 """
 
 from __future__ import annotations

@@ -20,7 +20,7 @@ from bloompy.engine.rows.tick_types import Environment
 if TYPE_CHECKING:
     from bloompy.engine.columnar.columns import Columns
     from bloompy.engine.columnar.dictionary_encoding import ValueCodes
-    from bloompy.engine.columnar.encodings import ColumnSource
+    from bloompy.engine.columnar.encoding_choice import ColumnSource
 
 
 @lru_cache(maxsize=1)

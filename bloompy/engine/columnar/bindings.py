@@ -14,7 +14,7 @@ import numpy as np
 from attrs import frozen
 
 from bloompy.engine.columnar.dictionary_encoding import LARGEST, Array
-from bloompy.engine.columnar.encodings import AttributeEncodings
+from bloompy.engine.columnar.encoding_choice import AttributeEncodings
 from bloompy.engine.columnar.key_packing import value_range
 from bloompy.engine.columnar.pipeline_steps import (
     AggregateResult,

@@ -18,7 +18,7 @@ from bloompy.engine.columnar.columns import Columns
 from bloompy.engine.columnar.compile import CompiledPipelines
 from bloompy.engine.columnar.dictionary_encoding import Array, ValueCodes
 from bloompy.engine.columnar.distinct import distinct
-from bloompy.engine.columnar.encodings import ColumnSource, choose_encodings
+from bloompy.engine.columnar.encoding_choice import ColumnSource, choose_encodings
 from bloompy.engine.columnar.join_pipeline_interpreter import PipelineRunner
 from bloompy.engine.columnar.key_packing import KeyPacking, value_range
 from bloompy.engine.columnar.min_max_relation import MinMaxRelation

@@ -16,7 +16,7 @@ from attrs import define
 from bloompy.engine.columnar.bindings import Binding, ColumnExpressions, ReadableRelation
 from bloompy.engine.columnar.dictionary_encoding import Array
 from bloompy.engine.columnar.distinct import KeySet
-from bloompy.engine.columnar.encodings import AttributeEncodings
+from bloompy.engine.columnar.encoding_choice import AttributeEncodings
 from bloompy.engine.columnar.key_packing import KeyPacking
 from bloompy.engine.columnar.pipeline_steps import ColumnJoin, ColumnScan, ExistsTest, Filter, Literal, Narrow, Step
 from bloompy.engine.columnar.relations import SortedIndex

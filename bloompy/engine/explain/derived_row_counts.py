@@ -6,7 +6,7 @@ from collections import Counter
 from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
-from bloompy.engine.explain.plan_description import place_of
+from bloompy.engine.explain.explanation_builder import place_of
 from bloompy.engine.rows.rule_tally import RuleTally, is_listed
 from bloompy.ir.nodes import Rule
 from bloompy.lang.one_line_source import rule_source_text

@@ -6,7 +6,7 @@ from collections import defaultdict
 from typing import TypeAlias
 
 from bloompy.engine.explain.explanation import Counts
-from bloompy.engine.explain.plan_description import EvaluatorInternals, place_of
+from bloompy.engine.explain.explanation_builder import EvaluatorInternals, place_of
 from bloompy.engine.explain.profile import Identity, rule_identity
 from bloompy.ir.nodes import Rule
 from bloompy.lang.one_line_source import rule_source_text

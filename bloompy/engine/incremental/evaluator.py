@@ -59,7 +59,7 @@ from bloompy.ir.nodes import Program, Rule
 from bloompy.schema import Key
 
 if TYPE_CHECKING:
-    from bloompy.engine.explain.plan_description import EvaluatorInternals
+    from bloompy.engine.explain.explanation_builder import EvaluatorInternals
     from bloompy.engine.explain.profile import Profile
 
 
@@ -700,7 +700,7 @@ class IncrementalEvaluator:
     def internals(self) -> EvaluatorInternals:
         """Return the internal state that `explain` describes."""
         self._catch_up()
-        from bloompy.engine.explain.plan_description import EvaluatorInternals  # imported late, because few programs need it
+        from bloompy.engine.explain.explanation_builder import EvaluatorInternals  # imported late, because few programs need it
 
         fixpoints = {id(component): fixpoint for component, fixpoint in zip(self._lowered.components, self._fixpoints, strict=True)}
         # After a deletion, the evaluator runs these rules backwards: it starts from a head row, and checks whether the rule still derives

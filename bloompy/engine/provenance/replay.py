@@ -21,7 +21,7 @@ from bloompy.errors import InvariantViolation
 from bloompy.ir.nodes import Program
 
 if TYPE_CHECKING:
-    from bloompy.engine.explain.plan_description import EvaluatorInternals
+    from bloompy.engine.explain.explanation_builder import EvaluatorInternals
     from bloompy.engine.provenance.why_graph_builder import SingleNodeWorld
     from bloompy.schema import Key
 

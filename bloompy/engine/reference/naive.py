@@ -42,7 +42,7 @@ from bloompy.ir.walk import shown_schema
 from bloompy.schema import Key, Schema
 
 if TYPE_CHECKING:
-    from bloompy.engine.explain.plan_description import EvaluatorInternals
+    from bloompy.engine.explain.explanation_builder import EvaluatorInternals
 
 EVENTS = ("channel", "loopback", "periodic", "expired", "stdio")
 """The kinds of collections whose rows can only come from the input of a tick."""
@@ -172,7 +172,7 @@ class Naive:
 
     def internals(self) -> EvaluatorInternals:
         """Return the internal state that `explain` describes."""
-        from bloompy.engine.explain.plan_description import naive_internals  # imported late, because few programs need it
+        from bloompy.engine.explain.explanation_builder import naive_internals  # imported late, because few programs need it
 
         return naive_internals(self.program, self.environment.parameters, self.environment.debug, self.read)
 

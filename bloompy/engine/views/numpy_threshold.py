@@ -26,7 +26,7 @@ from bloompy.engine.rows.tick_types import Environment
 if TYPE_CHECKING:
     from bloompy.engine.columnar.backend_entry_point import BulkComponent
     from bloompy.engine.columnar.dictionary_encoding import ValueCodes
-    from bloompy.engine.columnar.encodings import ColumnSource
+    from bloompy.engine.columnar.encoding_choice import ColumnSource
 
 MIN_ROWS = 250
 """With at least this many rows, numpy is faster if it is already imported."""

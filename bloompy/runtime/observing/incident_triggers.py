@@ -27,9 +27,9 @@ from bloompy.base.throttled_failure_log import only_watches
 from bloompy.errors import InvariantViolation
 from bloompy.explainer.child_process import start_interpreter
 from bloompy.interfaces import Clock, Timer
-from bloompy.recording.autosave import APART_S, is_due, save_incident, trim
 from bloompy.recording.crash_copies import keep_if_crashed
 from bloompy.recording.file_ring import FileRing
+from bloompy.recording.incident_autosave import APART_S, is_due, save_incident, trim
 from bloompy.recording.reader import RecordingReader
 from bloompy.recording.recorder import Recorder
 

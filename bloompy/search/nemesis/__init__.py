@@ -9,7 +9,7 @@ Read the modules in this order:
 1. `tick_signatures.py` classifies a tick by the rules that fired and the rows that arrived.
 2. `campaign_statistics.py` counts the ticks, frames and faults of the runs so far.
 3. `fault_timing_weights.py` turns these counts into the likelihood of a fault at each tick.
-   `recent_ticks.py` weighs a tick by how new it is to its node in the current run.
+   `tick_novelty.py` weighs a tick by how new it is to its node in the current run.
 4. `fault_plan.py` says what a plan is. `fault_planner.py` plans the next run, in one of the shapes of `fault_shapes.py`.
 5. `simulation.py` is a simulation that observes its nodes, and carries out a plan. `triggers.py` decides when each fault is due.
 6. `injector.py` begins a fault. `targets.py` chooses its nodes, and `fault_durations.py` its length.

@@ -16,7 +16,7 @@ from typing import Literal, TypeAlias
 from attrs import field, frozen
 
 from bloompy.search.nemesis.fault_timing_weights import Scale, TickWeights
-from bloompy.search.nemesis.recent_ticks import RecentScale
+from bloompy.search.nemesis.tick_novelty import RecentScale
 from bloompy.sim.faults import Faults
 
 Kind: TypeAlias = Literal["crash", "pause", "partition", "disk", "jump", "drop", "delay", "duplicate", "blackout", "stall", "cutoff"]

@@ -26,7 +26,7 @@ from attrs import evolve, frozen
 from bloompy.search.nemesis.fault_plan import OUTAGES, End, Kind, Length, PlannedFault, Role, Split, Start, limits_of
 from bloompy.search.nemesis.fault_timing_weights import Scale
 from bloompy.search.nemesis.random_draws import draw_small_count, pick
-from bloompy.search.nemesis.recent_ticks import RecentScale
+from bloompy.search.nemesis.tick_novelty import RecentScale
 from bloompy.sim.faults import Faults
 
 Shape: TypeAlias = Literal["scattered", "lagging", "absent", "chasing", "rolling", "racing"]

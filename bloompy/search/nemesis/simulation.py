@@ -18,9 +18,9 @@ from bloompy.search.nemesis.fault_plan import Branch, FaultPlan
 from bloompy.search.nemesis.fault_timing_weights import TickWeights
 from bloompy.search.nemesis.frame_delivery_faults import FrameFaults
 from bloompy.search.nemesis.injector import FaultInjector, InjectionPoint
-from bloompy.search.nemesis.recent_ticks import RecentTicks
 from bloompy.search.nemesis.situations import Moment, SituationRecorder
 from bloompy.search.nemesis.targets import TargetChooser
+from bloompy.search.nemesis.tick_novelty import RecentTicks
 from bloompy.search.nemesis.tick_signatures import TickSignature, TickSignatureReader
 from bloompy.search.nemesis.triggers import FaultTriggers
 from bloompy.sim.core.manual_faults import Restart

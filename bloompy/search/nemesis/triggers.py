@@ -23,7 +23,7 @@ from bloompy.search.nemesis.fault_plan import OUTAGES, Branch, FaultPlan, Planne
 from bloompy.search.nemesis.fault_timing_weights import Scale
 from bloompy.search.nemesis.injector import FaultInjector, InjectionPoint
 from bloompy.search.nemesis.outages import InjectedFault
-from bloompy.search.nemesis.recent_ticks import RECENT_SCALES, takeover_weight
+from bloompy.search.nemesis.tick_novelty import RECENT_SCALES, takeover_weight
 
 _HURRY_FROM = 0.6
 """After this fraction of a run, ticks weigh more and more. So hardly any planned fault is left over at the end."""

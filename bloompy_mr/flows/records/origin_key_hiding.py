@@ -20,7 +20,7 @@ from bloompy_mr.flows.records.hidden_uniqueness_keys import with_origins
 from bloompy_mr.flows.records.set_rewrite import as_set_program, holds_records
 
 if TYPE_CHECKING:
-    from bloompy.engine.explain.plan_description import EvaluatorInternals
+    from bloompy.engine.explain.explanation_builder import EvaluatorInternals
     from bloompy.engine.planning.rule_lowering import Component
 
 
@@ -119,7 +119,7 @@ class RecordsEvaluator:
 
     def internals(self) -> EvaluatorInternals:
         """Return the query plans for `explain`. They show the rules as written, without the code that computes the hidden keys."""
-        from bloompy.engine.explain.plan_description import naive_internals
+        from bloompy.engine.explain.explanation_builder import naive_internals
 
         # The cast is safe, because the explanation only uses the number of rows.
         rows = cast("Callable[[str], dict[Key, PlainRow]]", self.read)

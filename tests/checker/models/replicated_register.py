@@ -8,7 +8,7 @@ A write takes effect when the backup has it. Until the primary knows that, it pa
 
 from bloompy import Bloom, channel, rule, table
 from bloompy.histories import models
-from bloompy.search.clients import Ask
+from bloompy.search.random_clients import Ask
 from bloompy.sim.exploring import Model
 from bloompy.testing.histories import linearizable
 

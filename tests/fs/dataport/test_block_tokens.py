@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from bloompy_fs.common import ticket_signing
+from bloompy_fs.common import hdfs_tickets
 from bloompy_fs.dataport.block_tokens import BlockTickets
 
 SEVEN = BlockTickets(b"sesame")
@@ -23,7 +23,7 @@ def test_a_ticket_that_is_changed_foreign_missing_or_old_allows_nothing(monkeypa
     good = SEVEN.to_read("ann", 7)
     others = ({}, {**good, "identifier": good["identifier"].replace(b"7", b"8")}, {**good, "password": b""}, BlockTickets(b"poppy").to_read("ann", 7))
     assert not any(SEVEN.may_read(token, chunk) for token in others for chunk in (7, 8))
-    monkeypatch.setattr(ticket_signing, "VALID_S", -2)
+    monkeypatch.setattr(hdfs_tickets, "VALID_S", -2)
     assert not SEVEN.may_read(SEVEN.to_read("ann", 7), 7)
 
 

@@ -169,7 +169,7 @@ async def test_a_chain_goes_on_without_a_datanode_that_is_absent_or_fails_in_the
 
 
 async def test_an_idle_writer_keeps_no_thread_and_only_what_it_flushed_is_read_and_kept(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("bloompy_fs.dataport.block_receiver._IDLE_S", 0.01)
+    monkeypatch.setattr("bloompy_fs.dataport.hdfs_receiver._IDLE_S", 0.01)
     async with serving(tmp_path, timeout_s=3600.0, streams=1) as port:
         async with port.pipeline(5) as pipeline:
             await pipeline.stream.used(lambda: pipeline.write(DATA[:700]) or pipeline.flush())

@@ -32,7 +32,7 @@ from bloompy_fs import Client
 from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.commands import fs as commands
 from bloompy_fs.commands.supervisor import ServedDirectory
-from bloompy_fs.common.ticket_signing import keys_for
+from bloompy_fs.common.hdfs_tickets import keys_for
 from bloompy_fs.dataport.authentication import AuthenticatedStream
 from bloompy_fs.dataport.block_tokens import BlockTickets
 from bloompy_fs.dataport.connection import LOST

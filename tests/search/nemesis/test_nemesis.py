@@ -161,7 +161,7 @@ def usual():
 
 @pytest.fixture(scope="module")
 def scattered():
-    """Runs of one shape. The other shapes begin early, or leave outages out: `test_shapes.py` tests those."""
+    """Runs of one shape. The other shapes begin early, or leave outages out: `test_fault_shapes.py` tests those."""
     with pytest.MonkeyPatch.context() as patch:
         for name in ("_SHAPES", "_SHAPES_WITH_LEADER"):
             patch.setattr(fault_planner, name, {"scattered": 1})

@@ -7,7 +7,7 @@ from numpy.typing import NDArray
 
 from bloompy.checker.search.numpy_code_table import CodeTable, Positions, Words, masked, select, to_codes
 from bloompy.checker.search.numpy_growing_array import GrowingArray, GrowingWords
-from bloompy.checker.search.single_steps import OfferTable, SingleSteps
+from bloompy.checker.search.reduced_moves import OfferTable, SingleSteps
 
 
 class _OfferArrays:

@@ -9,7 +9,7 @@ import pytest
 from bloompy import Node
 from bloompy.errors import UsageError
 from bloompy.histories import models
-from bloompy.search.clients import Ask, Clients, Refused
+from bloompy.search.random_clients import Ask, Clients, Refused
 from bloompy.sim import Faults, Simulation
 from bloompy.testing.histories import Recorder, linearizable
 from tests.histories.stores import Forgetful, Protocol, Store

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from bloompy import Bloom, agg, channel, lattice, periodic, rule, scratch, table
-from bloompy.analysis.monotonicity import obstacles
+from bloompy.analysis.nonmonotone_reasons import obstacles
 
 
 class Rules(Bloom):
