@@ -79,7 +79,7 @@ def merge_incidents(incidents: Sequence[Incident]) -> Incident:
     for window in sorted(all_windows, key=lambda window: -len(window.ticks)):
         if not any(_overlap(window, other) for other in windows):
             windows.append(window)
-    windows.sort(key=lambda window: (window.header.life, window.header.step))
+    windows.sort(key=lambda window: (window.header.life, window.header.step, len(window.ticks)))
     names = {address: name for incident in reversed(incidents) for address, name in incident.names.items()}
     # A server is no longer missing if any incident has a window of it, under any of its addresses.
     present = {names.get(window.header.address, window.header.address) for window in windows}
@@ -99,7 +99,9 @@ def merge_incidents(incidents: Sequence[Incident]) -> Incident:
 
 
 def _overlap(left: Window, right: Window) -> bool:
-    """Return whether two windows are from the same run of a node, and share a tick or begin at the same tick."""
+    """Return whether two windows are from the same run of a node, and share a tick or their beginning."""
     later_start = max(left.header.step, right.header.step)
     earlier_end = min(window.header.step + len(window.ticks) for window in (left, right))
-    return left.header.life == right.header.life and (later_start < earlier_end or left.header.step == right.header.step)
+    # A replica that waits or follows records only frames. Its next window begins at the same tick, but is not a second copy.
+    begin_alike = (left.header.step, left.header.left_out) == (right.header.step, right.header.left_out)
+    return left.header.life == right.header.life and (later_start < earlier_end or begin_alike)

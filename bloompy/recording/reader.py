@@ -193,11 +193,11 @@ def windows_of(files: list[RecordingFile], since: float, until: float) -> Iterat
         if builder is None and file.since <= until and (tables := file.checkpoint()) is not None:
             builder = WindowBuilder(file.header, tables, since, until)
         if builder is not None and not _feed(builder, file, until):
-            yield from _unless_empty(builder.window())
+            yield from _unless_empty(builder.window(), since)
             builder = None
     if builder is not None:
         builder.window().goes_on = any(file.until > until for file in files)
-        yield from _unless_empty(builder.window())
+        yield from _unless_empty(builder.window(), since)
 
 
 def _first_file_needed(files: list[RecordingFile], since: float) -> int:
@@ -228,6 +228,8 @@ def _feed(builder: WindowBuilder, file: RecordingFile, until: float) -> bool:
     return True
 
 
-def _unless_empty(window: Window) -> list[Window]:
-    """Return a list with the window, or an empty list if the window has no tick, no failed tick and no stop of the node."""
-    return [window] if window.ticks or window.failures or window.ended else []
+def _unless_empty(window: Window, since: float) -> list[Window]:
+    """Return a list with the window, or an empty list if nothing happened in it."""
+    # A follower of a group has no ticks, but passes messages on. An incident needs these frames to trace a message to its sender.
+    has_frames = any(frame.time >= since for frame in (*window.received, *window.sent))
+    return [window] if window.ticks or window.failures or window.ended or has_frames else []

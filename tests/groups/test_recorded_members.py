@@ -5,6 +5,7 @@ from __future__ import annotations
 import pickle
 import time
 from contextlib import ExitStack, closing
+from datetime import datetime
 
 import pytest
 from click.testing import CliRunner
@@ -16,6 +17,7 @@ from bloompy.explainer.program_pickling import ProgramRecipe, pack_program
 from bloompy.incidents import Incident
 from bloompy.incidents.merged_trace import merge_windows
 from bloompy.incidents.provenance import IncidentProvers
+from bloompy.incidents.recording_merge import merge_incidents
 from bloompy.recording.header import RecordingHeader
 from bloompy.recording.program_lookup import class_of
 from bloompy.sim import Simulation
@@ -113,7 +115,9 @@ def test_the_leader_explains_a_row_and_a_follower_names_the_leader(tmp_path):
         Simulation.resume(incident)
 
 
-def test_an_incident_follows_a_message_that_came_before_there_was_a_leader(tmp_path):
+@pytest.mark.parametrize("with_stops", [True, False])
+def test_an_incident_follows_a_message_that_came_before_there_was_a_leader(with_stops, tmp_path):
+    """The member `a` only passes the message on. Without its stop, the frames are all that its recording has."""
     group = "a:1,b:1/c:1,d:1"
     network = MemoryNetwork()
 
@@ -128,8 +132,13 @@ def test_an_incident_follows_a_message_that_came_before_there_was_a_leader(tmp_p
             time.sleep(0.2)
         stack.enter_context(replica("d"))
         wait_for(lambda: 1 in buyer.program.confirmed)
-    command("incident", "save", *tmp_path.glob("?.db"), tmp_path / "buyer.recording", tmp_path / "shop.run")
-    provers = IncidentProvers(merge_windows(Incident.read(tmp_path / "shop.run", [Shops])))
+        until = [] if with_stops else ["--until", datetime.now().isoformat()]
+    command("incident", "save", *until, *tmp_path.glob("?.db"), tmp_path / "buyer.recording", tmp_path / "shop.run")
+    incident = Incident.read(tmp_path / "shop.run", [Shops])
+    # What `c` has received before its election stays, whether it then leads or follows. A second copy of a window does not.
+    assert any(window.received for window in incident.windows if (window.header.address, window.header.left_out) == ("c:1", "it waits for a leader"))
+    assert len(merge_incidents([incident, incident]).windows) == len(incident.windows)
+    provers = IncidentProvers(merge_windows(incident))
     provers.read()
     assert collections_behind(provers, "buyer", "confirmed", 1) == {"confirmed", "answer", "put", "order"}
 
