@@ -389,7 +389,7 @@ class Schema:
 
 
 on_row_class: list[Callable[[type["Row"]], object]] = []
-"""Callbacks that get each `Row` class that a user defines. `bloompy.testing.row_registration` registers them with Hypothesis."""
+"""Callbacks that get each `Row` class that a user defines. `bloompy.testing.registering` registers them with Hypothesis."""
 
 
 @dataclass_transform(frozen_default=True, field_specifiers=(key, private))

@@ -20,7 +20,7 @@ class DerivationBuilder:
 
         reasons = DerivationBuilder(Routes)
         root = reasons.add("best", ("a", "c", 3), [reasons.add("path", ("a", "c", "b", 3))])
-        reasons.told(root)
+        reasons.as_json(root)
 
     Args:
         program: the class that has the rules.

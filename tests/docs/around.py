@@ -110,7 +110,7 @@ class Written(Bloom):
         SAMPLE
 """,
     "bloompy.declarations.collection_functions.expired": "from bloompy import Bloom, expired, table\nclass Near(Bloom):\n    SAMPLE\n",
-    "bloompy.agg.aggregate": """
+    "bloompy.values.aggregate_stubs.aggregate": """
 import statistics
 from bloompy import Bloom, aggregate, rule, scratch, table
 SAMPLE
@@ -224,7 +224,7 @@ asyncio.run(main())
 """,
     "bloompy.stores.embedded.EmbeddedStore": f"{_SHOP}\n    item = table('name', durable=True)\nfrom bloompy.stores import EmbeddedStore\nprogram = Shop()\nSAMPLE\n",
     "bloompy.checker.model.Model": f"{_COMMIT}\nSAMPLE\n",
-    "bloompy.checker.model.Model.eventually_always": """
+    "bloompy.checker.description.model.ModelDescription.eventually_always": """
 from bloompy import Bloom, bootstrap, table
 from bloompy.sim.exploring import Model
 class Alone(Bloom):

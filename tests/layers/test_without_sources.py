@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import marshal
+import re
 import subprocess
 import sys
 from importlib.util import MAGIC_NUMBER, module_from_spec, spec_from_file_location
@@ -13,7 +14,7 @@ import pytest
 from bloompy.base import lazy_imports
 
 ROOT = Path(__file__).parents[2]
-INIT_FILES = [path for path in sorted(ROOT.glob("bloompy*/**/__init__.py")) if "import_lazy_name(" in path.read_text(encoding="utf-8")]
+INIT_FILES = [path for path in sorted(ROOT.glob("bloompy*/**/__init__.py")) if re.search("(?s)if TYPE_CHECKING:.*import_lazy_name", path.read_text(encoding="utf-8"))]
 
 
 def python(code: str, folder: Path) -> str:

@@ -24,7 +24,7 @@ from tests.recording.recorded import check_replays, simulations_record
 OPEN_LIVES = 300
 """A campaign starts thousands of nodes. When there are more than this, the oldest is checked: its run is over."""
 
-WITHOUT = ("tests/recording", "tests/incidents", "tests/explainer", "test_doors", "test_collecting")
+WITHOUT = ("tests/recording", "tests/incidents", "tests/explainer", "test_isolation", "test_gc_tuning")
 """These record by themselves, forbid clocks and files, or count the objects that are left."""
 
 RESULTS = Path(os.environ.setdefault("BLOOMPY_REPLAYS", os.path.join(tempfile.gettempdir(), f"replays-{os.getpid()}.jsonl")))

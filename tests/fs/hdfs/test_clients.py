@@ -32,7 +32,7 @@ from tests.fs.transcripts import differing, stories
 
 hdfs_native = pytest.importorskip("hdfs_native")
 
-STORIES = stories(Path(__file__).with_name("hdfs-clients.txt"))
+STORIES = stories(Path(__file__).with_name("clients.txt"))
 WORDS, LARGE = b"some words\nmore words\n", random.Random(0).randbytes(2_500_000)
 
 

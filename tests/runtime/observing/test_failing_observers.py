@@ -35,13 +35,17 @@ from tests.campaigns.seeds import Seeds
 from tests.explainer.sample_node import asking
 
 PACKAGE = Path(bloompy.__file__).parent
+OBSERVERS = ["incident_triggers", "event_log", "usage_history", "introspection", "event_detection", "tick_rates", "request_timing", "self_monitor"]
+SPARED = {
+    "recording/gc_pauses.py": "Python itself ignores the errors of a collector's callback.",
+    "explainer/observer_protocol.py": "All frames pass through it, also those of the test's own client. A failure there loses the frame.",
+}
 WATCHERS = {
     str(path)
-    for pattern in ("recording/*", "explainer/*", "incidents/autosave", *(f"runtime/{name}" for name in
-        ("incident_triggers", "notable_event_log", "resource_usage_history", "introspection", "notable_event_detection", "tick_rate_history", "recently_changed_rows",
-         "request_timing", "self_monitor")))
-    for path in PACKAGE.glob(f"{pattern}.py")
-} - {str(PACKAGE / "recording/gc_pauses.py")}  # Python itself ignores the errors of a collector's callback  # fmt: skip
+    for path in [*PACKAGE.glob("recording/*.py"), *PACKAGE.glob("explainer/*.py"), *(PACKAGE / f"runtime/observing/{name}.py" for name in OBSERVERS)]
+    if str(path.relative_to(PACKAGE)) not in SPARED
+}
+assert all(Path(file).exists() for file in WATCHERS)
 CHANNELS = {"pay": "@till: str, client: str, no: int -> amount: int", "paid": "@client: str, no: int -> step: int"}
 QUESTIONS = [("who", {"stories": "0"}), ("tables", {}), ("find", {"table": "booked", "text": "1"}), ("counts", {})]
 
@@ -132,7 +136,7 @@ def test_each_call_of_a_watcher_may_fail(tmp_path: Path, monkeypatch: pytest.Mon
         for life in range(lives):  # a timer that could not be set stays unset, so only a new node gets beyond it
             (directory := tmp_path / f"{life} of {lives}").mkdir()
             asyncio.run(sabotaged_life(directory, saboteur))
-        assert {"recorder", "incident_triggers", "self_monitor", "introspection", "tick_rate_history"} <= {Path(file).stem for file, _, _ in saboteur.failed}
+        assert {"recorder", "incident_triggers", "self_monitor", "introspection", "tick_rates"} <= {Path(file).stem for file, _, _ in saboteur.failed}
         assert lives == 1 or {"open", "write", "statvfs"} <= {name for _, _, name in saboteur.failed}
 
 

@@ -1,7 +1,8 @@
 /*
  * The panel of the view Nodes while a server is selected: its state, its tables, why a row is there or missing, and its busiest rules.
  *
- * The server itself answers these questions (`bloompy/runtime/observing/introspection.py`). For an earlier moment, it answers from its recording.
+ * The server itself answers these questions (`bloompy/runtime/observing/introspection.py`).
+ * For an earlier moment, it answers from its recording.
  */
 
 /** The panel shows this many tables, and this many rows of a table, until the user asks for more. */

@@ -1,7 +1,8 @@
 /*
  * The "What if" buttons of the view Run. Each shows a fork: the same test, run again with one fault more or one less.
  *
- * `bloompy/search/pages/what_if.py` runs the forks, and explains their names. A server can run any fork, and then `originalRun.forks` is true.
+ * `bloompy/search/pages/what_if.py` runs the forks, and explains their names.
+ * A server can run any fork, and then `originalRun.forks` is true.
  * A saved page contains only some forks, and `originalRun.forks` has the key of each by its name.
  */
 
