@@ -261,3 +261,13 @@ def test_answers_with_half_characters_are_read_and_others_are_refused_in_words()
     for answer, words in ((b'{"error": "no store"}', "no store"), (b'{"kind": 1}', "cannot read"), (b"[", "cannot read"), (b"\xff", "cannot")):
         with pytest.raises(UsageError, match=words):
             read_who(answer)
+
+
+def test_a_client_without_a_port_is_never_polled() -> None:
+    detector = PollFailureDetector(["boss:1"], lambda address: "")
+    detector.round(START)
+    receivers = {f"client:{'0' * 20}": 1, "till:1": 1}
+    halves = [HalfSecondActivity(int(START / 0.5) - 1, 1, receivers, 0, False)]
+    detector.record_answer("boss:1", WhoReply("Boss", START, halves, "boss:1", began=START - 60), START)
+    assert set(receivers) <= set(detector.contacts)
+    assert {*detector.newcomers(), *detector.round(START + 0.5)} == {"boss:1", "till:1"}

@@ -201,7 +201,7 @@ class PollFailureDetector:
 
     def newcomers(self) -> list[str]:
         """Return the addresses that were never polled. The caller polls them at once, without waiting for the next round."""
-        return [self._begin_poll(address, contact, 1) for address, contact in self.contacts.items() if not contact.due]
+        return [self._begin_poll(address, contact, 1) for address, contact in self.contacts.items() if not (contact.due or contact.passive)]
 
     def _due(self) -> list[str]:
         """Return the addresses to poll in this round.

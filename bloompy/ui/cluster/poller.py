@@ -152,9 +152,9 @@ class ClusterPoller:
         ]
 
     def _has_poll_result(self, address: str) -> bool:
-        """Return whether the first poll of an address has had a result: an answer, a timeout or an error."""
+        """Return whether the first poll of an address has had a result: an answer, a timeout or an error. Clients get no poll."""
         contact = self._detector.contacts[address]
-        return bool(contact.answered_at or contact.missed or contact.refusal or self._transport.trouble(address))
+        return bool(contact.passive or contact.answered_at or contact.missed or contact.refusal or self._transport.trouble(address))
 
     async def incident(self, since: float, until: float) -> Incident:
         """Fetch what all servers recorded between two times, given by this machine's clock."""
