@@ -278,6 +278,21 @@ def test_a_mock_in_a_library_is_watched(monkeypatch: pytest.MonkeyPatch) -> None
     assert spy.call_count == 1
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("library", ["asyncio", "httptools", "numpy.random", "yaml", "uvloop", "duckdb", "pandas", "pyarrow"])
+def test_an_imported_library_does_not_keep_a_campaign_in_one_process(library: str) -> None:
+    pytest.importorskip(library)
+    # The other tests turn off the search for patches. A new process has no patches, so it can make the real search.
+    script = f"""
+import {library}
+from bloompy.search.parallel.shared_state import SharedState
+from tests.search.test_parallel import echoes
+print(list(SharedState(echoes, [])._patches()))
+"""
+    finished = subprocess.run([sys.executable, "-c", script], cwd=ROOT, capture_output=True, text=True, check=False)
+    assert finished.stdout == "[]\n", finished.stderr
+
+
 def test_global_random_numbers_count_as_a_change_and_huge_fixtures_are_not_watched() -> None:
     state = SharedState(echoes, [])
     assert not state.has_changed()

@@ -211,9 +211,13 @@ class SharedState:
 
 def _is_installed(module_name: str, package: str) -> bool:
     """Return whether a module is built into Python, or lies in one of the folders for the standard library and installed packages."""
-    module = sys.modules.get(module_name) or sys.modules.get(package)
-    file = getattr(module, "__dict__", {}).get("__file__")
-    return file.startswith(_library_folders()) if isinstance(file, str) else package in sys.stdlib_module_names
+    # An extension can create submodules that have no file. They belong to its package.
+    for name in (module_name, package):
+        file = getattr(sys.modules.get(name), "__dict__", {}).get("__file__")
+        if isinstance(file, str):
+            return file.startswith(_library_folders())
+    # Cython keeps the types that its extensions share in a module without a file, such as `_cython_3_1_0`.
+    return package in sys.stdlib_module_names or package.startswith("_cython_")
 
 
 @cache
