@@ -183,7 +183,8 @@ def _packed_relations(lowered: LoweredProgram, tables: Iterable[str]) -> frozens
     for component in lowered.components if packed else ():
         head = component.relations[0]
         rules = component.derivations
-        is_counted_view = all(rule.counted and rule.small_inputs is None and not rule.top_ranks for rule in rules)
+        # This includes a view that is recomputed while its inputs are small: once they are large, it counts like any other.
+        is_counted_view = all(rule.counted and not rule.top_ranks for rule in rules)
         if is_counted_view and any(read.scanned and read.collection in packed for rule in rules for read in rule.references):
             packed.add(head)
     return frozenset(name for name in packed if _can_be_packed(lowered.relations[name].schema))

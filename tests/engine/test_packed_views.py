@@ -1,0 +1,75 @@
+"""The views of a packed table take a fraction of the memory, too. They stay right when the table shrinks and grows again."""
+
+from __future__ import annotations
+
+import gc
+import tracemalloc
+
+import pytest
+
+from bloompy import Bloom, agg, rule, scratch, table
+from bloompy.engine.rows import packed_pages
+
+ROW_COUNT = 2_000
+
+
+@pytest.fixture(autouse=True)
+def packs_early(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(packed_pages, "LEAST", 100)
+    monkeypatch.setattr(packed_pages, "OPEN", 2)
+
+
+def new_catalogue(packed: bool) -> Bloom:
+    class Catalogue(Bloom):
+        part = table("file: int, number: int -> chunk: int", packed=packed)
+        owner = scratch("chunk: int -> file: int")
+        part_count = scratch("file: int -> count: int")
+        siblings = scratch("chunk: int -> count: int")
+
+        @rule
+        def views(self):
+            self.owner <= ((p.chunk, p.file) for p in self.part)
+            self.part_count <= ((p.file, agg.count()) for p in self.part)
+            self.siblings <= ((o.chunk, c.count - 1) for o in self.owner for c in self.part_count(file=o.file))
+
+    return Catalogue()
+
+
+def parts(start: int, stop: int) -> list[tuple[int, int, int]]:
+    return [(chunk // 2, chunk % 2, chunk) for chunk in range(start, stop)]
+
+
+def growth_bytes(packed: bool) -> int:
+    """Return the memory that `ROW_COUNT` more parts take. The first parts are not measured, because their ticks compile the rules."""
+    catalogue = new_catalogue(packed)
+
+    def add(start: int) -> None:
+        for first in range(start, start + ROW_COUNT, 50):
+            catalogue.part.insert(*parts(first, first + 50))
+            catalogue.tick()
+        gc.collect()
+
+    add(0)
+    tracemalloc.start()
+    try:
+        add(ROW_COUNT)
+        return tracemalloc.get_traced_memory()[0]
+    finally:
+        tracemalloc.stop()
+
+
+def test_a_packed_table_and_its_views_take_a_fraction_of_the_memory() -> None:
+    assert growth_bytes(packed=True) < growth_bytes(packed=False) / 3
+
+
+def test_packed_views_follow_a_table_that_shrinks_to_a_few_rows_and_grows_again() -> None:
+    packed = new_catalogue(packed=True)
+    plain = new_catalogue(packed=False)
+    for size in [500, 3, 2, 400, 0, 500, 501]:
+        for catalogue in (packed, plain):
+            catalogue.part.delete(*parts(size, len(catalogue.part)))
+            catalogue.part.insert(*parts(0, size))
+            catalogue.tick()
+        assert len(packed.siblings) == size
+        for view in ("owner", "part_count", "siblings"):
+            assert sorted(map(tuple, getattr(packed, view))) == sorted(map(tuple, getattr(plain, view)))
