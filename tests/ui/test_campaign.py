@@ -89,4 +89,6 @@ def test_each_story_of_real_incidents_is_true(tmp_path: Path, seeds: Seeds) -> N
     for seed in seeds:
         directory = tmp_path / str(seed)
         run(directory, seconds=20 if seeds.are_fixed else 60, seed=seed, calm_s=6)
-        assert report(directory) == 0
+        # Real processes never repeat a run exactly, and the long form shows only the message. So the message quotes the wrong stories.
+        wrong = [f"{verdict}: {words}" for verdict, _, words in verdicts(directory) if verdict.startswith(("FALSE", "MISSING"))]
+        assert report(directory) == 0, "\n".join(wrong) or "No story is true."
