@@ -138,6 +138,24 @@ def test_chunks_are_not_blamed_on_one_of_two_and_the_worst_comes_first(scene: Sc
     assert scene.told()[2] == "1 chunk had no copy left. 30 chunks had one copy left. n1 did not see how that ended."
 
 
+@pytest.mark.parametrize(
+    ("closed_at", "saw_the_end", "told_until"),
+    [(1_010.1, False, 1_005), (1_010.1, True, 1_010.1), (1_015, False, 1_015), (1_004, False, 1_004)],
+)
+def test_a_leader_that_wakes_up_deposed_says_nothing_about_the_chunks_during_its_stall(
+    closed_at: float, saw_the_end: bool, told_until: float
+) -> None:
+    """Nobody remembers the term of the successor, whose process has ended since."""
+    scene = Scene(seed=0)
+    scene.now = 1_020
+    shortage = scene.n1.has(ONE, 1, 1_002)
+    scene.n1.note("still", 1_005, 1_010, cpu_s=0.0, disk_s=0.0)
+    scene.n1.end(shortage, closed_at, ended=saw_the_end)
+    scene.look(1)
+    [spell] = [spell for story in scene.stories() for spell in story["spells"]]
+    assert spell["until"] == pytest.approx(told_until)
+
+
 @with_random_clocks
 def test_the_leader_dies_another_leads_and_a_request_waits(scene: Scene) -> None:
     scene.look(5)

@@ -63,6 +63,9 @@ def alert_periods_of(server: ObservedServer, life: ServerLifetime, blind: list[f
     for note in sorted(life.noted("rows"), key=lambda note: note["at"]):
         until = note["until"]
         ended = note["ended"]
+        # A frozen leader learns only on waking that it has been deposed. Its counts say nothing about the time of its stall.
+        if until is not None and not ended and (awake_at := life.last_awake(until)) > note["at"]:
+            until = awake_at
         if (cut := min((at for at in blind if at > note["at"]), default=None)) is not None and (until is None or cut < until):
             until = cut
             ended = False

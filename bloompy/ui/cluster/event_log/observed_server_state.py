@@ -84,6 +84,10 @@ class ServerLifetime:
         stalls = [(stall["at"], stall["until"] + _WAKING_S) for stall in self.noted("still")]
         return [note for note in self.noted(kind) if not any(since <= note["at"] <= until for since, until in stalls)]
 
+    def last_awake(self, at: float) -> float:
+        """Return the time `at`, or the start of a stall if the process was still frozen or just waking up at that time."""
+        return min((stall["at"] for stall in self.noted("still") if stall["at"] <= at <= stall["until"] + _WAKING_S), default=at)
+
 
 @define(eq=False)
 class ObservedServer:
