@@ -42,6 +42,7 @@ from bloompy.engine.incremental.tick_delta import Emptied, Rows, VariableRows, r
 from bloompy.engine.names.change_detection import NameWatch
 from bloompy.engine.planning.query_planner import MeasuredSizes
 from bloompy.engine.planning.rule_lowering import START, TICK
+from bloompy.engine.rows import packed_pages
 from bloompy.engine.rows.pending_changes import PendingChanges
 from bloompy.engine.rows.relation import Difference, Relation, RelationKind, TransientRelation
 from bloompy.engine.rows.rule_tally import RuleCounts, RuleTally
@@ -867,7 +868,8 @@ class IncrementalEvaluator:
                 for relation in agenda.touched.values():
                     if relation.transient:
                         with_transient_rows.append(relation)
-                    if relation.needs_end:
+                    # A packed relation costs nothing extra until it is large enough for `end` to move its rows into pages.
+                    if relation.needs_end or (relation.packed and len(relation.rows) >= packed_pages.LEAST):
                         relation.end(deltas, with_transient_rows)
                     else:
                         deltas.append((relation, relation.inserted, relation.deleted))

@@ -93,6 +93,7 @@ class Relation:
         packed: 0 for an ordinary relation. For a packed relation, it is the number of key columns, which must come first.
             `rows` then becomes a `PackedPages` once it is large.
         needs_end: whether the evaluator must call `end` after the tick. If False, it only needs to reset `inserted` and `deleted`.
+            It also calls `end` for a packed relation that has become large.
     """
 
     __slots__ = (
@@ -478,8 +479,8 @@ class Relation:
         self._saved_extra_derivations = {}
         self._saved_ranks = {}
         self._saved_transient = {}
-        # Transient, packed and lattice relations need a call of `end` after every tick that changes them.
-        self.needs_end = self.kind is RelationKind.TRANSIENT or self.packed > 0 or self.lattice_schema is not None
+        # Transient and lattice relations need a call of `end` after every tick that changes them. So do rows in pages.
+        self.needs_end = self.kind is RelationKind.TRANSIENT or self.lattice_schema is not None
         if self.packed:
             self._settle_pages()
 
@@ -497,6 +498,8 @@ class Relation:
         elif len(rows) >= packed_pages.LEAST:
             self.rows = PackedPages(rows.values(), self.packed)  # type: ignore[assignment]
             self.indexes = {}  # `index` rebuilds each one as a `PagedIndex` when it is next needed.
+        if isinstance(self.rows, PackedPages):
+            self.needs_end = True
 
     def roll_back(self) -> None:
         """Undo all changes of a failed tick."""
