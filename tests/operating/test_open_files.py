@@ -245,8 +245,14 @@ def test_three_replicas_outlive_a_crowd_of_clients(seeds: Seeds, limited: Limite
         assert "Too many open files" not in limited.log
 
 
+def connected_addresses() -> set[str]:
+    """Return the addresses to which this process has a connection."""
+    connections = psutil.Process().net_connections()
+    return {f"{one.raddr.ip}:{one.raddr.port}" for one in connections if one.status == psutil.CONN_ESTABLISHED}
+
+
 async def outlive(limited: Limited, crowd: Crowd) -> None:
-    """Fill three replicas with clients, and kill their leader twice. The clients that came first must get answers all the time."""
+    """Fill three replicas with clients, and kill their leader twice. A client that is connected to all must always get answers."""
     members = free_addresses(3)
 
     def replica(address: str) -> subprocess.Popen[bytes]:
@@ -258,7 +264,7 @@ async def outlive(limited: Limited, crowd: Crowd) -> None:
         first = number % 3
         store = await stack.enter_async_context(AsyncClient(members[first:] + members[:first], SECRET, timeout_s=timeout_s))
         try:
-            await store.status(timeout_s)  # This connects to all replicas, so that the followers fill up, too.
+            await store.status(timeout_s)  # For a moment, this takes a place in each replica's reserve for servers.
             return await store.get("x")
         except BloomError as error:
             return error
@@ -272,7 +278,9 @@ async def outlive(limited: Limited, crowd: Crowd) -> None:
     async with AsyncExitStack() as clients:
         early = await clients.enter_async_context(AsyncClient(members, SECRET, timeout_s=120))
         await early.put("x", 1)
-        await early.status(60)
+        # A full replica refuses new connections, also those of a client that another replica has served. Stale reads go to any replica.
+        while not set(members) <= connected_addresses():
+            await early.get("x", stale=True)
         # These clients fit, so they can wait as long as a busy machine needs. The others give up soon, since most are turned away.
         answers = list(await asyncio.gather(*(comes(clients, number, timeout_s=120) for number in range(crowd.open_files // 10))))
         assert set(answers) == {1}
@@ -285,11 +293,13 @@ async def outlive(limited: Limited, crowd: Crowd) -> None:
         print(f"{answers.count(1)} of {len(answers)} clients were served")
         assert answers.count(1) < 1.4 * crowd.open_files
         assert [process.poll() for process in running.values()] == [None] * 3
+        crowd_gives_up = asyncio.create_task(asyncio.sleep(Limits().reach_s))
         for _ in range(2):  # The second election needs the vote of the replica that has come back to the full ones.
             leader = await leader_known_to(early)
             running[leader].kill()
             running[leader].wait()
             await early.put("without", leader)
+            await crowd_gives_up  # Otherwise, its retries could fill the restarted replica before the early client is back.
             running[leader] = await asyncio.to_thread(replica, leader)
     async with AsyncClient(members, SECRET, timeout_s=120) as late:
         assert await late.get("meanwhile") == crowd.clients
