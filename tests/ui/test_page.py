@@ -68,6 +68,7 @@ def test_the_help_explains_the_view_that_is_shown(page: Page) -> None:
         page.keyboard.press("?")
         expect(page.get_by_role("dialog")).to_contain_text("Stood still:")
         expect(page.get_by_role("dialog")).not_to_contain_text("In an incident:")
+        expect(page.get_by_role("dialog").locator("button, h3")).to_have_text(["Close", "Keys", "This view"])
         page.goto("about:blank")
 
 

@@ -265,7 +265,7 @@ function createHelpDialog() {
     return h("tr", {}, h("td", {}, keyCaps), h("td", {}, effect));
   });
   const closeForm = h("form", { method: "dialog" }, h("button", { class: "act" }, "Close"));
-  return h("dialog", {}, h("h3", {}, "Keys"), h("table", {}, h("tr", { id: "digits" }), rows), closeForm, h("div", { id: "view-help" }));
+  return h("dialog", {}, closeForm, h("h3", {}, "Keys"), h("table", {}, h("tr", { id: "digits" }), rows), h("div", { id: "view-help" }));
 }
 
 const helpDialog = createHelpDialog();
@@ -273,7 +273,8 @@ const helpDialog = createHelpDialog();
 /** Open the dialog, with the help of the current view below the keys. */
 function showHelp() {
   const entries = Object.entries(VIEW_HELP[viewName] ?? {});
-  $("view-help").replaceChildren(...entries.map(([subject, sentences]) => h("p", {}, h("b", {}, `${subject}: `), sentences.join(" "))));
+  const paragraphs = entries.map(([subject, sentences]) => h("p", {}, h("b", {}, `${subject}: `), sentences.join(" ")));
+  setChildren($("view-help"), entries.length ? h("h3", {}, "This view") : null, paragraphs);
   helpDialog.showModal();
 }
 
