@@ -90,11 +90,11 @@ def test_what_waits_for_the_next_tick_is_told_by_key() -> None:
         return {name: dict(found) for name, found in machine_of(after(store, done)).evaluator.waiting().items()}
 
     assert told("put.insert(('a', 1))") == {
-        "kept": {"a": PendingKeyChange(("a", 1), True, (), None, ("a", 1))},
-        "seen": {"a": PendingKeyChange(("a",), False, (), None, ("a",))},
-        "most": {"a": PendingKeyChange(("a", 1), False, (), None, ("a", 1))},
+        "kept": {"a": PendingKeyChange(("a", 1), True, frozenset(), None, ("a", 1))},
+        "seen": {"a": PendingKeyChange(("a",), False, frozenset(), None, ("a",))},
+        "most": {"a": PendingKeyChange(("a", 1), False, frozenset(), None, ("a", 1))},
     }
     assert told("drop.insert('a')") == {"kept": {"a": PendingKeyChange(None, False, None, ("a", 1), None)}}
     assert told("") == {}
-    assert told("kept.insert(('b', 2)); whole.insert(('b', 2)); add.insert(('b', 4))") == {"kept": {"b": PendingKeyChange(("b", 4), False, (("b", 2),), ("b", 2), ("b", 4))}}
-    assert told("most.insert(('a', 5)); put.insert(('a', 1))")["most"] == {"a": PendingKeyChange(("a", 1), False, (), ("a", 5), ("a", 5))}
+    assert told("kept.insert(('b', 2)); whole.insert(('b', 2)); add.insert(('b', 4))") == {"kept": {"b": PendingKeyChange(("b", 4), False, frozenset({("b", 2)}), ("b", 2), ("b", 4))}}
+    assert told("most.insert(('a', 5)); put.insert(('a', 1))")["most"] == {"a": PendingKeyChange(("a", 1), False, frozenset(), ("a", 5), ("a", 5))}

@@ -11,7 +11,7 @@ from tests.random.campaign import run_block
 
 SIZES = {"programs": 10, "views": 6, "growing": 8, "changing": 5, "shapes": 6, "named": 8}
 """How many programs of each family CI compares."""
-REGRESSIONS = {"changing": [951033078]}
+REGRESSIONS = {"changing": [951033078], "growing": [251019812]}
 
 
 @pytest.mark.parametrize("family", [pytest.param(family, marks=pytest.mark.campaign(size=size, regressions=REGRESSIONS.get(family, []))) for family, size in SIZES.items()])

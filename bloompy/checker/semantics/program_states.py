@@ -190,7 +190,7 @@ class ProgramStates:
             for key, change in changes.items():
                 if name in self._staged_tables:
                     # An input may change the same key in the next tick. The result then depends on the exact operations.
-                    relevant.append((name, key, change.row, change.upsert, change.deleted and frozenset(change.deleted)))
+                    relevant.append((name, key, change.row, change.upsert, change.deleted))
                 elif change.after != change.held:
                     relevant.append((name, key, change.after))
         return frozenset(relevant)

@@ -205,7 +205,7 @@ class Naive:
             row, _, upsert = pending.places.get(key, (None, "", False))
             deletes = [deleted_row for deleted_key, deleted_row in pending.deletes if deleted_key == key]
             # None stands for a delete by key, which makes all other deletes of that key redundant.
-            deleted = None if None in deletes else tuple(dict.fromkeys(deleted_row for deleted_row in deletes if deleted_row is not None))
+            deleted = None if None in deletes else frozenset(deleted_row for deleted_row in deletes if deleted_row is not None)
             changes[key] = PendingKeyChange(row, upsert, deleted, rows_now.get(key), rows_after.get(key))
         return changes
 

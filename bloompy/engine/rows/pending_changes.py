@@ -212,6 +212,6 @@ class PendingChanges:
         for key in self.affected():
             rows_to_delete = self.deletes.get(key, [])
             held = rows.get(key)
-            deleted = None if rows_to_delete is None else tuple(dict.fromkeys(rows_to_delete))
+            deleted = None if rows_to_delete is None else frozenset(rows_to_delete)
             changes[key] = PendingKeyChange(self.places.get(key), key in self.replacing, deleted, held, self.after(key, held, None))
         return changes

@@ -187,7 +187,7 @@ class PendingKeyChange:
     Attributes:
         row: the row to insert or upsert, or None.
         upsert: whether `row` may replace an existing row.
-        deleted: the rows to delete. The key's row is deleted only if it is in this tuple. None means a delete by key, which removes any
+        deleted: the rows to delete. The key's row is deleted only if it is in this set. None means a delete by key, which removes any
             row.
         held: the row that the key has now, or None.
         after: the row that the key will have if no caller stages anything for it, or None.
@@ -195,7 +195,7 @@ class PendingKeyChange:
 
     row: PlainRow | None
     upsert: bool
-    deleted: tuple[PlainRow, ...] | None
+    deleted: frozenset[PlainRow] | None
     held: PlainRow | None
     after: PlainRow | None
 

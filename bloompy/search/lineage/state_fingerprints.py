@@ -155,7 +155,7 @@ def _running_state(node: SimHost) -> Iterator[Hashable]:
     yield tuple(frozenset(evaluator.read(collection.name).values()) for collection in program.collections if collection.kind == "table")
     # The pending changes, which the next tick applies.
     yield frozenset(
-        (name, key, change.row, change.upsert, change.deleted and frozenset(change.deleted))
+        (name, key, change.row, change.upsert, change.deleted)
         for name, changes in evaluator.waiting().items()
         for key, change in changes.items()
     )
