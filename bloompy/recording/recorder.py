@@ -210,7 +210,6 @@ class Recorder:
         """Record a tick that raised an error and was rolled back. Then call `on_failure`."""
         tick_input = batch.now, batch.rand, batch.events, plain_changes(batch.changes)
         self._notes.append((FAILED, batch.step, start, monotonic(), _error_text(error), *tick_input))
-        self._given.update(batch.events)
         if self._flush_timer is None:
             self._schedule_flush()
         self.on_failure(error)

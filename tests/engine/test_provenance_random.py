@@ -16,7 +16,7 @@ from bloompy.engine.provenance.why_graph_builder import prover_of
 from bloompy.engine.provenance.why_not import why_not
 from bloompy.engine.reference.query import NestedLoopQuery
 from tests.random.campaign import case, shown
-from tests.random.compare import _Side
+from tests.random.compare import Side
 from tests.random.compiling import compiled
 from tests.random.source import Source
 from tests.random.streams import Input
@@ -31,7 +31,7 @@ def played(source: Source, stream: tuple[Input, ...]) -> Prover | None:
         program = compiled(source.text)
     except BloomError:
         return None
-    side = _Side(partial(program, provenance=True), "codegen")  # type: ignore[arg-type]  # it only makes instances
+    side = Side(partial(program, provenance=True), "codegen")  # type: ignore[arg-type]  # it only makes instances
     for given in stream:
         side.tick(evolve(given, restart=False))  # which would begin another past
     return prover_of(side.machine) if side.machine.step else None

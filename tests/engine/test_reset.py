@@ -13,7 +13,7 @@ from bloompy.program import machine_of
 from tests.campaigns.seeds import Seeds
 from tests.engine.text_programs import written
 from tests.random.campaign import case
-from tests.random.compare import _Side
+from tests.random.compare import Side
 from tests.random.compiling import compiled
 
 SIZES = {"programs": 6, "views": 2, "growing": 5}
@@ -32,7 +32,7 @@ def test_a_reset_evaluator_runs_as_a_new_one(family: str, warm_up_ticks: int, se
             program = compiled(source.text)
         except BloomError:
             continue
-        used = _Side(program, "codegen")
+        used = Side(program, "codegen")
         for given in stream[: 1 + seed % len(stream)]:  # stopped anywhere, also after a tick that failed
             used.tick(given)
         evaluator = used.machine.evaluator
@@ -40,7 +40,7 @@ def test_a_reset_evaluator_runs_as_a_new_one(family: str, warm_up_ticks: int, se
         if not evaluator.reset():
             counts["not reset"] += 1
             continue
-        new, again = _Side(program, "codegen"), _Side(program, "codegen")
+        new, again = Side(program, "codegen"), Side(program, "codegen")
         again.machine.make_with(lambda make, ir, environment, evaluator=evaluator: evaluator)  # type: ignore[misc]
         for number, given in enumerate(stream):
             assert again.tick(given) == new.tick(given), f"seed {seed}, tick {number}"

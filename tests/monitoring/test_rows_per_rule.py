@@ -22,7 +22,7 @@ from bloompy_fs.cluster import LocalCluster
 from tests.campaigns.seeds import Seeds
 from tests.monitoring.test_http_endpoints import asked, numbers
 from tests.random.campaign import case
-from tests.random.compare import _Side, lowered
+from tests.random.compare import Side, lowered
 from tests.random.compiling import compiled
 
 WAYS = {"reference": ("naive", ()), "general": ("codegen", ()), "whole": ("codegen", ("whole ticks",)),
@@ -158,7 +158,7 @@ def test_random_programs_mean_the_same_with_counts(seeds: Seeds) -> None:
         except BloomError:
             continue
         with lowered(*(["whole ticks"] if seed % 4 else [])):
-            plain, counting = _Side(program, "codegen"), _Side(program, "codegen")
+            plain, counting = Side(program, "codegen"), Side(program, "codegen")
             for number, given in enumerate(stream):
                 before = list(counting.machine.tally().totals) if number >= seed % 6 else None
                 seen = counting.tick(given)
@@ -169,7 +169,7 @@ def test_random_programs_mean_the_same_with_counts(seeds: Seeds) -> None:
         assert counted > 2 * seeds.size
 
 
-def _check_counts(side: _Side, before: list[int], seen: dict[str, Any], case: str) -> bool:
+def _check_counts(side: Side, before: list[int], seen: dict[str, Any], case: str) -> bool:
     """A tick that fails counts nothing, and every message is counted; returns whether the tick has counted something."""
     tally = side.machine.tally()
     found = [now - then for now, then in zip(tally.totals, before, strict=True)]

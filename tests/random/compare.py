@@ -71,7 +71,7 @@ def compare_classes(
 ) -> Outcome:
     """Run a class on one evaluator, another that means the same on the other, and compare; see `compare`."""
     outcome = Outcome()
-    sides = [_Side(one, evaluators[0]), _Side(other, evaluators[1])]
+    sides = [Side(one, evaluators[0]), Side(other, evaluators[1])]
     for number, given in enumerate(stream, 1):
         seen = [side.tick(given) for side in sides]
         outcome.counts["ticks"] += 1
@@ -107,7 +107,7 @@ def _differences(evaluators: tuple[str, str], seen: list[dict[str, Any]]) -> Ite
 
 
 @define
-class _Side:
+class Side:
     """One evaluator at work."""
 
     program: type[Bloom]

@@ -20,7 +20,7 @@ from bloompy.sim import Simulation
 from bloompy.stages import declared, staged, stated, traced
 from tests.campaigns.seeds import Seeds
 from tests.random.campaign import case
-from tests.random.compare import ANY_OF_SEVERAL, OF_RULES, _Side
+from tests.random.compare import ANY_OF_SEVERAL, OF_RULES, Side
 from tests.random.compiling import compiled
 
 EVALUATORS = ["codegen", "naive"]
@@ -231,7 +231,7 @@ def test_without_it_plans_are_the_same() -> None:
     assert str(other().explain()) == str(plain().explain())
 
 
-def seen(side: _Side, given: Any) -> dict[str, Any]:
+def seen(side: Side, given: Any) -> dict[str, Any]:
     """What can be seen of a tick, but for what is counted."""
     found = side.tick(given)
     found.pop("changed", None)
@@ -266,7 +266,7 @@ def test_random_programs_do_the_same_with_it(seeds: Seeds, read_by_rules: bool) 
         except BloomError:
             continue
         counting = staged(plain, reading_counts, traced) if read_by_rules else staged(plain, traced)
-        sides = [_Side(plain, "naive"), _Side(counting, "naive"), _Side(counting, "codegen")]
+        sides = [Side(plain, "naive"), Side(counting, "naive"), Side(counting, "codegen")]
         for given in stream:
             one, *others = (seen(side, given) for side in sides)
             for other in others:

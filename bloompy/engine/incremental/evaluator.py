@@ -28,6 +28,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence, Set
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -353,7 +354,7 @@ class IncrementalEvaluator:
 
     @property
     def staged_views(self) -> frozenset[str]:
-        """The views into which a caller has ever inserted rows. That decides which rows count as standing."""
+        """The views into which a caller has inserted rows in a committed tick. That decides which rows count as standing."""
         return self._staged_views
 
     def read(self, collection: str) -> Mapping[Key, PlainRow]:
@@ -442,7 +443,7 @@ class IncrementalEvaluator:
                 self.fallbacks += 1
 
         # The general path.
-        self._prepare_general_path(batch)
+        before_rebuild = self._prepare_general_path(batch)
         try:
             self._derive(batch)
             pending = self._resolve_pending(batch)
@@ -451,11 +452,11 @@ class IncrementalEvaluator:
                 self._durable.commit(batch, moves, self._pending_moves, commit)
         except _StaleViews:
             # The retry recomputes all views, so it cannot raise `_StaleViews` again.
-            self._roll_back()
+            self._roll_back(before_rebuild)
             self._distrust_views()
             return self.tick(batch, commit)
         except BaseException:
-            self._roll_back()
+            self._roll_back(before_rebuild)
             raise
 
         # The tick has committed.
@@ -488,17 +489,16 @@ class IncrementalEvaluator:
         self._constants.now = batch.now
         self._constants.step = batch.step
         self._constants.rand = batch.rand
-        self._prepare_general_path(batch)
+        before_rebuild = self._prepare_general_path(batch)
         runners = [runner for fixpoint in self._fixpoints for runner in fixpoint.runners if runner.derivation.number in left_out]
         try:
-            with muted(runners):
+            with suppress(_StaleViews), muted(runners):
                 self._derive(batch, end=len(self._fixpoints))
-            return tally.running_counts.copy()
-        except _StaleViews:
-            self._distrust_views()
+                return tally.running_counts.copy()
         finally:
-            self._roll_back()
+            self._roll_back(before_rebuild)
         # We get here only after `_StaleViews`. Try again, now recomputing all views.
+        self._distrust_views()
         return self.dry_run(batch, left_out)
 
     def _check_names(self) -> None:
@@ -515,14 +515,18 @@ class IncrementalEvaluator:
             if self._watch is None and self._prepared.names:
                 self._watch = NameWatch(self._prepared.names, self.environment)
 
-    def _prepare_general_path(self, batch: TickBatch) -> None:
+    def _prepare_general_path(self, batch: TickBatch) -> dict[str, Any] | None:
         """Prepare for a tick on the general path.
 
-        If the input has rows for a standing view, recompile the program. Then convert the state that the fast path has left.
+        Convert the state that the fast path has left. If the input has rows for a standing view, also recompile the program, and return
+        the evaluator's attributes from before that, for `_roll_back`.
         """
-        if not self._views.isdisjoint(batch.events):
-            self._rebuild(self._views.intersection(batch.events))
         self._catch_up()
+        if self._views.isdisjoint(batch.events):
+            return None
+        before_rebuild = dict(vars(self))
+        self._rebuild(self._views.intersection(batch.events))
+        return before_rebuild
 
     def _derive(self, batch: TickBatch, end: int | None = None, skipped: Set[int] = frozenset()) -> None:
         """Apply the input of a tick, and run the updates on the agenda. This is the core of the general path.
@@ -903,8 +907,11 @@ class IncrementalEvaluator:
             callback()
         self._forget()
 
-    def _roll_back(self) -> None:
-        """Undo a failed tick, so that all relations, aggregates and counts are as the previous tick left them."""
+    def _roll_back(self, before_rebuild: Mapping[str, Any] | None = None) -> None:
+        """Undo a failed tick, so that all relations, aggregates and counts are as the previous tick left them.
+
+        `before_rebuild` is the result of `_prepare_general_path`. With it, the views that got rows in this tick are standing again.
+        """
         for relation in self._agenda.touched.values():
             if isinstance(relation, TransientRelation):
                 relation.empty()
@@ -918,6 +925,10 @@ class IncrementalEvaluator:
         self._forget()
         if self._tally is not None:
             self._tally.roll_back()
+        # `_rebuild` replaces the relations and the agenda, and does not change the old ones. The old and the new relations share only
+        # the rows of the tables, which we have just restored.
+        if before_rebuild is not None:
+            vars(self).update(before_rebuild)
 
     def _forget(self) -> None:
         """Clear the bookkeeping of the current tick."""
@@ -934,7 +945,6 @@ class IncrementalEvaluator:
         A scratch that is derived only from tables is compiled as a standing view. When a caller first inserts a row into it, the scratch
         gets transient rows too. That changes how the scratch, and everything that reads it, must be evaluated.
         """
-        self._catch_up()
         self._runner = None
         self._is_warm = False
         self._warmup_left = self._warmup_ticks()

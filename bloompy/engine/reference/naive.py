@@ -151,7 +151,7 @@ class Naive:
         self.on_violation: Callable[[InvariantViolation], None] | None = None
         self._queries = {id(rule): NestedLoopQuery(rule, program, environment) for rule in program.rules}
         self._strata = strata(program)
-        self._staged: dict[str, None] = {}  # the collections that have received transient rows from outside in any tick
+        self._staged: frozenset[str] = frozenset()  # the collections that have received transient rows from outside
         self._tally: RuleTally | None = None
         self._standing_rules = self._find_standing_rules()
         no_facts = Facts.empty(program)
@@ -211,8 +211,17 @@ class Naive:
 
     def tick(self, batch: TickBatch, commit: Commit | None = None) -> Tick:
         """Run one tick as a transaction, and pass the changes of durable tables to `commit`. If anything raises, the tick has no effect."""
+        before = self._staged, self._standing_rules, self._state
+        try:
+            self._note_staged(batch)
+            return self._evaluate(batch, commit)
+        except BaseException:
+            self._staged, self._standing_rules, self._state = before
+            raise
+
+    def _evaluate(self, batch: TickBatch, commit: Commit | None) -> Tick:
+        """Compute the tick, commit it, and replace the state."""
         # (a) Apply the input to a copy of the tables.
-        self._note_staged(batch)
         facts = self._initial_facts(batch)
 
         # (b) Apply the `<=` rules until they derive no new rows.
@@ -253,11 +262,15 @@ class Naive:
 
         The tick is not committed. See `bloompy.engine.evaluator_protocols.TallyEvaluator`.
         """
-        self._note_staged(batch)
-        facts = self._initial_facts(batch)
-        omitted = {id(self.program.rules[number]) for number in left_out}
-        self._derive_all([rule for rule in self._active_rules() if id(rule) not in omitted], facts, batch)
-        counts = self._count_new_rows(facts, batch, left_out)
+        before = self._staged, self._standing_rules, self._state
+        try:
+            self._note_staged(batch)
+            facts = self._initial_facts(batch)
+            omitted = {id(self.program.rules[number]) for number in left_out}
+            self._derive_all([rule for rule in self._active_rules() if id(rule) not in omitted], facts, batch)
+            counts = self._count_new_rows(facts, batch, left_out)
+        finally:
+            self._staged, self._standing_rules, self._state = before
         return [total + counts.get(number, 0) for number, total in enumerate(self.tally().totals)]
 
     def _count_new_rows(self, facts: Facts, batch: TickBatch, left_out: Set[int] = frozenset()) -> dict[int, int]:
@@ -461,7 +474,7 @@ class Naive:
         new_collections = [name for name in batch.events if name not in self._staged]
         if new_collections:
             can_recompute = not self._state.first and self._standing_is_reproducible(batch)
-            self._staged.update(dict.fromkeys(new_collections))
+            self._staged = self._staged.union(new_collections)
             self._standing_rules = self._find_standing_rules()
             # The tick compares its standing rows with those of the previous tick. Both must come from the same classification.
             if can_recompute:
@@ -504,7 +517,7 @@ class Naive:
             if collection.kind in EVENTS or collection.name not in filled_by_rules
         }
         # The collections that may have transient rows, and those that may have standing rows. Both sets grow below.
-        transient = (inputs | filled_next_tick | set(self._staged)) - tables
+        transient = (inputs | filled_next_tick | self._staged) - tables
         standing = set(tables)
 
         def depends_on_tick(rule: Rule) -> bool:

@@ -41,7 +41,7 @@ class LeaderTick(NamedTuple):
     Attributes:
         is_takeover: whether it is the first tick of a term. That tick need not send the standing rows that one node would.
         deploy: says which version runs from this tick on, if that is another one.
-        staged_views: the views into which callers have inserted rows so far, even in a tick that has failed.
+        staged_views: the views into which callers have inserted rows so far.
     """
 
     batch: TickBatch
