@@ -7,7 +7,6 @@ from functools import cache
 from typing import Any, NamedTuple, Protocol, cast
 
 from bloompy.base.limits import Limits
-from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import PlainRow, Tick, TickBatch
 from bloompy.errors import GroupMismatch, StoreError, UsageError
@@ -41,7 +40,6 @@ class LeaderTick(NamedTuple):
     Attributes:
         is_takeover: whether it is the first tick of a term. That tick need not send the standing rows that one node would.
         deploy: says which version runs from this tick on, if that is another one.
-        staged_views: the views into which callers have inserted rows so far.
     """
 
     batch: TickBatch
@@ -49,7 +47,6 @@ class LeaderTick(NamedTuple):
     member: str
     is_takeover: bool
     deploy: Deploy | None
-    staged_views: frozenset[str]
 
 
 class ReplicaSet(ReplicaSetView, Protocol):
@@ -206,8 +203,7 @@ class ReplicaHost(SimHost):
 
     def leader_ticked(self, batch: TickBatch, tick: Tick) -> None:
         """Keep a tick until its entry has a name."""
-        staged_views = cast(IncrementalEvaluator, machine_of(self.served).evaluator).staged_views
-        self._unproposed.append(LeaderTick(batch, tick, self.address, self._takes_over, self._deploy, staged_views))
+        self._unproposed.append(LeaderTick(batch, tick, self.address, self._takes_over, self._deploy))
         self._takes_over = False
         self._deploy = None
 

@@ -77,7 +77,6 @@ class ReplicaSetHost(SimHost):
         self.incarnation += 1
         self.program = self._make(*self.version, me=self.me, seed=0, clock=lambda: sim.now)
         self.membership = membership = Membership(self.program, self.layout, self._first_member)
-        self._staged_views: frozenset[str] = frozenset()
         collections = self.program.program_ir.by_name
         self.hidden = frozenset(filter(membership.owners.is_copied, collections)) if membership.partition else frozenset()
         self.machine = machine_of(self.program)
@@ -186,9 +185,6 @@ class ReplicaSetHost(SimHost):
         if led.deploy is not None:
             self._restart_with(led.deploy)
             batch = evolve(batch, events={**batch.events, **{name: tuple(rows) for name, rows in led.deploy.carried.items()}})
-        if led.staged_views != self._staged_views:
-            self._staged_views = led.staged_views
-            batch = evolve(batch, events={**dict.fromkeys(sorted(led.staged_views), ()), **batch.events})
         tick = self.machine.run(batch)
         if not led.is_takeover:
             tables = tables_of(type(self.program))

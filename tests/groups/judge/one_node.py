@@ -50,7 +50,7 @@ class OneNode:
         batch = led.batch
         assert batch.now >= self.machine.now or batch.step == 1, f"the time goes back in tick {batch.step}"
         has_restarted = program is not self.program
-        tick = self.run(batch, program, led.staged_views)
+        tick = self.run(batch, program)
         # A restart sends all standing rows in its first tick. A new leader sends them right after it.
         if not has_restarted and (difference := differences(as_sets(led.tick.sent), as_sets(tick.sent))):
             raise AssertionError(f"tick {batch.step} at {led.member} has sent other rows than one node: {difference}")
@@ -65,9 +65,9 @@ class OneNode:
         self.states[batch.step] = program, as_sets({name: self.machine.read(name).values() for name in collections})
         self.expiries[batch.step] = dict(self.machine.dues().get("probe.hold", {}))
 
-    def run(self, batch, program, staged_views=()):
+    def run(self, batch, program):
         """Check the timers and expiries in a batch, and run it."""
-        events = {**dict.fromkeys(staged_views, ()), **batch.events}
+        events = dict(batch.events)
         if program is not self.program:
             events |= self._restart(program, batch.now)
         elif batch.step == 1:
