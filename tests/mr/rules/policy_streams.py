@@ -107,6 +107,7 @@ class Stream:
         """Returns whether another tick must follow."""
         before = self.stage.now  # a job stops waiting one tick after its time is up
         self.stage.tick(seconds)
+        self.compare_clocks()
         for kind in ("map", "reduce", "commit"):
             given = [triple for m in self.jt.matching if m.kind == kind for triple in m.triples if triple[2]]
             assert {g[:2] for g in given} == {g[:2] for g in self.jt.given if g.kind == kind}
@@ -116,11 +117,19 @@ class Stream:
                 # Once a pool has no straggler left, the other pools wait for the next heartbeat.
                 assert given == (expected if len(self.statement.pools(state)) < 2 else expected[: max(1, len(given))])
                 self.seen["speculative"] += len(given)
+                # A speculative attempt near its input resets the job's wait, as any other attempt does.
+                self.statement.remember(state, given, set(), self.stage.now)
             else:
                 self.compare(state, given, {p.jobid for p in self.jt.passed_over if p.kind == kind}, before)
         self.asking = set()
         self.seen["lost"] += len(self.jt.lost)
         return bool(self.jt._machine.pending())
+
+    def compare_clocks(self) -> None:
+        """Both must agree since when each job waits. A wrong clock changes a choice only rarely, and much later."""
+        if self.statement.locality_wait_s:
+            expected = {jobid: since for jobid, since in self.statement.since.items() if jobid in self.jt.active}
+            assert {s.jobid: s.since for s in self.jt.skipped if s.jobid in self.jt.active} == expected
 
     def compare(self, state: State, given: list[Given], passed: set[int], now: float) -> None:
         """The first task of a tick must be the statement's. Further ones must be of its pool: within a pool, a tick sees only first pages."""

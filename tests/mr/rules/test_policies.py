@@ -58,7 +58,7 @@ def test_two_streams_meet_each_clause_of_a_statement(choice: Choice) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=1)
+@pytest.mark.campaign(size=1, regressions=[216697702])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_rules_and_statement_choose_the_same_in_every_tick(policy: str, seeds: Seeds) -> None:
     seen = {choice: Counter[str]() for choice in compared(policy)}
