@@ -99,4 +99,10 @@ def _compare(source: Source, stream: tuple[Input, ...], evaluators: tuple[str, s
     """The second evaluator gets the program without names for values, and perhaps with its rules in the opposite order."""
     plain = written_out(source)
     second = plain.reversed_text if backwards else plain.text
+    if plain != source:
+        # The two texts have different temporaries. To judge those too, both evaluators first run each text.
+        for text in (source.text, second):
+            outcome = compare(text, stream, evaluators)
+            if outcome.difference is not None:
+                return outcome
     return compare(source.text, stream, evaluators, second if second != source.text else None, temporaries=plain == source)

@@ -94,7 +94,10 @@ def compare_classes(
 def _without_temporaries(seen: dict[str, Any]) -> dict[str, Any]:
     """Their names have a colon."""
     by_collection = {what: found for what, found in seen.items() if what in ("rows", "keys", "inserted", "deleted")}
-    return seen | {what: {name: rows for name, rows in found.items() if ":" not in name} for what, found in by_collection.items()}
+    declared = seen | {what: {name: rows for name, rows in found.items() if ":" not in name} for what, found in by_collection.items()}
+    if "changed" in declared:
+        declared["changed"] = bool(declared["inserted"] or declared["deleted"])
+    return declared
 
 
 def _differences(evaluators: tuple[str, str], seen: list[dict[str, Any]]) -> Iterator[str]:
