@@ -23,12 +23,13 @@ from bloompy_fs.servers import datanode
 
 MIB = 2**20
 RESERVE_BYTES = 4 * MIB
+LAST_BALLAST_BYTES = 8 * MIB
 
 
 @pytest.mark.slow
 def test_on_a_disk_that_really_fills_up(tmp_path: Path) -> None:
     """In a process that sees a small one at a directory."""
-    mounted = ["sh", "-c", 'mount -t tmpfs -o size=24m none "$0" && exec "$@"', str(tmp_path)]
+    mounted = ["sh", "-c", 'mount -t tmpfs -o size=32m none "$0" && exec "$@"', str(tmp_path)]
     command = ["unshare", "--user", "--map-root-user", "--mount", *mounted]
     if shutil.which("unshare") is None or subprocess.run([*command, "true"], capture_output=True, check=False).returncode:
         pytest.skip("only some Linux machines let everybody have a small disk in memory")
@@ -56,8 +57,8 @@ def main(directory: Path) -> None:
     datanode._USAGE_S = 0.2
     with LocalCluster(1, directory / "fs", reserve_bytes=RESERVE_BYTES) as cluster, cluster.client(replication=1) as client:
 
-        def goes_on() -> bool:
-            return not client.health().full and client.capacity().free > RESERVE_BYTES
+        def goes_on(free_bytes: int) -> bool:
+            return client.capacity().free > free_bytes and not client.health().full
 
         for i in range(4):
             client.put(b"some data", f"/f{i}")
@@ -72,12 +73,16 @@ def main(directory: Path) -> None:
         assert client.health().full
         refused(client, cluster)
         assert len(client.ls("/")) == 2
-        ballast.unlink()
-        cluster.wait_for(goes_on, "the NameNode to go on")
+        os.truncate(ballast, LAST_BALLAST_BYTES)
+        cluster.wait_for(lambda: goes_on(RESERVE_BYTES), "the NameNode to go on")
         with pytest.raises(OSError, match="No space left|full") as told:  # its chunk was given out while there was room
             client.put(bytes(40 * MIB), "/large")
         assert told.value.errno == errno.ENOSPC
-        cluster.wait_for(goes_on, "the part that was written to go")
+        # The NameNode may still show the room from before the write, while a measurement of the full disk is on its way.
+        # Only a later measurement can show more room than the disk has beside the ballast.
+        beside_ballast_bytes = shutil.disk_usage(directory).total - LAST_BALLAST_BYTES
+        ballast.unlink()
+        cluster.wait_for(lambda: goes_on(beside_ballast_bytes), "the part that was written to go")
         client.put(b"again", "/again")
         assert (client.read("/again"), client.exists("/large")) == (b"again", False)
 
