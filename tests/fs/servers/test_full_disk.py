@@ -6,8 +6,6 @@ import errno
 import json
 import os
 import shutil
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -20,22 +18,17 @@ from bloompy_fs.common.java_exceptions import error_response
 from bloompy_fs.errors import error_of
 from bloompy_fs.filesystem import BloompyFileSystem
 from bloompy_fs.servers import datanode
+from tests.small_disk import on_small_disk
 
 MIB = 2**20
 RESERVE_BYTES = 4 * MIB
 LAST_BALLAST_BYTES = 8 * MIB
+"""This much ballast stays during the large write. It exceeds the servers' own files, and leaves the NameNode room to go on."""
 
 
 @pytest.mark.slow
 def test_on_a_disk_that_really_fills_up(tmp_path: Path) -> None:
-    """In a process that sees a small one at a directory."""
-    mounted = ["sh", "-c", 'mount -t tmpfs -o size=32m none "$0" && exec "$@"', str(tmp_path)]
-    command = ["unshare", "--user", "--map-root-user", "--mount", *mounted]
-    if shutil.which("unshare") is None or subprocess.run([*command, "true"], capture_output=True, check=False).returncode:
-        pytest.skip("only some Linux machines let everybody have a small disk in memory")
-    command += [sys.executable, "-m", "tests.fs.servers.test_full_disk", str(tmp_path)]
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stderr
+    on_small_disk(fills_up_and_recovers, tmp_path, 32)
 
 
 def refused(client: Client, cluster: LocalCluster) -> None:
@@ -51,7 +44,7 @@ def refused(client: Client, cluster: LocalCluster) -> None:
     assert [one.path for one in client.ls("/")] == before
 
 
-def main(directory: Path) -> None:
+def fills_up_and_recovers(directory: Path) -> None:
     """Fill the disk, remove files, start again, make room."""
     ballast = directory / "ballast"
     datanode._USAGE_S = 0.2
@@ -91,7 +84,3 @@ def test_hdfs_clients_are_told_as_hdfs_tells_them() -> None:
     for words, exception in (((), "SafeModeException"), (("the disks of all live DataNodes are full",), "IOException")):
         told = json.loads(error_response(error_of("ENOSPC", "/f", result=words)).body)["RemoteException"]
         assert told["exception"] == exception
-
-
-if __name__ == "__main__":
-    main(Path(sys.argv[1]))
