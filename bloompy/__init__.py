@@ -5,13 +5,15 @@
 See `docs/cheat-sheet.md` for the language on one page. To read the code, begin here:
 
 - `declarations/`: `table`, `channel` and everything else that you declare in a class body.
-- `program.py`: `Bloom`, which turns a class body into a program.
+- `program/`: `Bloom`, which turns a class body into a program.
 - `lang/` and `ir/`: the compiler for rule methods, and the data structures that it produces.
 - `engine/`: evaluates the rules, one tick at a time.
 - `runtime/` and `sim/`: run a program as a real node, or in a simulation.
 """
 
 from typing import TYPE_CHECKING
+
+from bloompy.base.version import __version__ as __version__
 
 # `__getattr__` below reads the source of this block to find the module of each name. The block must not contain a blank line.
 if TYPE_CHECKING:
