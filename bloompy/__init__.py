@@ -13,13 +13,11 @@ See `docs/cheat-sheet.md` for the language on one page. To read the code, begin 
 
 from typing import TYPE_CHECKING
 
-from bloompy.base.version import __version__ as __version__
-
-# `__getattr__` below reads the source of this block to find the module of each name. The block must not contain a blank line.
 if TYPE_CHECKING:
     from bloompy import agg, errors
     from bloompy import lattices as lattice
     from bloompy.agg import aggregate
+    from bloompy.base.version import __version__ as __version__
     from bloompy.declarations import channel, expired, interface, loopback, module, param, periodic, row, scratch, stdio, table
     from bloompy.engine.rows.tick_types import Tick
     from bloompy.errors import BloomError
@@ -28,6 +26,39 @@ if TYPE_CHECKING:
     from bloompy.program import Bloom
     from bloompy.runtime.node import Node
     from bloompy.schema import Row, key, private
+else:
+    from bloompy.base.lazy_imports import lazy_exports
+
+    # Import a public name when it is first used. The pytest plugin is inside this package, so every start of pytest imports this file. Lazy
+    # imports keep pytest from loading all of bloompy each time.
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "bloompy.agg": ["aggregate"],
+            "bloompy.base.version": ["__version__"],
+            "bloompy.declarations": [
+                "channel",
+                "expired",
+                "interface",
+                "loopback",
+                "module",
+                "param",
+                "periodic",
+                "row",
+                "scratch",
+                "stdio",
+                "table",
+            ],
+            "bloompy.engine.rows.tick_types": ["Tick"],
+            "bloompy.errors": ["BloomError"],
+            "bloompy.lang.rule_decorators": ["bootstrap", "invariant", "migration", "rule"],
+            "bloompy.lang.source_lookup": ["exec_source"],
+            "bloompy.program": ["Bloom"],
+            "bloompy.runtime.node": ["Node"],
+            "bloompy.schema": ["Row", "key", "private"],
+        },
+        modules={"agg": "bloompy.agg", "errors": "bloompy.errors", "lattice": "bloompy.lattices"},
+    )
 
 __all__ = [
     "Bloom",
@@ -58,14 +89,3 @@ __all__ = [
     "stdio",
     "table",
 ]
-
-
-def __getattr__(name: str) -> object:
-    """Import a public name when it is first used.
-
-    The pytest plugin is inside this package, so every start of pytest imports this file. Lazy imports keep pytest from loading all of
-    bloompy each time.
-    """
-    from bloompy.base.lazy_imports import import_lazy_name
-
-    return import_lazy_name(__name__, name)

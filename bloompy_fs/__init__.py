@@ -29,6 +29,22 @@ if TYPE_CHECKING:
     from bloompy_fs.rules.datanode import DataNode
     from bloompy_fs.rules.namenode import NameNode
     from bloompy_fs.servers import DataNodeServer, namenode_server
+else:
+    from bloompy.base.lazy_imports import lazy_exports
+
+    # Import a public name when it is first used. So a program that needs only the client does not load the rules of the servers.
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "bloompy_fs.blocking": ["Client"],
+            "bloompy_fs.client": ["AsyncClient"],
+            "bloompy_fs.errors": ["ChunkLost", "FileChanged", "FsError"],
+            "bloompy_fs.files": ["Chunk", "Holder", "Status"],
+            "bloompy_fs.rules.datanode": ["DataNode"],
+            "bloompy_fs.rules.namenode": ["NameNode"],
+            "bloompy_fs.servers": ["DataNodeServer", "namenode_server"],
+        },
+    )
 
 __all__ = [
     "AsyncClient",
@@ -50,10 +66,3 @@ DEFAULT_RACK = "/default-rack"
 
 It stands here because the commands need it on every tab completion in the shell, and then load as few modules as they can.
 """
-
-
-def __getattr__(name: str) -> object:
-    """Import a public name when it is first used. So a program that needs only the client does not load the rules of the servers."""
-    from bloompy.base.lazy_imports import import_lazy_name
-
-    return import_lazy_name(__name__, name)

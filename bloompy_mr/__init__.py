@@ -36,7 +36,7 @@ Other parts build on these:
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from bloompy_mr.client import Client
@@ -50,6 +50,26 @@ if TYPE_CHECKING:
     from bloompy_mr.jobs.task_context import alive, count, input_file
     from bloompy_mr.jobtracker import JobTracker
     from bloompy_mr.tracker.tasktracker import TaskTracker
+else:
+    from bloompy.base.lazy_imports import lazy_exports
+
+    # Import a public name on first use. Worker processes and `--help` import this package, and must not wait for all of it to load.
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "bloompy_mr.client": ["Client"],
+            "bloompy_mr.cluster": ["LocalCluster"],
+            "bloompy_mr.flows.flow": ["Flow"],
+            "bloompy_mr.flows.input_file_collections": ["files"],
+            "bloompy_mr.hosted.on_dask": ["DaskCluster"],
+            "bloompy_mr.hosted.on_ray": ["RayCluster"],
+            "bloompy_mr.jobs.job": ["Job"],
+            "bloompy_mr.jobs.status": ["JobStatus"],
+            "bloompy_mr.jobs.task_context": ["alive", "count", "input_file"],
+            "bloompy_mr.jobtracker": ["JobTracker"],
+            "bloompy_mr.tracker.tasktracker": ["TaskTracker"],
+        },
+    )
 
 __all__ = [
     "Client",
@@ -66,10 +86,3 @@ __all__ = [
     "files",
     "input_file",
 ]
-
-
-def __getattr__(name: str) -> Any:
-    """Import a public name on first use. Worker processes and `--help` import this package, and must not wait for all of it to load."""
-    from bloompy.base.lazy_imports import import_lazy_name
-
-    return import_lazy_name(__name__, name)

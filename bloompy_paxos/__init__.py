@@ -35,6 +35,26 @@ if TYPE_CHECKING:
     from bloompy_paxos.server import replica_server
     from bloompy_paxos.simulation import SimulatedGroup
     from bloompy_paxos.state import ReplicatedState
+else:
+    from bloompy.base.lazy_imports import lazy_exports
+
+    # Import a public name on first use. Many importers need only a part of the package. For example, a client does not need the rules, and
+    # an unreplicated NameNode does not need the replicated log.
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "bloompy_paxos.client": ["AsyncClient", "Client"],
+            "bloompy_paxos.cluster": ["LocalCluster"],
+            "bloompy_paxos.errors": ["NoAnswer", "RequestRefused"],
+            "bloompy_paxos.kvs": ["ReplicatedKeyValueStore"],
+            "bloompy_paxos.multipaxos": ["MultiPaxos"],
+            "bloompy_paxos.replication.classes": ["replicated"],
+            "bloompy_paxos.rules.log": ["LocalLog", "Log"],
+            "bloompy_paxos.server": ["replica_server"],
+            "bloompy_paxos.simulation": ["SimulatedGroup"],
+            "bloompy_paxos.state": ["ReplicatedState"],
+        },
+    )
 
 __all__ = [
     "AsyncClient",
@@ -51,14 +71,3 @@ __all__ = [
     "replica_server",
     "replicated",
 ]
-
-
-def __getattr__(name: str) -> object:
-    """Import a public name on first use.
-
-    Many importers need only a part of the package. For example, a client does not need the rules, and an unreplicated NameNode does not
-    need the replicated log.
-    """
-    from bloompy.base.lazy_imports import import_lazy_name
-
-    return import_lazy_name(__name__, name)

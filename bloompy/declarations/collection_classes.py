@@ -279,6 +279,11 @@ class Collection(Generic[R, *Ts]):
                 raise AttributeError(f"{self.name} has no {name!r}: write {self.name}.{_METHOD_SUGGESTIONS[name]}(…)")
             raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}", name=name, obj=self)
 
+    def __dir__(self) -> Iterable[str]:
+        """Also list the columns of a collection without a key, which are its attributes."""
+        has_only_row = "schema" in vars(self) and self._host is not None and not self.schema.key_indexes
+        return {*super().__dir__(), *(self.schema.names if has_only_row else ())}
+
     def _column_of_only_row(self, name: str) -> Any:
         """Return a column of the only row. This works only if the key is empty, as in "-> ballot", so that there is at most one row."""
         if self.schema.key_indexes:

@@ -19,12 +19,10 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from bloompy.recording.incident import Incident as Incident
+else:
+    from bloompy.base.lazy_imports import lazy_exports
+
+    # Import `Incident` at its first use, so that importing another module of this package does not load it.
+    __getattr__, __dir__ = lazy_exports(__name__, {"bloompy.recording.incident": ["Incident"]})
 
 __all__ = ["Incident"]
-
-
-def __getattr__(name: str) -> object:
-    """Import `Incident` at its first use, so that importing another module of this package does not load it."""
-    from bloompy.base.lazy_imports import import_lazy_name
-
-    return import_lazy_name(__name__, name)

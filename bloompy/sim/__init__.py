@@ -27,12 +27,23 @@ if TYPE_CHECKING:
     from bloompy.sim.schedule import Decision, Schedule
     from bloompy.sim.simulation import Simulation
     from bloompy.sim.trace import Trace
+else:
+    from bloompy.base.lazy_imports import lazy_exports
+
+    # Import an exported name at its first use, so that the model checker does not have to load the simulator.
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "bloompy.recording.trace_events": ["Event"],
+            "bloompy.sim.disk": ["Disk"],
+            "bloompy.sim.evaluator_pool": ["EvaluatorPool"],
+            "bloompy.sim.faults": ["Faults"],
+            "bloompy.sim.node": ["SimNode"],
+            "bloompy.sim.schedule": ["Decision", "Schedule"],
+            "bloompy.sim.simulation": ["Simulation"],
+            "bloompy.sim.trace": ["Trace"],
+        },
+        with_submodules=True,
+    )
 
 __all__ = ["Decision", "Disk", "EvaluatorPool", "Event", "Faults", "Schedule", "SimNode", "Simulation", "Trace"]
-
-
-def __getattr__(name: str) -> object:
-    """Import an exported name at its first use, so that the model checker does not have to load the simulator."""
-    from bloompy.base.lazy_imports import import_lazy_name_or_module
-
-    return import_lazy_name_or_module(__name__, name)

@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping
 from types import MethodType
 from typing import TYPE_CHECKING, Any, Protocol, cast
 
+from bloompy.base.forwarded_names import dir_of_proxy
 from bloompy.base.human_readable_text import counted, time_text
 from bloompy.errors import NodeStopped, UsageError
 from bloompy.program import Bloom
@@ -21,6 +22,9 @@ from bloompy.sim.tasks import Answer
 
 if TYPE_CHECKING:
     from bloompy.sim.core.cluster_state import VirtualCluster
+
+
+_PUBLIC_HOST_ATTRIBUTES = ("tick_count", "sync_count", "send_count", "main", "safe_step", "stored_step")
 
 
 class _Runnable(Protocol):
@@ -113,6 +117,12 @@ class SimNode:
         if not host.up:
             raise NodeStopped(f"{host.address} is down", hint="restart() it first, or ask only nodes that are `up`")
         return getattr(program, name)
+
+    def __dir__(self) -> list[str]:
+        """List the program's attributes only while the node is up. Otherwise they raise NodeStopped, which would end a completion."""
+        host = self._host
+        of_host = (name for name in _PUBLIC_HOST_ATTRIBUTES if hasattr(host, name))
+        return sorted({*dir_of_proxy(self, host.program if host.up else None), *of_host})
 
     _host: SimHost
     begin = _CollectionOrAttribute()

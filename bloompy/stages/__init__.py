@@ -29,6 +29,19 @@ if TYPE_CHECKING:
     from bloompy.groups.partitioning import partitioned
     from bloompy.stages.catalog import Catalog, Stage
     from bloompy.stages.magic_sets import asked
+else:
+    from bloompy.base.lazy_imports import lazy_exports
+
+    # Import `Catalog`, `Stage`, `asked` and `partitioned` on first use. `Catalog` and `Stage` are Bloom classes, and Bloom classes import
+    # this package, so an eager import would be circular. The other two are large, and few programs need them.
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "bloompy.groups.partitioning": ["partitioned"],
+            "bloompy.stages.catalog": ["Catalog", "Stage"],
+            "bloompy.stages.magic_sets": ["asked"],
+        },
+    )
 
 __all__ = [
     "Catalog",
@@ -44,14 +57,3 @@ __all__ = [
     "traced",
     "until_same",
 ]
-
-
-def __getattr__(name: str) -> object:
-    """Import `Catalog`, `Stage`, `asked` and `partitioned` on first use.
-
-    `Catalog` and `Stage` are Bloom classes, and Bloom classes import this package, so an eager import would be circular. The other two are
-    large, and few programs need them.
-    """
-    from bloompy.base.lazy_imports import import_lazy_name
-
-    return import_lazy_name(__name__, name)

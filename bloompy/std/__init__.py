@@ -54,6 +54,48 @@ if TYPE_CHECKING:
     from bloompy.std.unique_ids import Snowflakes, UniqueIds
     from bloompy.std.versioned_store import VersionedServer, VersionedStore
     from bloompy.std.voting import Voting
+else:
+    from bloompy.base.lazy_imports import lazy_exports
+
+    # Import a protocol when it is first used, because compiling its rules takes time.
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "bloompy.std.carts": ["Cart", "DestructiveCart", "DisorderlyCart"],
+            "bloompy.std.causal": ["CausalDelivery"],
+            "bloompy.std.chord": ["Chord"],
+            "bloompy.std.clocks": ["LamportClock", "VectorClock", "concurrent", "happened_before"],
+            "bloompy.std.delivery": ["BestEffortDelivery", "Delivery"],
+            "bloompy.std.failure_detector": ["AccrualFailureDetector", "FailureDetector"],
+            "bloompy.std.fence": ["Fence"],
+            "bloompy.std.fifo": ["FifoDelivery"],
+            "bloompy.std.gather": ["Gather"],
+            "bloompy.std.hashing": ["stable_hash"],
+            "bloompy.std.inference": ["Inference"],
+            "bloompy.std.kvs": ["KeyValueClient", "KeyValueProtocol", "KeyValueServer", "KeyValueStore", "Served"],
+            "bloompy.std.leases": ["LeaseHolder", "LeaseServer"],
+            "bloompy.std.links": ["Links"],
+            "bloompy.std.membership": ["Membership"],
+            "bloompy.std.meter": ["measure_load"],
+            "bloompy.std.mirror": ["Mirror"],
+            "bloompy.std.multicast": ["BestEffortMulticast", "Multicast", "ReliableMulticast"],
+            "bloompy.std.reliable": ["ReliableDelivery"],
+            "bloompy.std.replicated_store": ["ReplicatedServer", "ReplicatedStore"],
+            "bloompy.std.retry": ["Retry"],
+            "bloompy.std.ring": ["HashRing"],
+            "bloompy.std.routing": ["Routing"],
+            "bloompy.std.system_r": ["JoinOrder", "SystemR", "join_orders"],
+            "bloompy.std.tally": ["MajorityTally", "RatioTally", "Tally", "UnanimousTally"],
+            "bloompy.std.timers": ["Timers"],
+            "bloompy.std.total_order": ["TotalOrderMulticast"],
+            "bloompy.std.trees": ["Trees"],
+            "bloompy.std.trickle": ["Trickle"],
+            "bloompy.std.two_phase_commit": ["Coordinator", "Participant", "TwoPhaseCommit"],
+            "bloompy.std.unique_ids": ["Snowflakes", "UniqueIds"],
+            "bloompy.std.versioned_store": ["VersionedServer", "VersionedStore"],
+            "bloompy.std.voting": ["Voting"],
+        },
+    )
 
 __all__ = [
     "AccrualFailureDetector",
@@ -115,9 +157,3 @@ __all__ = [
     "stable_hash",
 ]
 
-
-def __getattr__(name: str) -> object:
-    """Import a protocol when it is first used, because compiling its rules takes time."""
-    from bloompy.base.lazy_imports import import_lazy_name
-
-    return import_lazy_name(__name__, name)

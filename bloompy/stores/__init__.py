@@ -24,18 +24,23 @@ This package must not know about nodes, network connections or the event loop.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from bloompy.interfaces import StoreFull
     from bloompy.stores.embedded import EmbeddedStore
     from bloompy.stores.memory import MemoryStore
+else:
+    from bloompy.base.lazy_imports import lazy_exports
+
+    # Import a store class on first use. Most nodes have no store, and start faster without these imports.
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "bloompy.interfaces": ["StoreFull"],
+            "bloompy.stores.embedded": ["EmbeddedStore"],
+            "bloompy.stores.memory": ["MemoryStore"],
+        },
+    )
 
 __all__ = ["EmbeddedStore", "MemoryStore", "StoreFull"]
-
-
-def __getattr__(name: str) -> Any:
-    """Import a store class on first use. Most nodes have no store, and start faster without these imports."""
-    from bloompy.base.lazy_imports import import_lazy_name
-
-    return import_lazy_name(__name__, name)

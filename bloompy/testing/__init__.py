@@ -22,6 +22,24 @@ if TYPE_CHECKING:
     from bloompy.testing.networks import check_global
     from bloompy.testing.replaying import replay
     from bloompy.testing.text_tables import assert_rows, rows_of, table_text
+else:
+    from bloompy.base.lazy_imports import lazy_exports
+
+    # Import an exported name at its first use, so that a test of tables does not have to load the simulator.
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "bloompy.search.running": ["run_once"],
+            "bloompy.sim.core.liveness": ["must"],
+            "bloompy.testing.centralized_evaluation": ["together"],
+            "bloompy.testing.decorators": ["exhaustive", "lineage_driven", "random_faults"],
+            "bloompy.testing.incidents": ["Difference", "Replayed", "replayed"],
+            "bloompy.testing.networks": ["check_global"],
+            "bloompy.testing.replaying": ["replay"],
+            "bloompy.testing.text_tables": ["assert_rows", "rows_of", "table_text"],
+        },
+        with_submodules=True,
+    )
 
 __all__ = [
     "Difference",
@@ -39,10 +57,3 @@ __all__ = [
     "table_text",
     "together",
 ]
-
-
-def __getattr__(name: str) -> object:
-    """Import an exported name at its first use, so that a test of tables does not have to load the simulator."""
-    from bloompy.base.lazy_imports import import_lazy_name_or_module
-
-    return import_lazy_name_or_module(__name__, name)

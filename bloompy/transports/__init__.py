@@ -29,12 +29,20 @@ if TYPE_CHECKING:
     from bloompy.transports.tcp import TcpTransport
     from bloompy.transports.tls import TLS
     from bloompy.transports.udp import UdpTransport
+else:
+    from bloompy.base.lazy_imports import lazy_exports
+
+    # Import a public name when it is first used.
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "bloompy.transports.certificate_subjects": ["Subject"],
+            "bloompy.transports.credentials": ["Credentials"],
+            "bloompy.transports.memory": ["MemoryNetwork"],
+            "bloompy.transports.tcp": ["TcpTransport"],
+            "bloompy.transports.tls": ["TLS"],
+            "bloompy.transports.udp": ["UdpTransport"],
+        },
+    )
 
 __all__ = ["TLS", "Credentials", "MemoryNetwork", "Subject", "TcpTransport", "UdpTransport"]
-
-
-def __getattr__(name: str) -> object:
-    """Import a public name when it is first used."""
-    from bloompy.base.lazy_imports import import_lazy_name
-
-    return import_lazy_name(__name__, name)

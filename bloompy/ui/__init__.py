@@ -22,15 +22,11 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from bloompy.search.pages.showing import save as save
     from bloompy.search.pages.showing import show as show
+else:
+    from bloompy.base.lazy_imports import lazy_exports
+
+    # Import `save` and `show` on first use. They import the simulator. A cluster's servers also use this package to serve a page, and
+    # should not have to load the simulator.
+    __getattr__, __dir__ = lazy_exports(__name__, {"bloompy.search.pages.showing": ["save", "show"]}, with_submodules=True)
 
 __all__ = ["save", "show"]
-
-
-def __getattr__(name: str) -> object:
-    """Import `save` and `show` on first use.
-
-    They import the simulator. A cluster's servers also use this package to serve a page, and should not have to load the simulator.
-    """
-    from bloompy.base.lazy_imports import import_lazy_name_or_module
-
-    return import_lazy_name_or_module(__name__, name)

@@ -17,10 +17,17 @@ if TYPE_CHECKING:
     from bloompy_fs.servers.errors import ClusterMismatch as ClusterMismatch
     from bloompy_fs.servers.namenode import NameNodeServer as NameNodeServer
     from bloompy_fs.servers.namenode import namenode_server as namenode_server
+else:
+    from bloompy.base.lazy_imports import lazy_exports
 
+    # Import a public name on first use, so that a DataNode does not load the NameNode's rules.
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "bloompy_fs.servers.datanode": ["DataNodeServer"],
+            "bloompy_fs.servers.errors": ["ClusterMismatch"],
+            "bloompy_fs.servers.namenode": ["NameNodeServer", "namenode_server"],
+        },
+    )
 
-def __getattr__(name: str) -> object:
-    """Import a public name on first use, so that a DataNode does not load the NameNode's rules."""
-    from bloompy.base.lazy_imports import import_lazy_name
-
-    return import_lazy_name(__name__, name)
+__all__ = ["ClusterMismatch", "DataNodeServer", "NameNodeServer", "namenode_server"]

@@ -14,12 +14,10 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from bloompy_fs.testing.cluster import HdfsCluster
+else:
+    from bloompy.base.lazy_imports import lazy_exports
+
+    # Import `HdfsCluster` on first use. Every start of pytest imports this package, so that import must be cheap.
+    __getattr__, __dir__ = lazy_exports(__name__, {"bloompy_fs.testing.cluster": ["HdfsCluster"]})
 
 __all__ = ["HdfsCluster"]
-
-
-def __getattr__(name: str) -> object:
-    """Import `HdfsCluster` on first use. Every start of pytest imports this package, so that import must be cheap."""
-    from bloompy.base.lazy_imports import import_lazy_name
-
-    return import_lazy_name(__name__, name)

@@ -10,6 +10,7 @@ import logging
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
+from bloompy.base.forwarded_names import dir_of_proxy
 from bloompy.errors import UsageError
 from bloompy.ir.nodes import Collection
 from bloompy_mr.flows.collection_data import CollectionData
@@ -45,11 +46,16 @@ class Snapshot:
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):
             raise AttributeError(name)
-        attribute = getattr(self._flow, name)
-        if getattr(attribute, "kind", "") == "output" and name not in self.share:
+        if self._lacks_result(name):
             hint = "early.share lists the outputs that have one; this one needs a second large job, or its reduce tasks had no free slots"
             raise UsageError(f"{name} has no partial result", hint=hint)
-        return attribute
+        return getattr(self._flow, name)
+
+    def _lacks_result(self, name: str) -> bool:
+        return getattr(getattr(self._flow, name, None), "kind", "") == "output" and name not in self.share
+
+    def __dir__(self) -> list[str]:
+        return [name for name in dir_of_proxy(self, self._flow) if not self._lacks_result(name)]
 
     def __repr__(self) -> str:
         shares = (f"{name} from {share:.0%}".replace("%", " %") for name, share in self.share.items())

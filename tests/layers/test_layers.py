@@ -284,7 +284,8 @@ SLOW = {"anyio.from_thread", "html.entities", "sqlite3"}
 def test_the_plugin_of_pytest_and_clients_load_nothing_of_the_language() -> None:
     entry, *clients = loaded_after("import bloompy.testing.entry", *(f"import {client}" for client in CLIENTS))
     ours = {name for name in entry if name.startswith("bloompy")}
-    assert ours == {"bloompy", "bloompy.base", "bloompy.base.plain_imports", "bloompy.testing", "bloompy.testing.entry"}
+    of_base = {"bloompy.base", "bloompy.base.lazy_imports", "bloompy.base.plain_imports"}
+    assert ours == {"bloompy", *of_base, "bloompy.testing", "bloompy.testing.entry"}
     for client, loaded in zip(CLIENTS, (all_loaded - entry for all_loaded in clients), strict=True):
         assert client in loaded
         assert [name for name in loaded if any(within(name, prefix) for prefix in HEAVY) or name in SLOW] == [], client

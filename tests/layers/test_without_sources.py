@@ -3,18 +3,14 @@
 from __future__ import annotations
 
 import marshal
-import re
 import subprocess
 import sys
-from importlib.util import MAGIC_NUMBER, module_from_spec, spec_from_file_location
+from importlib.util import MAGIC_NUMBER
 from pathlib import Path
 
 import pytest
 
-from bloompy.base import lazy_imports
-
 ROOT = Path(__file__).parents[2]
-INIT_FILES = [path for path in sorted(ROOT.glob("bloompy*/**/__init__.py")) if re.search("(?s)if TYPE_CHECKING:.*import_lazy_name", path.read_text(encoding="utf-8"))]
 
 
 def python(code: str, folder: Path) -> str:
@@ -32,16 +28,6 @@ def compile_without_sources(paths: list[Path], folder: Path) -> None:
         target = folder / relative.with_suffix(".pyc")
         target.parent.mkdir(parents=True, exist_ok=True)
         target.write_bytes(MAGIC_NUMBER + bytes(12) + marshal.dumps(code))
-
-
-@pytest.mark.parametrize("init_file", INIT_FILES, ids=lambda path: ".".join(path.parent.relative_to(ROOT).parts))
-def test_the_bytecode_of_a_package_has_all_its_lazy_names(init_file: Path) -> None:
-    package = ".".join(init_file.parent.relative_to(ROOT).parts)
-    # pytest has a loader of its own for our outermost packages, so the test makes an ordinary one.
-    module = module_from_spec(spec_from_file_location(package, init_file))
-    in_source = lazy_imports._origins_in_source(init_file.read_text(encoding="utf-8"))
-    assert in_source
-    assert in_source.items() <= lazy_imports._origins_in_bytecode(module).items()
 
 
 def test_lazy_names_are_imported_without_sources(tmp_path: Path) -> None:

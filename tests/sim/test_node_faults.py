@@ -202,7 +202,7 @@ def test_a_program_may_have_a_collection_of_any_name_that_a_node_has() -> None:
     assert {name for name in dir(SimNode) if not name.startswith("_")} - {"begin", "pauses", "sim", "send", "ask", "ask_sync", "call_sync"} == DOCUMENTED
     plain = Simulation().add(Journal, "a", peer="b")
     host = vars(plain)["_host"]
-    names = sorted(name for name in {*dir(host), *dir(plain)} if not name.startswith("_") and name not in {*RESERVED, "ask"})
+    names = sorted(name for name in {*dir(host), *object.__dir__(plain)} if not name.startswith("_") and name not in {*RESERVED, "ask"})
     assert {"begin", "take_frame", "driver", "machine", "tick_count", "up"} <= {*names}
     lines = ["from bloompy import Bloom, channel, rule, table", "class Named(Bloom):", "    ask = channel('@to, sender, no: int')"]
     lines += [f"    {name} = table('no: int', durable=True)" for name in names]

@@ -158,6 +158,15 @@ class NodeView:
         self.__dict__[name] = view
         return view
 
+    def __dir__(self) -> Iterable[str]:
+        return {*super().__dir__(), *self._names_below("")}
+
+    def _names_below(self, prefix: str) -> set[str]:
+        """Return the collections and modules that the view can show, in the module with this prefix, such as "kvs."."""
+        readable = (name for name in self._rows if self._allowed is None or name in self._allowed)
+        names = (name.removeprefix(prefix).partition(".")[0] for name in readable if name.startswith(prefix))
+        return set(filter(str.isidentifier, names))
+
     def content(self) -> Iterator[tuple[str, frozenset[PlainRow]]]:
         """Return the name and the rows of every collection that is not empty."""
         # We ask for every collection, also those that a node lacks while it is down. The search must see that they were read.
@@ -221,6 +230,9 @@ class _InnerModuleView:
         if name.startswith("__"):
             raise AttributeError(name)
         return self._node._look_up(f"{self._name}.{name}")
+
+    def __dir__(self) -> Iterable[str]:
+        return {*super().__dir__(), *self._node._names_below(f"{self._name}.")}
 
 
 class StateSource(Protocol):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Any, Literal, TypeAlias, cast
 
+from bloompy.base.forwarded_names import dir_of_proxy
 from bloompy.errors import StoreError, UsageError
 from bloompy.recording.trace_events import Partition
 from bloompy.sim.core.cluster_state import Where
@@ -24,6 +25,9 @@ class _LinkBundle:
 
     def __getattr__(self, name: str) -> Any:
         return sum(link.sent for link in self._links) if name == "sent" else getattr(self._links[0], name)
+
+    def __dir__(self) -> list[str]:
+        return dir_of_proxy(self, self._links[0])
 
     def __setattr__(self, name: str, value: Any) -> None:
         for link in self._links:

@@ -8,6 +8,7 @@ from collections.abc import Callable, Coroutine, Sequence
 from types import FrameType
 from typing import Any
 
+from bloompy.base.forwarded_names import dir_of_proxy
 from bloompy.program import Bloom
 from bloompy.recording.trace_events import shown
 from bloompy.runtime.driver import Driver
@@ -54,6 +55,9 @@ class RunningNode:
         if name.startswith("_"):
             raise AttributeError(name)
         return getattr(self.program, name)
+
+    def __dir__(self) -> list[str]:
+        return dir_of_proxy(self, self.program)
 
     def send(self, channel: str, *rows: Any) -> None:
         """Send rows of a channel without a tick, each to its address, as `Node.send` does."""

@@ -253,6 +253,10 @@ class SimReplica(SimNode):
         self._running_host()
         return getattr(host.served, name)
 
+    def __dir__(self) -> list[str]:
+        served = [name for name in vars(self._host.served) if not name.startswith("_")] if self.up else []
+        return sorted({*super().__dir__(), *served})
+
     @property
     def leads(self) -> bool:
         """Whether this replica runs, and believes that it is the leader."""

@@ -1,8 +1,5 @@
 """Public import paths of the searches. These modules only export; the code is in `bloompy/search/`."""
 
+from bloompy.base.lazy_imports import lazy_submodules
 
-def __getattr__(name: str) -> object:
-    """Import a module of this package at its first use."""
-    from bloompy.base.lazy_imports import import_lazy_name_or_module
-
-    return import_lazy_name_or_module(__name__, name)
+__getattr__, __dir__ = lazy_submodules(__name__)

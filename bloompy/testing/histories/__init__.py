@@ -3,6 +3,7 @@
 This module only exports. The code is in `bloompy/histories/`.
 """
 
+from bloompy.base.lazy_imports import lazy_submodules
 from bloompy.histories import (
     INCONSISTENT,
     LEVELS,
@@ -63,9 +64,4 @@ __all__ = [
     "sequentially_consistent",
 ]
 
-
-def __getattr__(name: str) -> object:
-    """Import a module of this package at its first use."""
-    from bloompy.base.lazy_imports import import_lazy_name_or_module
-
-    return import_lazy_name_or_module(__name__, name)
+__getattr__, __dir__ = lazy_submodules(__name__)
