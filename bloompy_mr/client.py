@@ -27,6 +27,7 @@ from bloompy_mr.errors import FetchFailed, JobError, UnknownJob
 from bloompy_mr.io.output_checks import absolute_output, check_output, clean_up_workplaces, prepare_output
 from bloompy_mr.io.splits import PlacedSplit, files_in, tasks_of
 from bloompy_mr.jobs import jobfile, sidefiles
+from bloompy_mr.jobs.caller_state import LACKING_COUNTER
 from bloompy_mr.jobs.job import Job, job_of
 from bloompy_mr.jobs.rpc_client import AsyncJobTrackerRpc, JobTrackerRpc
 from bloompy_mr.jobs.status import OVER, JobStatus, ListedAttempt, ListedJob, ListedTracker, TaskLog
@@ -299,6 +300,7 @@ class Client:
           do the setup in the function, or in an installed package under `functools.cache`.
         - The cluster's map slots set the number of workers.
         - Workers have the environment variables that the TaskTracker or `LocalCluster` had when it started.
+        - Each call has the decimal context, locale and similar settings that you had at `submit`. Its changes to them end with it.
         - Workers lack your `sys.path`. Import your own modules at the top of the file, not inside the function.
         - `print` writes to the task's log, which `bloompy mr logs` shows.
 
@@ -383,6 +385,7 @@ class Client:
             if status.over:
                 self._watchers.pop(jobid, None)
             if status.status == "SUCCEEDED":
+                _warn_of_lacking_settings(status)
                 if watcher:
                     watcher.end()
                 return status
@@ -522,6 +525,13 @@ class Client:
     def trackers(self) -> list[ListedTracker]:
         """List the live TaskTrackers."""
         return [ListedTracker(*row) for row in self._rpc.ask("ask_trackers").trackers]
+
+
+def _warn_of_lacking_settings(status: JobStatus) -> None:
+    for name in dict(status.counters):
+        if name.startswith(LACKING_COUNTER):
+            remedy = "if your functions depend on it, install it on all machines; name a time zone in the variable TZ"
+            _log.warning("job %d had %s: %s", status.jobid, name, remedy)
 
 
 def _log_text_after(offset: int, log_reply: bytes) -> tuple[str, int]:

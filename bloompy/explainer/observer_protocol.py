@@ -17,6 +17,7 @@ from typing import Any, TypeAlias, TypeVar
 
 import msgspec
 
+from bloompy.base.caller_context import callers_context
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import BloomError
 from bloompy.interfaces import Codec, Receiver, Transport
@@ -115,7 +116,7 @@ class IntrospectionReceiver:
                 loop.call_soon_threadsafe(self._send, client, number, result)
 
         try:
-            threading.Thread(target=work, name="bloompy answer", daemon=True).start()
+            threading.Thread(target=callers_context().run, args=(work,), name="bloompy answer", daemon=True).start()
         except RuntimeError as error:
             self._send(client, number, as_json({"error": f"the node has no thread left to answer: {error}", "hint": "ask again later"}))
 

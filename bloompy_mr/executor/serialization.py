@@ -11,7 +11,7 @@ import pickle
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
-from functools import cache
+from functools import cache, partial
 from io import BytesIO
 from pathlib import Path
 from types import FunctionType, ModuleType
@@ -19,7 +19,8 @@ from typing import Any, NamedTuple
 
 from bloompy_mr.data.earlier_pickles import JobUnpickler
 from bloompy_mr.errors import CallFailed
-from bloompy_mr.executor.working_directory import current_directory, run_in
+from bloompy_mr.executor.working_directory import run_in
+from bloompy_mr.jobs.caller_state import CallerState, current_directory
 from bloompy_mr.jobs.failure_messages import reason, with_source
 from bloompy_mr.jobs.jobfile import JobPickler, by_value, is_users
 
@@ -45,7 +46,7 @@ class PickledCall(NamedTuple):
 
 
 def packed(call: Callable[[], Any]) -> PickledCall:
-    """Pickle the current working directory, followed by a call.
+    """Pickle the current working directory, followed by a call that runs with the current `CallerState`.
 
     Raises:
         CallFailed: its function or an argument cannot be pickled.
@@ -57,7 +58,7 @@ def packed(call: Callable[[], Any]) -> PickledCall:
             pickle.dump(current_directory(), file)
             pickler = _CallPickler(file, stack)
             # The call must come first, because pickling it fills the list `pickler.classes`.
-            pickler.dump((call, pickler.classes))
+            pickler.dump((partial(CallerState.current().run, call), pickler.classes))
     except Exception as error:
         raise CallFailed(f"the call cannot be pickled: {error}", hint=f"the function and its arguments {_NO_RESOURCES}") from error
     return PickledCall(file.getvalue(), pickler.classes)

@@ -13,14 +13,6 @@ from typing import Any
 from bloompy_mr.errors import CallFailed
 
 
-def current_directory() -> str:
-    """Return the working directory of this process, or "" if it has been removed."""
-    try:
-        return os.getcwd()
-    except OSError:
-        return ""
-
-
 def run_in(callers_directory: str, trackers_directory: Path, call: Callable[[], Any]) -> Any:
     """Run a call in the caller's directory, and return its result. Afterwards, change to the TaskTracker's directory.
 

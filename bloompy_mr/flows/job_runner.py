@@ -23,6 +23,7 @@ from bloompy_mr.io.file_systems import files_of, join
 from bloompy_mr.io.input_listing import SUCCESS
 from bloompy_mr.io.output_commit import part_name
 from bloompy_mr.io.splits import PlacedSplit, Split
+from bloompy_mr.jobs.caller_state import CallerState
 from bloompy_mr.jobs.status import JobStatus, ListedAttempt
 
 if TYPE_CHECKING:
@@ -64,9 +65,11 @@ class FlowJobRunner:
         Skip the job if its output already exists. An earlier run may have written it, or another flow that has the same step.
         """
         self._number += 1
+        caller = CallerState.of_flow()
         work = job if isinstance(job, RuleWork) else job.job
         stage = None if isinstance(job, RuleWork) else (job.rule, job.readings, job.join, job.sides)
-        name = fingerprint(work, self._kept, placed, self._place.secret, stage) if self._kept else f"step-{self._number}"
+        variant = (stage, caller.fingerprint())
+        name = fingerprint(work, self._kept, placed, self._place.secret, variant) if self._kept else f"step-{self._number}"
         output = join(self._place.directory, name)
         files = files_of(output, self._place.secret)
         counters = dict[str, int]()
@@ -79,7 +82,7 @@ class FlowJobRunner:
             if watch:
                 sent = evolve(work, name=sent.name, order=watch.order)
                 placed = watch.placed
-            jobid = client.submit_work(sent, placed, output, watch=watch, run=self._place.directory, fills=fills)
+            jobid = client.submit_work(sent, placed, output, watch=watch, run=self._place.directory, fills=fills, caller=caller)
             try:
                 status = client.wait(jobid, partial(_report_progress, self._report.telling(fills)))
             except KeyboardInterrupt:

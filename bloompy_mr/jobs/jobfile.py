@@ -34,14 +34,17 @@ from bloompy_mr.errors import JobError, SignatureRefused
 from bloompy_mr.io.file_systems import FS_SCHEME
 from bloompy_mr.io.output_commit import JobOutput, workplace_of
 from bloompy_mr.io.splits import Split
+from bloompy_mr.jobs.caller_state import CallerState
 from bloompy_mr.jobs.job import Job
 from bloompy_mr.jobs.job_signing import PYTHON, is_signed, python_mismatch, sign
 from bloompy_mr.jobs.work_interface import Work
 
+SAME_WORK = frozenset({"0.2.0"})
+"""The earlier versions of bloompy whose jobs of all kinds this version can run. `earlier_pickles` makes up for the differences."""
 SAME_JOBS = frozenset({"0.1.0"})
 """The earlier versions of bloompy whose `Job` objects this version can run.
 
-Other kinds of `Work`, such as flows, need exactly the same version, because their pickles contain parts of bloompy.
+It cannot run their other kinds of `Work`, such as flows, because their pickles contain parts of bloompy.
 """
 
 
@@ -79,6 +82,7 @@ class JobSettings(msgspec.Struct, frozen=True):
         groups: the groups in the user's certificate, or None if the job came without one. If it is not None, tasks access file systems as
             `user`.
         uid: the submitter's user id in the operating system.
+        caller: the submitter's settings, such as its decimal context. None for jobs before 0.3.0, and for those of an executor.
     """
 
     splits: tuple[Split, ...]
@@ -96,6 +100,7 @@ class JobSettings(msgspec.Struct, frozen=True):
     user: str = ""
     groups: tuple[str, ...] | None = None
     uid: int | None = None
+    caller: CallerState | None = None
 
     @property
     def parts(self) -> int:
@@ -159,6 +164,7 @@ def make(
     side_files = sent(workplace) if sent else ()
     # Every pickled code object refers to `_made`. If that name is absent, the pickle has no bytecode, so it runs on any version of Python.
     python = PYTHON if _made.__name__.encode() in code else ""
+    more.setdefault("caller", CallerState.current())
     return _signed(code, JobSettings(splits, output, job.reduce_tasks, nonce, workplace, side_files, python=python, **more), secret)
 
 
@@ -201,7 +207,8 @@ def load(file: JobFile, secret: ClusterSecret) -> tuple[Job | Work, JobSettings]
     settings = settings_of(file.settings)
     if mismatch := python_mismatch(settings.python, f"the TaskTracker on {socket.gethostname()}"):
         raise JobError(mismatch)
-    job, classes = _unpickled(file.code) if settings.version == version() else _of_other_version(file.code, settings.version)
+    is_compatible = settings.version in (version(), *SAME_WORK)
+    job, classes = _unpickled(file.code) if is_compatible else _of_other_version(file.code, settings.version)
     if not isinstance(job, Job | Work):
         raise JobError(f"the job file contains a {type(job).__name__}, not a Job")
     class_registry.use_job_classes(classes)

@@ -19,7 +19,7 @@ import threading
 import time
 import traceback
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from functools import partial
 from io import BytesIO
 from pathlib import Path
@@ -32,6 +32,7 @@ from bloompy_mr.errors import DataError, FetchFailed
 from bloompy_mr.io.output_commit import JobOutput, NamedOutputs
 from bloompy_mr.io.resource_error_context import TaskOutputFile, note_full_disk, note_full_memory, reporting_write_errors
 from bloompy_mr.jobs import task_context
+from bloompy_mr.jobs.caller_state import LACKING_COUNTER
 from bloompy_mr.jobs.crash_breadcrumbs import CrashBreadcrumb
 from bloompy_mr.jobs.failure_messages import reason
 from bloompy_mr.jobs.fetched_runs import FetchedRuns
@@ -79,6 +80,8 @@ class TaskWorker:
         self._busy = False  # whether an attempt is running
         self._job_file = JobFile(b"", b"", b"")  # the code and settings that the tracker sent last
         self._loaded: tuple[Work, JobSettings] | None = None  # the decoded `_job_file`
+        self._caller_state = ExitStack()  # holds the settings of the loaded job's submitter
+        self._lacking_settings: list[str] = []  # those of them that this machine does not have
         self._attempt = (0, 0, 0)  # the current or most recent attempt
         self._pid = os.getpid()  # differs from `os.getpid()` in a child that user code forked
         self._tickets: TicketPipe | None = None
@@ -221,8 +224,13 @@ class TaskWorker:
             self._job_file = JobFile(start.code, start.settings, start.signature)
         # A job that keeps state is loaded again for each attempt, so that no state leaks from one attempt to the next.
         if start.signature or self._loaded is None or self._loaded[0].keeps_state:
+            self._caller_state.close()
             loaded, settings = load(self._job_file, self.hello.secret)
             self._loaded = work_of(loaded), settings
+            # This comes after the load, since the modules that it imports may change a setting. The caller's choice came later, too.
+            self._lacking_settings = settings.caller.apply(self._caller_state) if settings.caller else []
+        for setting in self._lacking_settings:
+            task_context.count(LACKING_COUNTER + setting)
         if start.signature:
             directory = self.directory / f"job-{start.jobid}"
             make_private(directory)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextvars import Context
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -10,6 +12,7 @@ import cloudpickle
 from bloompy_mr.io.input_listing import SUCCESS
 from bloompy_mr.io.output_commit import JobOutput, part_name
 from bloompy_mr.io.splits import PlacedSplit
+from bloompy_mr.jobs.caller_state import CallerState
 from bloompy_mr.jobs.fetched_runs import FetchedRuns
 from bloompy_mr.jobs.task_progress import TaskProgress
 from bloompy_mr.jobs.work_interface import TaskContext
@@ -34,7 +37,13 @@ class InProcess:
         self.directory, self.pickled, self.jobs = directory, pickled, 0
         directory.mkdir(exist_ok=True)
 
-    def submit_work(self, work: Any, placed: list[PlacedSplit], output: str, watch: EarlyOutputWatcher | None = None, **_: Any) -> int:
+    def submit_work(
+        self, work: Any, placed: list[PlacedSplit], output: str, caller: CallerState, watch: EarlyOutputWatcher | None = None, **_: Any
+    ) -> int:
+        """Run a job. Like a worker, it gets no context variable from its caller."""
+        return Context().run(caller.run, partial(self._run, work, placed, output, watch))
+
+    def _run(self, work: Any, placed: list[PlacedSplit], output: str, watch: EarlyOutputWatcher | None) -> int:
         self.jobs += 1
         if self.pickled:
             work = cloudpickle.loads(cloudpickle.dumps(work))

@@ -86,6 +86,12 @@ def same(value) -> int:
 def halved(value) -> float | None:
     return value and value / 2
 
+def rounded(price) -> Decimal:
+    return round(price, 1)
+
+def dimes(price) -> int:
+    return int((price * 10).to_integral_value())
+
 class P(Flow, records={records}):
     nothing = param(None)
     big = param(2**62)
@@ -106,6 +112,11 @@ class RareCase:
         joins: whether the rule joins with a second such file.
     """
 
+    usual = USUAL
+    expressions = EXPRESSIONS
+    aggregates = AGGREGATES
+    summed_kinds = ("int", "float", "bool", "Decimal")
+
     def __init__(self, random: Random, joins: bool) -> None:
         self.random = random
         self.joins = joins
@@ -122,10 +133,10 @@ class RareCase:
     def value(self, kind: str = "", depth: int = 2) -> str:
         """Return an expression of this type, or of any type."""
         kind = kind or self.random.choice(self.kinds)
-        if not depth or kind not in EXPRESSIONS or self.random.random() < 0.4:
+        if not depth or kind not in self.expressions or self.random.random() < 0.4:
             self.read.append(self.random.choice([name for name in KINDS if KINDS[name] == kind]))
             return f"{self.random.choice(self.owners)}.{self.read[-1]}"
-        first, *holes = self.random.choice(EXPRESSIONS[kind]).split("{")
+        first, *holes = self.random.choice(self.expressions[kind]).split("{")
         self.multiplies |= any(" * " in hole for hole in holes)
         return first + "".join(self.value(inner, depth - 1) + rest for inner, rest in (hole.split("}") for hole in holes))
 
@@ -154,8 +165,8 @@ class RareCase:
         values = [self.value(kind) for kind in kinds]
         head = ", ".join(f"k{i}{random.choice(['', '', f': {kind}', f': {kind} | None', ': float' * (kind == 'int')])}" for i, kind in enumerate(kinds))
         if random.random() < 0.5:
-            aggregate = random.choice(AGGREGATES)
-            kind = random.choice(["int", "float", "bool", "Decimal"]) if aggregate[4:7] in ("sum", "avg") else ""
+            aggregate = random.choice(self.aggregates)
+            kind = random.choice(self.summed_kinds) if aggregate[4:7] in ("sum", "avg") else ""
             values = [random.choice([values[0], "r.rare"]), aggregate.format(self.value(kind, 1), self.value("", 1))]
             head = "k -> v"
         columns = {name: name if self.untyped else f"{name}: {kind} | None" for name, kind in KINDS.items()}
@@ -176,7 +187,7 @@ class RareCase:
     def rows(self) -> list[dict[str, Any]]:
         """Return the rows of a file. Call `program` first, which notes the columns that the rule reads."""
         random = self.random
-        rows = [{name: random.choice(USUAL[kind]) for name, kind in KINDS.items()} | {"rare": False} for _ in range(30)]
+        rows = [{name: random.choice(self.usual[kind]) for name, kind in KINDS.items()} | {"rare": False} for _ in range(30)]
         other_types: list[Any] = [1, 1.0, True] if self.untyped else []
         if self.untyped and not self.multiplies:  # A text times a large number would fill the memory.
             other_types.append("1")
@@ -248,14 +259,14 @@ def test_large_joins_give_the_same_errors_and_lines(seeds: Seeds, tmp_path: Path
         assert by_columns >= seeds.size // 8
 
 
-def compare_ways(seed: int, joins: bool, directory: Path, monkeypatch: pytest.MonkeyPatch) -> bool:
+def compare_ways(seed: int, joins: bool, directory: Path, monkeypatch: pytest.MonkeyPatch, make_case: type[RareCase] = RareCase) -> bool:
     """Assert that a random flow gives the same in memory, in threads, and in tasks by rows and by columns.
 
     Return whether the threads finished it.
     """
     monkeypatch.setattr("bloompy_mr.flows.work._MAX_TRIED_ROWS", 1)
     monkeypatch.setattr("bloompy_mr.flows.columns.hash_partitions.HELD_BYTES", 0 if seed % 2 else 1 << 20)  # With 0, partitions wait in files.
-    case = RareCase(Random(seed), joins)
+    case = make_case(Random(seed), joins)
     path = directory / f"{seed}.{case.format}"
     others_path = directory / f"{seed}.others.{case.format}"
     program = directory / f"rare_{seed}.py"

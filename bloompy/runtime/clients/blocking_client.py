@@ -15,6 +15,7 @@ from contextlib import AbstractAsyncContextManager, suppress
 from types import TracebackType
 from typing import Any, Generic, Self, TypeVar
 
+from bloompy.base.caller_context import callers_context
 from bloompy.errors import BloomError, ClientClosed, UsageError
 from bloompy.runtime.deferred_signals import held_interrupts
 from bloompy.runtime.event_loop_factory import run
@@ -145,7 +146,8 @@ async def await_in_loop(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, An
 class LoopThread(Generic[C]):
     """A background thread that runs an event loop, and stays inside an asynchronous context manager until `end` is called.
 
-    The constructor waits until the manager has been entered, and raises any error from entering it.
+    The constructor waits until the manager has been entered, and raises any error from entering it. The thread has the caller's
+    context variables.
 
     Args:
         manager: the context manager, such as a client or a node.
@@ -167,7 +169,7 @@ class LoopThread(Generic[C]):
         self._accepts_work = True
         self._loop: asyncio.AbstractEventLoop | None = None
         self._ended: Future[None] = Future()  # completes when the loop has ended, with its error if it had one
-        self._thread = threading.Thread(target=self._serve, args=(manager, entered), name=name, daemon=True)
+        self._thread = threading.Thread(target=callers_context().run, args=(self._serve, manager, entered), name=name, daemon=True)
         self._thread.start()
         try:
             self.entered = entered.result()

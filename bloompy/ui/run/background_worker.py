@@ -6,6 +6,7 @@ from collections.abc import Callable, Hashable
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from typing import Any
 
+from bloompy.base.caller_context import callers_context
 from bloompy.base.os_compat import HAS_THREADS
 
 PATIENCE_S = 0.8
@@ -21,6 +22,7 @@ class BackgroundWorker:
 
     def __init__(self, progress: Callable[[], str]) -> None:
         self._progress = progress
+        self._context = callers_context()  # The work repeats ticks, which must round as they did in the run.
         self._thread = ThreadPoolExecutor(1, "bloompy page")
         self._in_flight: dict[Hashable, Future[Any]] = {}
 
@@ -33,7 +35,7 @@ class BackgroundWorker:
             return work()
         future = self._in_flight.get(about)
         if future is None:
-            future = self._in_flight[about] = self._thread.submit(work)
+            future = self._in_flight[about] = self._thread.submit(self._context.run, work)
         wait([future], PATIENCE_S)
         if not future.done():
             return {"busy": self._progress()}

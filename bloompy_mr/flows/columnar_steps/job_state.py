@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 
 from attrs import frozen
 
+from bloompy.base.caller_context import callers_context
 from bloompy.engine.split_evaluation import PartitionedRule, unique
 from bloompy.schema import PlainRow
 from bloompy_mr.data.private_files import create_private
@@ -104,7 +105,17 @@ _Task: TypeAlias = Callable[[], None]
 
 def _run_all(pool: ThreadPoolExecutor, tasks: Iterable[_Task]) -> Iterator[float]:
     """Run tasks in a pool. After each, yield the fraction of them that has ended, or raise the task's error."""
-    futures = [pool.submit(task) for task in tasks]
+    import numpy as np
+
+    # The tasks call the user's functions. Before version 2, numpy keeps its error state in the thread, not in a context variable.
+    numpy_errors = np.geterr()
+    numpy_callback = np.geterrcall()
+
+    def run(task: _Task) -> None:
+        with np.errstate(call=numpy_callback, **numpy_errors):
+            task()
+
+    futures = [pool.submit(callers_context().run, run, task) for task in tasks]
     for done, future in enumerate(as_completed(futures), 1):
         future.result()
         yield done / len(futures)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import warnings
 from collections.abc import Sequence
 from datetime import date, datetime
-from decimal import Decimal
+from decimal import Decimal, DecimalException
 from functools import cache
 from typing import Any, TypeAlias
 
@@ -49,7 +49,8 @@ def warn_if_unexpected(error: Exception) -> None:
 
     An unexpected error means a bug in bloompy. The caller falls back to row-by-row evaluation, so the result is still right.
     """
-    if not isinstance(error, RowFallback | BloomError | MemoryError):
+    # The caller's decimal context and numpy's error state can make an error of any rounding.
+    if not isinstance(error, RowFallback | BloomError | MemoryError | DecimalException | FloatingPointError):
         message = (
             f"bloompy failed to go by columns ({type(error).__name__}: {error}) and goes by rows, which takes longer; please report this"
         )

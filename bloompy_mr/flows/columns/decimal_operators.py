@@ -66,7 +66,7 @@ def _aligned(left: Unscaled, right: Unscaled) -> tuple[Unscaled, Unscaled]:
 def is_context_exact() -> bool:
     """Return whether Python's current context leaves all our results as they are. With ROUND_FLOOR, `x - x` is -0."""
     context = getcontext()
-    return min(context.prec, context.Emax, -context.Emin) > MAX_DIGITS and context.rounding != ROUND_FLOOR
+    return min(context.prec, context.Emax, -context.Emin) > MAX_DIGITS and context.rounding != ROUND_FLOOR and not context.clamp
 
 
 def calculate(op: type[ast.AST], left: Any, right: Any, ignores_sign_of_zero: bool) -> Unscaled:

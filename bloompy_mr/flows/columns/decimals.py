@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from decimal import Decimal
+from decimal import MAX_EMAX, MAX_PREC, MIN_EMIN, Context, Decimal
 from typing import Any, TypeAlias
 
 import numpy as np
@@ -20,6 +20,8 @@ MAX_DIGITS = 18
 """A decimal may have up to this many digits, because every such number fits into 64 bits."""
 _SAMPLE_SIZE = 100
 """`parse_decimals` looks at this many strings to find the number of decimal places."""
+_EXACT = Context(prec=MAX_PREC, Emin=MIN_EMIN, Emax=MAX_EMAX, clamp=0, traps=[])
+"""A conversion must not round, even if the caller's context has few digits."""
 _Array: TypeAlias = Any
 _NumpyArray: TypeAlias = Any
 
@@ -56,7 +58,7 @@ def numbers_of(values: Sequence[Decimal]) -> tuple[_NumpyArray, Any]:
         or any(not value and value.is_signed() for value in values)
     ):
         raise ValueError("decimals with different numbers of places")
-    unscaled = np.array([int(value.scaleb(-exponent)) for value in values], np.int64)
+    unscaled = np.array([int(value.scaleb(-exponent, _EXACT)) for value in values], np.int64)
     if len(unscaled) and max(abs(int(unscaled.min())), abs(int(unscaled.max()))) >= 10**MAX_DIGITS:
         raise ValueError("decimals of many digits")
     return np.column_stack([unscaled, unscaled >> 63]), decimal_type(-exponent)

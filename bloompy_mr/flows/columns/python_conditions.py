@@ -12,7 +12,7 @@ import re
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from datetime import date, datetime, timedelta
-from decimal import Decimal, getcontext, localcontext
+from decimal import Decimal
 from functools import cache
 from typing import Any
 
@@ -114,7 +114,6 @@ def python_condition(
         if by_columns is None:
             raise NotColumnar(f"tests {source_text(test)}")
         return by_columns
-    context = getcontext()  # Each thread has its own.
 
     def of(bindings: ColumnBindings) -> Array:
         if by_columns is not None:
@@ -122,8 +121,7 @@ def python_condition(
                 return from_mask(condition_mask(by_columns, bindings))
         columns = [bindings.values(*place) for place in places]
         try:
-            with localcontext(context):
-                return from_mask(np.fromiter(map(bool, map(function, *columns)), bool, bindings.count))
+            return from_mask(np.fromiter(map(bool, map(function, *columns)), bool, bindings.count))
         except Exception as error:  # Evaluation by rows raises the error again, and names the row.
             raise RowFallback(f"{type(error).__name__}: {error}") from None
 

@@ -11,6 +11,7 @@ from datetime import date, datetime
 from decimal import Decimal
 
 from bloompy_mr.flows.columns import partial_aggregates, top_and_sample
+from bloompy_mr.flows.columns.decimal_operators import is_context_exact
 from bloompy_mr.flows.columns.expressions import ColumnExpression
 from bloompy_mr.flows.columns.partial_aggregates import Reduction
 
@@ -65,6 +66,9 @@ _TYPES_BY_REDUCTION: dict[str, set[type]] = {"sum": _NUMBER_TYPES, "different": 
 
 def is_supported(function: str, arguments: Sequence[ColumnExpression]) -> bool:
     """Return whether the aggregate named `function` can be evaluated by columns for arguments of these types."""
+    adds_decimals = function in ("sum", "avg", SUM_OF_BRANCHES) and any(argument.kind is Decimal for argument in arguments)
+    if adds_decimals and not is_context_exact():
+        return False  # Python would round the sum.
     if function == SUM_OF_BRANCHES:
         kinds = [argument.kind for argument in arguments[1:]]
         return {int, float}.issuperset(kinds) or {int, Decimal}.issuperset(kinds)

@@ -12,7 +12,7 @@ import types
 import typing
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from decimal import Decimal
+from decimal import Context, Decimal, InvalidOperation
 from functools import partial
 from typing import Any, TypeAlias
 
@@ -174,7 +174,11 @@ def _parse_number(kind: type, text: str) -> Any:
     """
     if "_" in text:
         raise ValueError(f"{text!r} is not a number")
-    return kind(with_ascii_signs(text))
+    return Decimal(with_ascii_signs(text), _STRICT) if kind is Decimal else kind(with_ascii_signs(text))
+
+
+_STRICT = Context(traps=[InvalidOperation])
+"""If the caller's context lacks this trap, `Decimal` makes NaN of any text. A context never rounds what the constructor reads."""
 
 
 def _map_list(function: Callable[[Any], Any], values: Sequence[Any]) -> list[Any]:
