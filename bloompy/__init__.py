@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from bloompy.program import Bloom
     from bloompy.runtime.node import Node
     from bloompy.schema import Row, key, private
+    from bloompy.values.frozen_mappings import frozendict
 else:
     from bloompy.base.lazy_imports import lazy_exports
 
@@ -56,6 +57,7 @@ else:
             "bloompy.program": ["Bloom"],
             "bloompy.runtime.node": ["Node"],
             "bloompy.schema": ["Row", "key", "private"],
+            "bloompy.values.frozen_mappings": ["frozendict"],
         },
         modules={"agg": "bloompy.agg", "errors": "bloompy.errors", "lattice": "bloompy.lattices"},
     )
@@ -73,6 +75,7 @@ __all__ = [
     "errors",
     "exec_source",
     "expired",
+    "frozendict",
     "interface",
     "invariant",
     "key",

@@ -32,6 +32,7 @@ class Model(ModelDescription):
     - "no loss": a "set" without `loss` has an `at_end`, `eventually` or `leads_to`.
     - "undeliverable": `dead_letters="drop"` drops a message because its receiver lacks the channel.
     - "unseen messages": a property reads `view.sent`, but all these messages go to their own sender, or outside without `seen=True`.
+    - "refused values": a message or a durable row has a value that a real node cannot send or store.
     - "unused input": no tick takes an input, for example because its `when` is never true.
     - "no steps": nothing happens after the nodes have started.
     - "short horizon": `until_s` ends before a timer can fire or a row can expire, or a random walk beyond it fails.

@@ -9,11 +9,10 @@ from bloompy.base.source_span import Span
 from bloompy.errors import DeclarationError, RowError
 from bloompy.lattices import is_lattice
 from bloompy.schema import Key, Schema
+from bloompy.schema.type_checks import hashable
 
 NONE: Any = ...
 """Means that the declaration has no `default=`. We cannot use None for this, because None is a valid default."""
-
-_PLAIN = (int, float, complex, str, bytes, type(None))
 
 
 def default_values(schema: Schema, default: Any, span: Span) -> tuple[Any, ...] | None:
@@ -46,22 +45,15 @@ def default_values(schema: Schema, default: Any, span: Span) -> tuple[Any, ...] 
 
 
 def _checked_default(schema: Schema, column: str, value: Any, span: Span) -> Any:
-    """Return a default value as the column would store it. Raise DeclarationError if it is not a plain value of the column's type."""
-    if not _is_plain(value):
-        hint = "give a number, a text, bytes, None, or a tuple or frozenset of these"
-        raise DeclarationError(f"the default of {column}, {value!r}, is not a plain value", span, hint=hint)
+    """Return a default value as the column would store it. Raise DeclarationError if the column cannot hold it."""
     try:
         return schema.fitting(column, value)
     except RowError:
+        if not hashable(value):
+            hint = "give a number, a text, an enum, a tuple, a frozenset, a frozendict, or an instance of a frozen class"
+            raise DeclarationError(f"the default of {column}, {value!r}, is not hashable", span, hint=hint) from None
         message = f"the default of {column}, {value!r}, is not of type {schema.columns[schema.index[column]].text}"
         raise DeclarationError(message, span, hint=f"the columns are {schema}") from None
-
-
-def _is_plain(value: Any) -> bool:
-    """Return whether a value is a number, str, bytes or None, or a tuple or frozenset of such values."""
-    if type(value) in (tuple, frozenset):
-        return all(map(_is_plain, value))
-    return isinstance(value, _PLAIN)
 
 
 def default_row(schema: Schema, key: Key, values: tuple[Any, ...]) -> tuple[Any, ...]:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import ast
 import keyword
 from collections.abc import Iterable
+from enum import Enum
 from typing import Any
 
 from attrs import evolve
@@ -270,6 +271,8 @@ def _column(row: ast.expr, name: str, index: int) -> ast.expr:
 
 def _constant(value: Any) -> ast.expr:
     """Return the syntax of a constant. A negative number becomes a unary minus, so that `ast.unparse` adds parentheses where needed."""
+    if isinstance(value, Enum):
+        return ast.Name(f"{type(value).__name__}.{value.name}", ast.Load())
     if isinstance(value, int | float | complex) and not isinstance(value, bool) and repr(value).startswith("-"):
         return ast.UnaryOp(ast.USub(), ast.Constant(-value))
     return ast.Constant(value)

@@ -36,10 +36,17 @@ def _span() -> Any:
 
 @frozen
 class Const:
-    """A literal value. Comparisons include its type, so `Const(1)` and `Const(True)` differ."""
+    """A literal, or the `default=` of a column. Comparisons include its type, so `Const(1)` and `Const(True)` differ."""
 
-    value: Any = field(eq=lambda value: (type(value), repr(value)))
+    value: Any = field(eq=lambda value: (type(value), repr(value) if is_literal(value) else (repr(value), value)))
     span: Span = _span()
+
+
+def is_literal(value: Any) -> bool:
+    """Return whether Python's compiler takes a value as a constant. It takes no enum, and no instance of another class."""
+    if type(value) in (tuple, frozenset):
+        return all(map(is_literal, value))
+    return value is None or value is ... or type(value) in (str, int, bool, float, bytes, complex)
 
 
 @frozen

@@ -180,11 +180,13 @@ class Bloom:
         # A process that uses only cached classes does not need these checks, and starts faster without importing them.
         from bloompy.analysis.stratification import strata
         from bloompy.lang.mistakes.duplicate_declarations import check_body
+        from bloompy.lang.mistakes.unsendable_types import warn_of_unsendable_types
 
         # Check the declarations. `check_body` finds the class statement by walking up the stack, and expects to be called from `_compile`.
         check_body(cls, body_declarations)
         for name, declaration in body_declarations.items():
             check_declaration(name, declaration, Bloom)
+            warn_of_unsendable_types(name, declaration)
         check_mixins(cls, Bloom)
         cls._declared, cls._owners = merge_declarations(cls, body_declarations, Bloom)
 
@@ -236,9 +238,10 @@ class Bloom:
         program = cls.program_ir
         scopes = rule_scopes(cls)
         helpers = bound_helpers(cls, params, Bloom)
+        message_checks: dict[str, Callable[[Any], None]] = {}
 
         def make_environment(address: str) -> Environment:
-            return Environment(address, scopes, params, helpers, debug, profile)
+            return Environment(address, scopes, params, helpers, debug, profile, message_checks)
 
         make_evaluator = _evaluator_factory(evaluator)
         if provenance:

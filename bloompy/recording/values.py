@@ -5,27 +5,30 @@ reading it calls that class. So if a value's type is not built in, this module w
 The reader rejects every class except `Foreign`.
 
 After unpickling, the reader converts each `Foreign` back to its value. For that, the value's class must be of a supported kind,
-and must already be imported.
+and must already be imported. A class that a function defines is found only if the type of a column declares it.
 """
 
 from __future__ import annotations
 
-import dataclasses
 import io
 import math
 import pickle
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from contextlib import suppress
 from enum import Enum
-from functools import lru_cache, reduce
+from functools import cached_property, lru_cache, reduce
 from typing import Any
 
 import attrs
-import msgspec
 
 from bloompy.errors import WireError
 from bloompy.ir.program import Program
 from bloompy.lattices import GREATEST, LEAST, Bag, Map, is_lattice
+from bloompy.schema.sendable_types import classes_in_columns
+from bloompy.values.frozen_mappings import frozendict, is_frozen_mapping
+from bloompy.values.records import record_class
+from bloompy.values.zoned_times import zone_name_if_ambiguous, zone_named
 
 
 @attrs.frozen(repr=False)
@@ -69,6 +72,8 @@ def canonical_text(value: Any) -> str:
     if type(value) in (type(None), bool, int, float, str, bytes):
         return ascii(value)
     kind, cls, state = _decompose(value)
+    if kind == "mapping":
+        state = frozenset(state)
     return f"{kind} {cls.__qualname__} {canonical_text(state)}"
 
 
@@ -98,18 +103,21 @@ def loads(data: bytes) -> Any:
         while file.tell() < len(data):
             list.extend(value, _SafeUnpickler(file).load())
         # Most data has neither a `Foreign` nor a NaN. Searching the bytes saves a walk through the whole value.
-        return _rebuild(value) if any(marker in data for marker in _REBUILD_MARKERS) else value
+        return _rebuild(value, _Classes()) if any(marker in data for marker in _REBUILD_MARKERS) else value
     except Exception as error:  # pickle does not document which errors it can raise
         raise WireError(f"these bytes are not recorded rows: {type(error).__name__}: {error}") from None
 
 
 def is_fully_rebuilt(value: Any) -> bool:
     """Return whether `loads` has rebuilt every part of a value, so that no `Foreign` is left in it."""
-    if isinstance(value, dict):
+    if isinstance(value, Mapping):
         return all(map(is_fully_rebuilt, value.items()))
     if isinstance(value, tuple | frozenset | list | set):
         return all(map(is_fully_rebuilt, value))
-    return not isinstance(value, Foreign)
+    if isinstance(value, Foreign):
+        return False
+    record = record_class(type(value))
+    return record is None or all(is_fully_rebuilt(getattr(value, name, None)) for name in record.names)
 
 
 def class_named(module: str, name: str) -> Any:
@@ -174,6 +182,8 @@ def _decompose(value: Any) -> tuple[str, type, Any]:
         return "bag", cls, tuple(value.counts().items())
     if isinstance(value, Enum):
         return "enum", cls, value.value
+    if (cls.__module__, cls.__qualname__) == ("datetime", "datetime") and (zone := zone_name_if_ambiguous(value)):
+        return "zoned time", cls, (value.replace(tzinfo=None), zone, value.fold)
     for base, to_plain in _BASE_TYPES.items():
         if isinstance(value, base):
             return base.__name__, cls if _is_findable(cls) else base, to_plain(value)
@@ -184,15 +194,18 @@ def _decompose(value: Any) -> tuple[str, type, Any]:
     # A param can hold a whole `Program`. We do not write its fields, but only the start of its `repr`.
     if (names := _field_names(cls)) is not None and cls is not Program:
         return "fields", cls, tuple((name, getattr(value, name)) for name in names)
+    if is_frozen_mapping(cls):
+        return "mapping", cls, tuple(value.items())
     return "other", cls, repr(value)[:200]
 
 
 def _is_findable(cls: type) -> bool:
     """Return whether a reader could find this class by its name.
 
-    A class from `_stand_in` also counts, because it has the name of the real class.
+    A class from `_stand_in` also counts, because it has the name of the real class. So does a named tuple that a function defines,
+    because a column may declare it.
     """
-    return class_named(cls.__module__, cls.__qualname__) is cls or hasattr(cls, "_stands_in")
+    return class_named(cls.__module__, cls.__qualname__) is cls or hasattr(cls, "_stands_in") or hasattr(cls, "_fields")
 
 
 def _field_names(cls: Any) -> list[str] | None:
@@ -200,13 +213,8 @@ def _field_names(cls: Any) -> list[str] | None:
 
     For any other class, return None: its fields do not determine whether two instances are equal.
     """
-    if cls.__hash__ in (None, object.__hash__):
-        return None
-    if dataclasses.is_dataclass(cls):
-        return [field.name for field in dataclasses.fields(cls)]
-    if attrs.has(cls):
-        return [field.name for field in attrs.fields(cls)]
-    return list(cls.__struct_fields__) if issubclass(cls, msgspec.Struct) else None
+    record = record_class(cls)
+    return None if record is None or cls.__hash__ in (None, object.__hash__) else list(record.names)
 
 
 # --- Reading
@@ -231,28 +239,45 @@ class _SafeUnpickler(pickle.Unpickler):
         return lambda *parts: Foreign(*parts)
 
 
-def _rebuild(value: Any) -> Any:
+class _Classes:
+    """Finds the classes of the `Foreign`s in one value."""
+
+    @cached_property
+    def in_columns(self) -> dict[tuple[str, str], type]:
+        """The classes that the columns of this process declare. A file may run their constructors, as a message may."""
+        return classes_in_columns()
+
+    def of(self, foreign: Foreign) -> Any:
+        """Return the class of a value, or None if this process does not have it."""
+        return class_named(foreign.module, foreign.name) or self.in_columns.get((foreign.module, foreign.name))
+
+    def is_declared(self, foreign: Foreign) -> bool:
+        """Return whether a column declares the class of a value."""
+        return (foreign.module, foreign.name) in self.in_columns
+
+
+def _rebuild(value: Any, classes: _Classes) -> Any:
     """Return the value with each `Foreign` in it converted back where possible, and with each NaN replaced by `math.nan`."""
     cls = type(value)
     if cls in (tuple, list, frozenset, set):
-        return cls(map(_rebuild, value))
+        return cls([_rebuild(item, classes) for item in value])
     if cls is dict:
-        return {_rebuild(key): _rebuild(item) for key, item in value.items()}
+        return {_rebuild(key, classes): _rebuild(item, classes) for key, item in value.items()}
     if cls is not Foreign:
         return math.nan if cls is float and value != value else value
-    state = _rebuild(value.state)
-    rebuilt = _REBUILDERS[value.kind](value, state) if value.kind in _REBUILDERS else None
+    state = _rebuild(value.state, classes)
+    rebuilt = _REBUILDERS[value.kind](value, state, classes) if value.kind in _REBUILDERS else None
     return attrs.evolve(value, state=state) if rebuilt is None else rebuilt
 
 
-def _subclass_rebuilder(base: Any) -> Callable[[Foreign, Any], Any]:
+def _subclass_rebuilder(base: Any) -> Callable[[Foreign, Any, _Classes], Any]:
     """Return the function that rebuilds instances of subclasses of `base`, such as named tuples.
 
     If the subclass is not imported, the function uses a stand-in class. Its instances equal the plain values.
     """
 
-    def rebuild(foreign: Foreign, state: Any) -> Any:
-        cls = class_named(foreign.module, foreign.name) or _stand_in(base, foreign.module, foreign.name)
+    def rebuild(foreign: Foreign, state: Any, classes: _Classes) -> Any:
+        cls = classes.of(foreign) or _stand_in(base, foreign.module, foreign.name)
         try:
             return base.__new__(cls, state)
         except TypeError:
@@ -271,22 +296,22 @@ def _stand_in(base: type, module: str, name: str) -> type:
     return type(name.rpartition(".")[2], (base,), {"__module__": module, "__qualname__": name, "__slots__": (), "_stands_in": True})
 
 
-def _rebuild_map(foreign: Foreign, items: Any) -> Map:
+def _rebuild_map(foreign: Foreign, items: Any, classes: _Classes) -> Map:
     """Rebuild a `Map`. For a map, the `Foreign` names the lattice of the map's values."""
-    lattice = class_named(foreign.module, foreign.name)
+    lattice = classes.of(foreign)
     return Map.made(dict(items), lattice) if is_lattice(lattice) else Map.received(items)
 
 
-def _rebuild_enum_member(foreign: Foreign, value: Any) -> Any:
+def _rebuild_enum_member(foreign: Foreign, value: Any, classes: _Classes) -> Any:
     """Return the enum member with this value, or None if the enum is not imported or has no such member."""
-    cls = class_named(foreign.module, foreign.name)
+    cls = classes.of(foreign)
     try:
         return cls(value) if cls is not None and issubclass(cls, Enum) else None
     except ValueError:  # the member was removed after the recording
         return None
 
 
-def _rebuild_from_text(foreign: Foreign, text: str) -> Any:
+def _rebuild_from_text(foreign: Foreign, text: str, classes: _Classes) -> Any:
     """Parse a value of a class in `_TEXT_METHODS`. Return None for any other class, so that a file cannot import other modules."""
     if f"{foreign.module}.{foreign.name}" not in _TEXT_METHODS:
         return None
@@ -294,34 +319,49 @@ def _rebuild_from_text(foreign: Foreign, text: str) -> Any:
     return getattr(cls, "fromisoformat", cls)(text)
 
 
-def _rebuild_from_fields(foreign: Foreign, fields: Any) -> Any:
+def _rebuild_from_fields(foreign: Foreign, fields: Any, classes: _Classes) -> Any:
     """Rebuild an instance of a dataclass, attrs class or msgspec Struct from `(name, value)` pairs.
 
     Return None if the class is not imported, or if its fields have changed.
     """
-    cls = class_named(foreign.module, foreign.name)
-    if cls is None or _field_names(cls) != [name for name, _ in fields]:
+    cls = classes.of(foreign)
+    record = record_class(cls)
+    if record is None or _field_names(cls) != [name for name, _ in fields]:
         return None
-    if issubclass(cls, msgspec.Struct):
-        return cls(**dict(fields))
-    # Bypass `__init__`, and the `__setattr__` of a frozen class.
-    instance = object.__new__(cls)
-    for name, value in fields:
-        object.__setattr__(instance, name, value)
-    return instance
+    if record.post_init is not None and classes.is_declared(foreign):
+        with suppress(Exception):  # The method may set attributes that rules read. If it fails, the fields are still worth having.
+            return record.restore(dict(fields))
+    return record.assemble(dict(fields))
 
 
-_REBUILDERS: dict[str, Callable[[Foreign, Any], Any]] = {
-    "end": lambda foreign, greatest: GREATEST if greatest else LEAST,
+def _rebuild_mapping(foreign: Foreign, items: Any, classes: _Classes) -> Any:
+    """Rebuild a frozen mapping. Return None unless it is a `frozendict`, or a column declares its class."""
+    cls = classes.of(foreign)
+    return cls(dict(items)) if cls is frozendict or (is_frozen_mapping(cls) and classes.is_declared(foreign)) else None
+
+
+def _rebuild_zoned_time(foreign: Foreign, parts: Any, classes: _Classes) -> Any:
+    """Rebuild a time that its zone repeats or skips. Return None if this machine lacks the zone."""
+    wall_time, zone, fold = parts
+    try:
+        return wall_time.replace(tzinfo=zone_named(zone), fold=fold)
+    except ValueError:
+        return None
+
+
+_REBUILDERS: dict[str, Callable[[Foreign, Any, _Classes], Any]] = {
+    "end": lambda foreign, greatest, classes: GREATEST if greatest else LEAST,
     "map": _rebuild_map,
-    "bag": lambda foreign, counts: Bag(dict(counts)),
+    "bag": lambda foreign, counts, classes: Bag(dict(counts)),
     "enum": _rebuild_enum_member,
     "text": _rebuild_from_text,
-    "duration": lambda foreign, parts: __import__("datetime").timedelta(*parts),
+    "duration": lambda foreign, parts, classes: __import__("datetime").timedelta(*parts),
     "fields": _rebuild_from_fields,
+    "mapping": _rebuild_mapping,
+    "zoned time": _rebuild_zoned_time,
     **{base.__name__: _subclass_rebuilder(base) for base in _BASE_TYPES},
 }
 """The function that rebuilds each `Foreign.kind`.
 
-It takes the `Foreign` and its state, and returns the value, or None if the value cannot be rebuilt.
+It takes the `Foreign`, its state and the classes, and returns the value, or None if the value cannot be rebuilt.
 """

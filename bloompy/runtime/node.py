@@ -54,6 +54,7 @@ from bloompy.stores.rehearsal import open_checked, rehearse_if_changed
 from bloompy.transports.client_transport import ClientTransport, SenderTransport, new_return_key
 from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy.transports.frame_codec import FrameCodec
+from bloompy.transports.message_checks import check_messages_in_ticks
 from bloompy.transports.tcp import TcpTransport
 from bloompy.transports.user_authorization import Allows, check_frame
 
@@ -388,6 +389,7 @@ class Node(NodeLifecycle, Generic[P]):
             group.join(self._address, self._limits)
         if self._on_invariant == "log":
             machine.evaluator.on_violation = self._log_violation
+        check_messages_in_ticks(machine)
         self._open_store()
         clock = LoopClock(machine.clock)
         limits = self._limits

@@ -8,6 +8,7 @@ Users get `Row`s, which are tuples whose columns they can read by name.
 - `column_parser.py`: reads columns from text.
 - `row_class_columns.py`: reads columns from the fields of a `Row` class.
 - `type_checks.py`: checks at run time that values fit their columns.
+- `annotations.py`: takes types apart. `sendable_types.py` says which of them messages and stores can hold.
 - `column_matching.py`: matches the columns of a channel that its sender and its receiver declare differently.
 """
 

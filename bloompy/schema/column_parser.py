@@ -13,6 +13,7 @@ from bloompy.errors import SchemaError
 from bloompy.lattices import NAMES
 from bloompy.schema.columns import Column
 from bloompy.schema.type_checks import check_of
+from bloompy.values.frozen_mappings import frozendict
 
 Resolve: TypeAlias = Callable[[str], Any]
 """A function that evaluates the text of a type in the scope of the declaration. It raises whatever `eval` raises, such as NameError."""
@@ -82,7 +83,7 @@ def resolver(frame: types.FrameType) -> Resolve:
     """Return a function that evaluates the text of a type as if it were code in this stack frame.
 
     A name is looked up in the locals of the frame, then in those of its callers in the same module, and then in the module's globals.
-    The names of the built-in lattices, such as `lmax`, need no import.
+    The names of the built-in lattices, such as `lmax`, and `frozendict` need no import.
     """
 
     def resolve(text: str) -> Any:
@@ -93,6 +94,6 @@ def resolver(frame: types.FrameType) -> Resolve:
         while current_frame is not None and current_frame.f_globals is frame.f_globals:
             local_names = {**current_frame.f_locals, **local_names}
             current_frame = current_frame.f_back
-        return eval(text, {**NAMES, **frame.f_globals}, local_names)
+        return eval(text, {**NAMES, "frozendict": frozendict, **frame.f_globals}, local_names)
 
     return resolve

@@ -21,6 +21,7 @@ from bloompy.lattices import Lattice, is_lattice
 from bloompy.schema.column_parser import Resolve, parse_columns, resolver
 from bloompy.schema.columns import Column, check_columns
 from bloompy.schema.row_class_columns import ColumnOrClassAttribute, add_properties, annotations_of, columns_of_fields, key, private
+from bloompy.schema.sendable_types import has_classes, note_column_type
 from bloompy.schema.type_checks import Check, check_of, hashable, is_sound, is_union_with, may_be_tuple
 
 PlainRow: TypeAlias = tuple[Any, ...]
@@ -64,6 +65,7 @@ class Schema:
         key_of: a function that returns the key of a plain row.
         nan_keys: the positions of the key columns whose type might allow NaN. A row with NaN in its key is rejected.
         lattices: a pair (position, lattice) for each value column that is a lattice. If there are any, rows with the same key merge.
+        has_class_columns: whether the type of a column names a class such as an enum, a data class or a date.
         verdicts_by_types: a cache for `check`. It maps the types of a row's values to a verdict, such as `FITS`.
     """
 
@@ -76,6 +78,7 @@ class Schema:
     key_of: Callable[[PlainRow], Key] = field(init=False, eq=False, repr=False)
     nan_keys: tuple[int, ...] = field(init=False, eq=False, repr=False)
     lattices: tuple[tuple[int, type[Lattice]], ...] = field(init=False, eq=False, repr=False)
+    has_class_columns: bool = field(init=False, eq=False, repr=False)
     _checks: tuple[tuple[int, Check], ...] = field(init=False, eq=False, repr=False)
     """A pair (position, function that checks a value) for each column that has a type."""
     verdicts_by_types: dict[tuple[type, ...], int] = field(init=False, eq=False, repr=False, factory=dict)
@@ -92,6 +95,10 @@ class Schema:
         set_field(self, "nan_keys", tuple(i for i in self.key_indexes if self.columns[i].type not in (int, str, bytes, bool)))
         lattice_columns = [(i, column.type) for i, column in enumerate(self.columns) if not column.key and is_lattice(column.type)]
         set_field(self, "lattices", tuple(lattice_columns))
+        class_columns = list(filter(has_classes, self.columns))
+        set_field(self, "has_class_columns", bool(class_columns))
+        for column in class_columns:
+            note_column_type(column.type)
 
     def __str__(self) -> str:
         keys = ", ".join(str(column) for column in self.columns if column.key)
@@ -138,6 +145,11 @@ class Schema:
     def key_text(self) -> str:
         """The key as a user would write it, for messages: "name" for one column, and "(src, dst)" for several."""
         return self.key_names[0] if len(self.key_indexes) == 1 else f"({', '.join(self.key_names)})"
+
+    @property
+    def has_classes_in_key(self) -> bool:
+        """Whether the type of a key column names a class such as an enum, a data class or a date."""
+        return self.has_class_columns and any(has_classes(self.columns[i]) for i in self.key_indexes)
 
     @property
     def key_is_tuple(self) -> bool:
@@ -265,8 +277,8 @@ class Schema:
             row = (row,)
         if len(row) != width:
             if width == 1:
-                # The tuple cannot be the row, so it is the value of the only column.
-                row = (tuple(row),)
+                # The tuple cannot be the row, so it is the value of the only column. A typed column may need its class.
+                row = (row if self._checks and self.columns[0].type is not tuple else tuple(row),)
             else:
                 raise RowError(
                     f"{collection}: {tuple(row)!r} has {counted(len(row), 'value')}, not {width}", hint=f"its columns are {self}"

@@ -8,11 +8,12 @@ from __future__ import annotations
 
 import types
 import typing
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from operator import ne
 from typing import Any, TypeAlias
 
 from bloompy.lattices import is_lattice
+from bloompy.values.frozen_mappings import is_frozen_mapping
 
 Check: TypeAlias = Callable[[Any], Any]
 """A function that checks one value. It returns the value, converted if necessary (an int to a float, say), or raises TypeError."""
@@ -21,8 +22,8 @@ Check: TypeAlias = Callable[[Any], Any]
 def check_of(annotation: Any) -> Check:
     """Return the function that checks values of a type.
 
-    It supports classes, lattices, unions, `Literal`, `tuple[…]` and `frozenset[…]`. For any other generic type, it checks only the class of
-    the container, and not the items.
+    It supports classes, lattices, unions, `Literal`, `tuple[…]`, `frozenset[…]` and frozen mappings. For any other generic type, it checks
+    only the class of the container, and not the items.
 
     Raises:
         TypeError: the annotation is not a type.
@@ -45,6 +46,8 @@ def check_of(annotation: Any) -> Check:
         return _check_frozenset(check_of(arguments[0]))
     if origin is not None:
         annotation = origin
+    if is_frozen_mapping(annotation):
+        return _check_mapping(annotation, *map(check_of, arguments if len(arguments) == 2 else (Any, Any)))
     if not isinstance(annotation, type):
         raise TypeError(f"{annotation!r} is not a type")
     return _check_class(annotation)
@@ -61,7 +64,10 @@ def _check_class(expected: type) -> Check:
         if isinstance(value, expected):
             return value
         if expected is float and isinstance(value, int):
-            return float(value)
+            try:
+                return float(value)
+            except OverflowError:
+                raise TypeError("this int is too large for a float") from None
         # The text becomes the hint of a RowError. If the text is empty, the hint lists the columns.
         raise TypeError("None is not allowed; to allow it, declare the column as `… | None`" if value is None else "")
 
@@ -72,6 +78,7 @@ def _check_union(member_checks: list[Check]) -> Check:
     """Return a check for a union, given the checks for its member types."""
 
     def check(value: Any) -> Any:
+        conversions = []
         # Prefer a member that accepts the value unchanged, so that 1 stays an int in a column of the type `float | int`.
         for member_check in member_checks:
             try:
@@ -80,13 +87,11 @@ def _check_union(member_checks: list[Check]) -> Check:
                 continue
             if converted is value:
                 return value
-        # If no member accepts the value unchanged, take the first member that can convert the value.
-        for member_check in member_checks:
-            try:
-                return member_check(value)
-            except TypeError:
-                continue
-        raise TypeError
+            conversions.append(converted)
+        if not conversions:
+            raise TypeError
+        # The check of a tuple always makes a new one. Prefer an equal one, in which no large int has become a float.
+        return next((converted for converted in conversions if converted == value), conversions[0])
 
     return check
 
@@ -124,6 +129,18 @@ def _check_frozenset(check_item: Check) -> Check:
     """Return a check for a frozenset whose items must all pass `check_item`."""
     check_is_frozenset = _check_class(frozenset)
     return lambda value: frozenset(check_item(item) for item in check_is_frozenset(value))
+
+
+def _check_mapping(expected: type, check_key: Check, check_item: Check) -> Check:
+    """Return a check for a class of frozen mappings. It converts any other mapping, such as a dict."""
+
+    def check(value: Any) -> Any:
+        if not isinstance(value, Mapping):
+            raise TypeError(f"give a {expected.__name__} or a dict")
+        items = {check_key(key): check_item(item) for key, item in value.items()}
+        return value if isinstance(value, expected) and hashable(value) and items == dict(value) else expected(items)
+
+    return check
 
 
 def is_union_with(annotation: Any, member: type) -> bool:

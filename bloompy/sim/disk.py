@@ -19,8 +19,9 @@ from bloompy.engine.rows.tick_types import DurableChanges, PlainRow
 from bloompy.errors import StoreError
 from bloompy.program import Bloom
 from bloompy.schema import Schema
-from bloompy.stores.canonical_key_bytes import key_bytes
+from bloompy.stores.canonical_key_bytes import key_bytes, new_key_bytes
 from bloompy.stores.durable_table_schemas import tables_of
+from bloompy.stores.migration.class_keys import key_repairs
 from bloompy.stores.migration.table_renames import Notes, StoredTable, TableOrigin, plan
 from bloompy.transports.row_codec import RowCodec
 
@@ -121,9 +122,18 @@ class Disk:
         if deletions:
             # The deletions come first, because a migrated row may keep its table and key.
             self.append(encode_transaction([*deletions, *insertions]))
+        self._repair_keys(tables)
         self._schemas |= migration.schemas
         self._notes = migration.notes
         self._tables = tables
+
+    def _repair_keys(self, tables: Mapping[str, Schema]) -> None:
+        """Give the keys with classes the bytes that they have in this program, as a real store does."""
+        for name, schema in tables.items():
+            if schema.has_classes_in_key:
+                stored = [(key, row, 0) for key, row in sorted(self.rows().get(name, {}).items())]
+                if repairs := key_repairs("the disk", name, schema, stored):
+                    self.append(encode_transaction([(name, key, row) for key, row in repairs.items()]))
 
     def append(self, record: bytes) -> None:
         """Write a transaction and fsync it. Raise StoreError if the disk is full, or if `fail_sync` was called."""
@@ -176,7 +186,7 @@ def _migrated_entries(table: TableOrigin, stored_rows: Mapping[bytes, bytes]) ->
         yield from ((table.name, key, row) for key, row in stored_rows.items())
         return
     old_codec = RowCodec(table.name, change.old)
-    new_codec = RowCodec(table.name, table.schema)
+    new_codec = RowCodec(table.name, table.schema, is_committed=True)
     for data in stored_rows.values():
         row = change.row(_decode_row(old_codec, data))
         yield table.name, key_bytes(table.name, table.schema, table.schema.key_of(row)), new_codec.encode((row,))
@@ -185,7 +195,7 @@ def _migrated_entries(table: TableOrigin, stored_rows: Mapping[bytes, bytes]) ->
 def _decode_row(codec: RowCodec, data: bytes) -> PlainRow:
     """Decode one stored row. Raise StoreError if the row does not fit the schema of the codec."""
     errors: list[Exception] = []
-    rows: list[Any] = codec.decode(data, errors.append)
+    rows: list[Any] = codec.for_committed_rows.decode(data, errors.append)
     if len(rows) != 1:
         raise StoreError(f"a row of {codec.name!r} does not fit the program: {errors[0] if errors else 'no row'}")
     return tuple(rows[0])
@@ -244,7 +254,9 @@ class DiskStore:
             entries += [(name, key_bytes(name, self._codecs[name].schema, key), None) for key in keys]
         for name, rows in change.upserted.items():
             codec = self._codecs[name]
-            entries += [(name, key_bytes(name, codec.schema, codec.schema.key_of(row)), codec.encode((row,))) for row in rows]
+            for row in rows:
+                data = codec.encode((row,))
+                entries.append((name, new_key_bytes(name, codec.schema, row), data))
         self._unsynced += entries
 
     def sync(self) -> None:

@@ -43,6 +43,7 @@ from bloompy.sim.node_transport import SimCodec, SimTransport
 from bloompy.sim.tasks import Task
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.transports.frame_codec import FrameCodec
+from bloompy.transports.message_checks import check_messages_in_ticks
 
 if TYPE_CHECKING:
     from bloompy.sim.cluster_invariants import Watchdog
@@ -224,6 +225,7 @@ class SimHost:
         limits = limits_for_batching(self.sim.limits, self.batch)
         counters = Counters(clock=self.own_clock.now, pace=Pace(self.own_clock.now))
         transport = SimTransport(self, limits, self.sim.layouts)
+        check_messages_in_ticks(self.machine)
         self._create_drivers(SimCodec(self._codec(limits), transport), transport, store, limits, counters)
         transport.receiver = self.front
         self.transport = transport

@@ -2,27 +2,34 @@
 
 The store's SQLite database uses these bytes as the key of a row.
 Plain MessagePack would not do, because it encodes equal values such as 1, 1.0 and True differently.
+
+Values of different classes can have the same parts: `Get("x")` and `Delete("x")`, or a date and its text. So a value also gets the name
+of its class, unless the declared type at its place leaves only that class. Keys that need no name have the bytes that they always had.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
-from dataclasses import fields, is_dataclass
-from datetime import datetime, time, timedelta
+from collections.abc import Callable, Iterable, Mapping
+from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
-from functools import cache
-from operator import attrgetter
-from typing import Any
+from functools import lru_cache
+from itertools import repeat
+from typing import Any, NamedTuple
+from uuid import UUID
 
-import attrs
 from msgspec import Raw
-from msgspec.msgpack import Ext
+from msgspec.msgpack import Ext, decode
 
 from bloompy.errors import WireError
 from bloompy.lattices import Bag, Map
 from bloompy.schema import Schema
+from bloompy.schema.annotations import class_of, field_types, item_types, members
+from bloompy.schema.sendable_types import SCALARS, stored_name
 from bloompy.transports.value_codec import ENCODER, pack
+from bloompy.values.frozen_mappings import is_frozen_mapping
+from bloompy.values.records import RecordClass, record_class
+from bloompy.values.zoned_times import zone_name_if_ambiguous
 
 CANONICAL_TYPES = frozenset({type(None), int, str, bytes})
 """The types whose values are already canonical. The encoder takes them directly, except for integers of more than 64 bits."""
@@ -34,6 +41,11 @@ _MAP = 3
 _BAG = 4
 _ENUM_MEMBER = 5
 _INSTANCE = 6
+_FROZEN_MAPPING = 7
+_NAMED = 8
+
+_TEXT_LIKE = (str, date, datetime, time, timedelta, Decimal, UUID)
+"""The classes whose values may be encoded as a text."""
 
 # The largest integers that can be stored, in bits and in decimal digits. A larger Decimal cannot equal any stored integer.
 _INTEGER_BITS = 8191
@@ -55,16 +67,36 @@ def key_bytes(name: str, schema: Schema, key: Any) -> bytes:
     try:
         if CANONICAL_TYPES.issuperset(map(type, values)) and (packed := _encode_directly(values)) is not None:
             return packed
-        return ENCODER.encode([_canonical(value) for value in values])
+        if not schema.has_class_columns:
+            return ENCODER.encode([_canonical(value, None) for value in values])
+        return ENCODER.encode(list(map(_canonical, values, [schema.columns[position].type for position in schema.key_indexes])))
     except (TypeError, OverflowError, RecursionError, UnicodeEncodeError) as error:
         raise WireError(f"{name}: {key!r:.200} cannot be stored: {error}", hint=f"its columns are {schema}") from None
+
+
+def new_key_bytes(name: str, schema: Schema, row: tuple[Any, ...]) -> bytes:
+    """Return `key_bytes` for a row that a tick wants to commit. Also raise WireError if a part of its key is NaN."""
+    key = schema.key_of(row)
+    data = key_bytes(name, schema, key)
+    # A float begins with the byte 0xCB, so most keys need no closer look.
+    if 0xCB in data and _has_nan(key):
+        raise WireError(f"{name}: the key {key!r:.200} has NaN in it", hint="NaN equals nothing, so nobody could find the row; use None")
+    return data
+
+
+def _has_nan(value: Any) -> bool:
+    if (record := record_class(type(value))) is not None:
+        return any(map(_has_nan, record.compared_values(value)))
+    if isinstance(value, Mapping):
+        return any(map(_has_nan, value.items()))
+    return any(map(_has_nan, value)) if isinstance(value, tuple | frozenset) else bool(value != value)
 
 
 def row_bytes(row: tuple[Any, ...]) -> bytes:
     """Return the canonical bytes of a whole row, whose values must all be storable. Equal rows get the same bytes."""
     if CANONICAL_TYPES.issuperset(map(type, row)) and (packed := _encode_directly(row)) is not None:
         return packed
-    return ENCODER.encode([_canonical(value) for value in row])
+    return ENCODER.encode([_canonical(value, None) for value in row])
 
 
 def _encode_directly(values: tuple[Any, ...]) -> bytes | None:
@@ -75,11 +107,14 @@ def _encode_directly(values: tuple[Any, ...]) -> bytes | None:
         return None
 
 
-def _canonical(value: Any) -> Any:
+def _canonical(value: Any, annotation: Any) -> Any:
     """Return the canonical form of a value, for the encoder. Equal values get the same form, and unequal values get different forms.
 
     A member of an enum of numbers or strings equals its value, so it gets the form of that value. A member of any other enum equals only
     itself.
+
+    Args:
+        annotation: the declared type at the place of the value. With None, no class gets its name.
     """
     if isinstance(value, int):
         return pack(int(value))
@@ -87,31 +122,91 @@ def _canonical(value: Any) -> Any:
         return str.__str__(value)  # a plain str, even if a subclass overrides `__str__`
     if isinstance(value, float):
         return pack(int(value)) if value.is_integer() else float(value)
-    if isinstance(value, Decimal):
-        return _canonical_decimal(value)
-    if isinstance(value, Enum):
-        return Ext(_ENUM_MEMBER, ENCODER.encode(value))
-    if isinstance(value, tuple):
-        return [_canonical(item) for item in value]
+    if value is None or isinstance(value, bytes):
+        return value
     kind = type(value)
-    if kind is frozenset:
-        return _canonical_unordered(_SET, value)
-    if kind is Map or kind is Bag:
-        return _canonical_unordered(_MAP, value.items()) if kind is Map else _canonical_unordered(_BAG, value.counts().items())
+    sole = None if annotation is None else _sole_types(annotation)
+    if isinstance(value, tuple) or kind is frozenset:
+        items = list(map(_canonical, value, repeat(None) if sole is None else item_types(sole.container, len(value))))
+        return _unordered(_SET, items) if kind is frozenset else items
+    if isinstance(value, Enum):
+        form = Ext(_ENUM_MEMBER, ENCODER.encode(pack(value.value) if type(value.value) in (int, str) else [value.name]))
+        return form if sole is None or kind is sole.enum else _named(stored_name(kind), form)
+    if (record := record_class(kind)) is not None:
+        return _canonical_record(value, record, sole)
+    if kind is Map or kind is Bag or is_frozen_mapping(kind):
+        pairs = value.counts().items() if kind is Bag else value.items()
+        code = {Map: _MAP, Bag: _BAG}.get(kind, _FROZEN_MAPPING)
+        return _unordered(code, [_canonical(pair, None if sole is None else Any) for pair in pairs])
+    return _canonical_text_like(value, sole)
+
+
+class _SoleTypes(NamedTuple):
+    """The only member of a union for each kind of value. It is Any if the union has no member of that kind, or several."""
+
+    record: Any
+    enum: Any
+    container: Any
+    text_like: Any
+
+
+@lru_cache(maxsize=2_000)
+def _sole_types(annotation: Any) -> _SoleTypes:
+    def sole(is_of_kind: Callable[[type], object]) -> Any:
+        options = [option for option in members(annotation) if isinstance(class_of(option), type) and is_of_kind(class_of(option))]
+        return options[0] if len(options) == 1 else Any
+
+    # Any other member, such as a Literal, may allow a str.
+    allows_any_text = any(not isinstance(class_of(option), type) or option is Any or option is object for option in members(annotation))
+    return _SoleTypes(
+        record=sole(record_class),
+        enum=sole(lambda cls: issubclass(cls, Enum) and not issubclass(cls, int | str)),
+        container=sole(lambda cls: issubclass(cls, tuple | frozenset)),
+        text_like=Any if allows_any_text else sole(lambda cls: issubclass(cls, _TEXT_LIKE)),
+    )
+
+
+def _named(name: str, form: Any) -> Ext:
+    return Ext(_NAMED, ENCODER.encode([name, form]))
+
+
+def _unordered(code: int, forms: Iterable[Any]) -> Ext:
+    """Return the canonical form of an unordered collection: the forms of its items, sorted by their bytes, under the extension `code`."""
+    return Ext(code, ENCODER.encode([Raw(item) for item in sorted(map(ENCODER.encode, forms))]))
+
+
+def _canonical_record(value: Any, record: RecordClass, sole: _SoleTypes | None) -> Ext:
+    # The first part is the tag of a Struct that has one, the name of the class if that is needed, or None.
+    tag = record.cls.__struct_config__.tag if record.is_struct else None
+    types: Iterable[Any] = repeat(None)
+    if sole is not None:
+        is_sole = record.cls is sole.record or record.cls is class_of(sole.record)
+        by_name = field_types(sole.record if is_sole else record.cls)
+        types = [by_name[field.name] for field in record.fields if field.is_compared]
+        if tag is None and not is_sole:
+            tag = [stored_name(record.cls)]
+    return Ext(_INSTANCE, ENCODER.encode([tag, *map(_canonical, record.compared_values(value), types)]))
+
+
+def _canonical_text_like(value: Any, sole: _SoleTypes | None) -> Any:
+    """Return the canonical form of a date, a Decimal or the like. For a value of an unknown class, the encoder raises TypeError."""
+    form = value
+    if isinstance(value, Decimal):
+        form = _canonical_decimal(value)
+        if not isinstance(form, Decimal):
+            return form
     # Aware datetimes and times are equal if they mean the same instant, so convert them to UTC, and encode them as a timedelta.
-    if isinstance(value, datetime) and (offset := value.replace(fold=0).utcoffset()) is not None:
-        return value.replace(fold=0, tzinfo=None) - datetime.min - offset
-    if isinstance(value, time) and (offset := value.utcoffset()) is not None:
-        return timedelta(hours=value.hour, minutes=value.minute, seconds=value.second, microseconds=value.microsecond) - offset
-    if (field_getters := _equality_getters(kind)) is not None:  # type: ignore[arg-type]  # types are hashable
-        tag = getattr(getattr(kind, "__struct_config__", None), "tag", None)
-        return Ext(_INSTANCE, ENCODER.encode([tag, *[_canonical(get_field(value)) for get_field in field_getters]]))
-    return value  # None, bytes, dates, UUIDs: msgspec knows them, or raises
-
-
-def _canonical_unordered(code: int, items: Iterable[Any]) -> Ext:
-    """Return the canonical form of an unordered collection: its items, sorted by their encodings, under the extension `code`."""
-    return Ext(code, ENCODER.encode([Raw(item) for item in sorted(ENCODER.encode(_canonical(item)) for item in items)]))
+    elif isinstance(value, datetime) and (offset := value.replace(fold=0).utcoffset()) is not None:
+        form = value.replace(fold=0, tzinfo=None) - datetime.min - offset
+        if sole is not None and (zone := zone_name_if_ambiguous(value)):
+            return _named(zone, form)
+    elif isinstance(value, time) and (offset := value.utcoffset()) is not None:
+        form = timedelta(hours=value.hour, minutes=value.minute, seconds=value.second, microseconds=value.microsecond) - offset
+    if sole is None:
+        return form
+    # An instance of a subclass, such as a Timestamp of pandas, equals one of its base.
+    kind = next((base for base in type(value).__mro__ if base in _TEXT_LIKE), type(value))
+    return form if kind is sole.text_like else _named(kind.__name__, form)
 
 
 def _canonical_decimal(value: Decimal) -> Any:
@@ -137,20 +232,12 @@ def _canonical_decimal(value: Decimal) -> Any:
     return Decimal((sign, digits[:end], exponent))
 
 
-@cache
-def _equality_getters(kind: type) -> tuple[Callable[[Any], Any], ...] | None:
-    """Return a getter for each field that takes part in the equality of a class.
-
-    Return None unless the class is an attrs class, a dataclass or a msgspec Struct.
-    """
-    if attrs.has(kind):
-        return tuple([_attrs_getter(field.name, field.eq_key) for field in attrs.fields(kind) if field.eq])
-    if is_dataclass(kind):
-        return tuple([attrgetter(field.name) for field in fields(kind) if field.compare])
-    names = getattr(kind, "__struct_fields__", None)
-    return None if names is None else tuple(map(attrgetter, names))
-
-
-def _attrs_getter(name: str, eq_key: Callable[[Any], Any] | None) -> Callable[[Any], Any]:
-    """Return a getter for an attrs field. The getter also applies the key function of `attrs.field(eq=eq_key)`."""
-    return attrgetter(name) if eq_key is None else lambda instance: eq_key(getattr(instance, name))
+def scalar_fields_in(form: Any, record: RecordClass) -> dict[str, Any]:
+    """Return the scalar fields of a record, by name, from its canonical form as a decoder without types has found it."""
+    if type(form) is not Ext or form.code != _INSTANCE:
+        return {}
+    _, *parts = decode(form.data)
+    fields = [field for field in record.fields if field.is_compared]
+    if len(parts) != len(fields):
+        return {}
+    return {field.name: part for field, part in zip(fields, parts, strict=True) if type(part) in SCALARS and not field.compared_by}

@@ -18,8 +18,9 @@ from msgspec.msgpack import Decoder
 
 from bloompy.engine.rows.tick_types import DurableChanges, PlainRow
 from bloompy.schema import Key
-from bloompy.stores.canonical_key_bytes import CANONICAL_TYPES, key_bytes
-from bloompy.transports.row_codec import UNSENDABLE, RowCodec, members
+from bloompy.schema.annotations import members
+from bloompy.stores.canonical_key_bytes import CANONICAL_TYPES, key_bytes, new_key_bytes
+from bloompy.transports.row_codec import UNSENDABLE, RowCodec
 from bloompy.transports.value_codec import ENCODER
 
 _Part: TypeAlias = tuple[int, Collection[Any], Any, Collection[Any]]
@@ -82,6 +83,7 @@ class _TableCodec:
         key_types = (self._schema.columns[i].type for i in self._schema.key_indexes)
         # Whether the column types guarantee that equal keys have equal encodings. If not, `part` checks the values.
         self._has_canonical_types = all(CANONICAL_TYPES.issuperset(members(key_type)) for key_type in key_types)
+        self._has_classes_in_key = self._schema.has_classes_in_key
 
     def part(self, deleted: Sequence[Key], rows: Sequence[PlainRow]) -> _Part:
         """Return the changes in the compact form if their keys allow it, and otherwise with explicit keys.
@@ -95,13 +97,15 @@ class _TableCodec:
 
     def part_with_explicit_keys(self, deleted: Sequence[Key], rows: Sequence[PlainRow]) -> _Part:
         """Return the changes with explicit keys, and with the rows already encoded. This is slower, but handles every storable value."""
-        return self._number, self._encode_keys(map(self._schema.key_of, rows)), Raw(self._codec.encode(rows)), self._encode_keys(deleted)
-
-    def _encode_keys(self, keys: Iterable[Key]) -> list[bytes]:
-        return [key_bytes(self._codec.name, self._schema, key) for key in keys]
+        name = self._codec.name
+        encoded_rows = Raw(self._codec.encode(rows))
+        keys = [new_key_bytes(name, self._schema, row) for row in rows]
+        return self._number, keys, encoded_rows, [key_bytes(name, self._schema, key) for key in deleted]
 
     def _has_canonical_values(self, keys: Iterable[Key]) -> bool:
         """Return whether all values in these keys have canonical types. For such a type, equal values always have the same encoding."""
+        if self._has_classes_in_key:
+            return False  # In such a column, even a str may get the tagged form.
         return CANONICAL_TYPES.issuperset(map(type, keys if self._has_bare_key else chain.from_iterable(keys)))
 
 

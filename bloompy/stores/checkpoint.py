@@ -193,7 +193,7 @@ class Checkpointer:
         batch: Encoded = {}
         for name, key, row in self.memtable.take():
             codec = self._codecs[name]
-            data = None if row is None else codec.encode((row,))
+            data = None if row is None else codec.for_committed_rows.encode((row,))
             batch[self._numbers[name], key_bytes(name, codec.schema, key)] = data
             max_bytes -= ROW_BYTES + len(data or b"")
             if max_bytes <= 0:

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import logging
 from struct import Struct
 
+from bloompy.base.human_readable_text import counted
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import StoreError
 from bloompy.stores.main_file import Stored
 from bloompy.transports.row_codec import RowCodec
+
+_LOG = logging.getLogger("bloompy.store")
 
 
 def checked_rows(path: str, codec: RowCodec, stored: Stored) -> list[PlainRow]:
@@ -31,17 +35,21 @@ def checked_rows(path: str, codec: RowCodec, stored: Stored) -> list[PlainRow]:
     if len(rows) == len(stored):
         return rows
     # The codec has rejected something. Decode row by row, to raise an error about the first bad row.
-    return [checked_row(path, codec, row) for _, row, _ in stored]
+    rows = [checked_row(path, codec, row) for _, row, _ in stored]
+    if faults:
+        text = "%s: %r has %s that a tick could not commit today. They are read as they were written. The first: %s"
+        _LOG.warning(text, path, codec.name, counted(len(faults), "row"), faults[0])
+    return rows
 
 
 def checked_row(path: str, codec: RowCodec, data: bytes) -> PlainRow:
-    """Decode one stored row.
+    """Decode one stored row. A field that does not fit its annotation is read as it was written.
 
     Raises:
         StoreError: if the row does not fit the table.
     """
     faults: list[Exception] = []
-    rows = codec.decode(data, faults.append)
+    rows = codec.for_committed_rows.decode(data, faults.append)
     if len(rows) != 1:
         fault = faults[0] if faults else "no row"
         raise StoreError(f"{path}: a row of {codec.name!r} does not fit the program: {fault}", hint=f"its columns are {codec.schema}")

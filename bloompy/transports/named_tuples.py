@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from bloompy.base.loaded_classes import loaded_class
 from bloompy.schema import Column, Row, schema_of
+from bloompy.schema.annotations import tuple_field_names
 
 
 class TupleDescription(NamedTuple):
@@ -20,8 +21,8 @@ class TupleDescription(NamedTuple):
 
 def description_of(kind: type) -> TupleDescription | None:
     """Describe a subclass of `tuple`. Return None if its fields have no names."""
-    fields = getattr(getattr(kind, "schema", None), "names", None) if issubclass(kind, Row) else getattr(kind, "_fields", None)
-    return None if fields is None else TupleDescription(kind.__module__, kind.__qualname__, tuple(fields))
+    fields = tuple_field_names(kind)
+    return None if fields is None else TupleDescription(kind.__module__, kind.__qualname__, fields)
 
 
 def class_for(description: TupleDescription) -> type[tuple[Any, ...]]:

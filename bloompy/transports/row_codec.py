@@ -5,30 +5,31 @@ There are three kinds of column:
 - An *exact* column has one built-in scalar type, and may also allow None. msgspec decodes and validates it in one step.
 - A *dynamic* column is of type `Any`, or a tuple, frozenset or union. Its values must have one of the types that `value_codec.py` lists.
   `pack` and `unpack` convert these values.
-- A column of another type (an enum, a frozen attrs or data class, datetime, Decimal, UUID) is converted by msgspec.
-  Decoding can only produce the type that the schema names.
+- A *class* column names an enum, a frozen attrs or data class, a date or the like. The folder `classes` converts its values.
 
 In both directions, a fast path lets msgspec handle all rows at once. If that fails, a slow path goes value by value.
 """
 
 from __future__ import annotations
 
-import types
-import typing
 from collections.abc import Callable, Sequence
-from functools import partial
+from functools import cached_property, partial
 from operator import itemgetter
-from typing import Any, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 import msgspec
-from msgspec import inspect
 from msgspec.msgpack import Decoder
 
 from bloompy.base.human_readable_text import counted
-from bloompy.errors import RowError, UsageError, WireError
+from bloompy.errors import RowError, WireError
 from bloompy.lattices import is_lattice
-from bloompy.schema import Column, PlainRow, Schema
-from bloompy.transports.value_codec import ENCODER, SCALARS, PlainValue, is_plain, ordered, pack, unpack
+from bloompy.schema import PlainRow, Schema
+from bloompy.schema.annotations import members, type_of_values
+from bloompy.schema.sendable_types import SCALARS, has_classes
+from bloompy.transports.value_codec import ENCODER, PlainValue, is_plain, pack, unpack
+
+if TYPE_CHECKING:
+    from bloompy.transports.classes.column_codec import ClassColumnCodec
 
 Refuse: TypeAlias = Callable[[Exception], None]
 """A function that is called with the error for each rejected row, or once if all rows are rejected together."""
@@ -48,17 +49,33 @@ class RowCodec:
         schema: its columns.
         guarded: whether decoded rows come from untrusted peers. Sets and maps in them are then checked for hash flooding.
         keeps_names: whether rows and named tuples that are values keep the names of their fields.
+        is_committed: whether the rows are in a store already. It is too late to refuse them, so the fields of classes are not checked.
 
     Raises:
         UsageError: if a column has a type that cannot be sent.
     """
 
-    def __init__(self, name: str, schema: Schema, guarded: bool = False, keeps_names: bool = False) -> None:
+    def __init__(self, name: str, schema: Schema, guarded: bool = False, keeps_names: bool = False, is_committed: bool = False) -> None:
         self.name = name
         self.schema = schema
         self._guarded = guarded
+        self._keeps_names = keeps_names
         self._pack = partial(pack, keeps_names=True) if keeps_names else pack
-        self._types = [_wire_type(name, column) for column in schema.columns]  # Any stands for a dynamic column
+        self._class_columns: dict[int, ClassColumnCodec] = {}  # by position
+        self._types: list[Any] = []  # the type as which msgspec decodes each column; Any stands for a dynamic column
+        for position, column in enumerate(schema.columns):
+            value_type = type_of_values(column.type)
+            # The schema does not check that a lattice has the `values` that it declares, so such a column cannot be exact.
+            if has_classes(column) or (is_lattice(column.type) and _is_exact(value_type)):
+                from bloompy.transports.classes import column_codec  # imported late, because most programs do not need it
+
+                self._class_columns[position] = column_codec.ClassColumnCodec(name, column, position, guarded, is_committed)
+                self._types.append(self._class_columns[position].untagged_type)
+            else:
+                self._types.append(value_type if _is_exact(value_type) else Any)
+        self._class_packers = [column.packed for column in self._class_columns.values()]
+        self._named_records = [cls for column in self._class_columns.values() for cls in column.named_records]
+        self._has_untagged_form = all(column.untagged_type is not None for column in self._class_columns.values())
         self._dynamic_indexes = tuple(i for i, wire_type in enumerate(self._types) if wire_type is Any)
         self._dynamic_getters = tuple(map(itemgetter, self._dynamic_indexes))
         # msgspec misses only two kinds of invalid value: NaN in a key, and unhashable values.
@@ -69,11 +86,24 @@ class RowCodec:
         self._valid_after_unpack = all(
             is_exact or (column.type is Any and not column.key) for is_exact, column in zip(exact, schema.columns, strict=True)
         )
-        self._typed: Decoder[Any] = Decoder(list[tuple[tuple(self._types)]])  # type: ignore[misc]
+        self._typed: Decoder[list[PlainRow]] = Decoder(list[tuple[tuple(self._types)]])  # type: ignore[misc]
         self._untyped: Decoder[Any] = Decoder()
         self._plain = self._plain_decoder()
+        # Choosing the methods here saves plain rows a test in every call.
+        self.packed: Callable[[Sequence[PlainRow]], Sequence[PlainRow]] = self._pack_classes if self._class_columns else self._pack_dynamic
+        """Returns the rows with their values packed for `ENCODER`, or raises WireError if a value cannot be sent.
 
-    def _plain_decoder(self) -> Decoder[Any] | None:
+        The encoder may still raise one of `UNSENDABLE` for the result. The rows then need the slow path.
+        """
+        self.decode: Callable[[bytes | msgspec.Raw, Refuse], list[PlainRow]] = self._decode_classes if self._class_columns else self._decode
+        """Returns the rows that fit the schema, and calls its second argument for each other row. It rejects malformed data as a whole."""
+
+    @cached_property
+    def for_committed_rows(self) -> RowCodec:
+        """This codec with `is_committed=True`."""
+        return RowCodec(self.name, self.schema, keeps_names=self._keeps_names, is_committed=True) if self._class_columns else self
+
+    def _plain_decoder(self) -> Decoder[list[PlainRow]] | None:
         """Return a decoder for rows whose dynamic columns hold only a `PlainValue`.
 
         The rows that it decodes need no unpacking and no further check.
@@ -98,8 +128,11 @@ class RowCodec:
         Raises:
             WireError: if a value cannot be sent.
         """
-        encoded = self.encode_fast(rows)
-        return self._encode_slowly(rows) if encoded is None else encoded
+        try:
+            return ENCODER.encode(self.packed(rows))
+        except UNSENDABLE:
+            pass
+        return self._encode_slowly(rows)
 
     def encode_fast(self, rows: Sequence[PlainRow]) -> bytes | None:
         """Encode the rows on the fast path. Return None if they need the slow path, for example for an integer of more than 64 bits.
@@ -112,14 +145,14 @@ class RowCodec:
         except UNSENDABLE:
             return None
 
-    def packed(self, rows: Sequence[PlainRow]) -> Sequence[PlainRow]:
-        """Return the rows with the values of their dynamic columns packed for `ENCODER`.
+    def _pack_classes(self, rows: Sequence[PlainRow]) -> Sequence[PlainRow]:
+        """This is `packed` for a schema with class columns."""
+        for packed in self._class_packers:
+            rows = packed(rows)
+        return self._pack_dynamic(rows) if self._dynamic_indexes else rows
 
-        The encoder may still raise one of `UNSENDABLE` for the result. The rows then need the slow path.
-
-        Raises:
-            WireError: if a value cannot be sent.
-        """
+    def _pack_dynamic(self, rows: Sequence[PlainRow]) -> Sequence[PlainRow]:
+        """Pack the values of the dynamic columns."""
         if not self._dynamic_indexes:
             return rows
         # Usually the dynamic columns hold only scalars, and the rows need no copy. For one row, the loop below finds that out sooner.
@@ -137,24 +170,23 @@ class RowCodec:
     def _encode_slowly(self, rows: Sequence[PlainRow]) -> bytes:
         """Encode the rows value by value. This also handles integers of more than 64 bits, and frozensets that cannot be sorted."""
         try:
-            return ENCODER.encode([list(map(self._pack_typed, row, self._types)) for row in rows])
-        except OverflowError:
-            message = f"{self.name}: a value that also has dates, enums or other classes cannot hold an integer of more than 64 bits"
-            raise WireError(message, hint=f"give that integer a column of its own; the columns are {self.schema}") from None
+            return ENCODER.encode([[self._pack_value(position, value) for position, value in enumerate(row)] for row in rows])
         except UNSENDABLE as error:
             raise WireError(f"{self.name}: {error}", hint=f"its columns are {self.schema}") from None
 
-    def _pack_typed(self, value: Any, wire_type: Any) -> Any:
+    def _pack_value(self, position: int, value: Any) -> Any:
         """Prepare one value of a column for the slow encoding."""
-        return self._pack(value) if wire_type is Any or type(value) is int else ordered(value)
+        if position in self._class_columns:
+            return self._class_columns[position].pack(value)
+        return self._pack(value) if self._types[position] is Any or type(value) is int else value
 
     # -- decoding
 
-    def decode(self, data: bytes | msgspec.Raw, refuse: Refuse) -> list[PlainRow]:
-        """Return the rows that fit the schema, and call `refuse` for each other row. Malformed data is rejected as a whole."""
+    def _decode(self, data: bytes | msgspec.Raw, refuse: Refuse) -> list[PlainRow]:
+        """This is `decode` for a schema without class columns."""
         if self._plain is not None:
             try:
-                return typing.cast("list[PlainRow]", self._plain.decode(data))
+                return self._plain.decode(data)
             except _MALFORMED:
                 # Stop using the plain decoder, because it will probably fail on later rows too. Trying two decoders each time would cost
                 # more than it saves.
@@ -164,7 +196,31 @@ class RowCodec:
         except _MALFORMED:
             return self._decode_slowly(data, refuse)
         if self._valid_after_decode:
-            return typing.cast("list[PlainRow]", rows)
+            return rows
+        return self._fitting(rows, refuse)
+
+    def _decode_classes(self, data: bytes | msgspec.Raw, refuse: Refuse) -> list[PlainRow]:
+        """This is `decode` for a schema with class columns. The fast path works if all their values are untagged."""
+        if not self._has_untagged_form:
+            return self._decode_slowly(data, refuse)
+        try:
+            rows: list[PlainRow] = (self._plain or self._typed).decode(data)
+            is_whole = True
+            for cls in self._named_records:
+                if type.__subclasses__(cls):
+                    # Earlier releases wrote an instance of a subclass without a tag. msgspec skips its further fields in silence.
+                    is_whole = len(ENCODER.encode(rows)) == len(data)
+                    break
+        except Exception:  # A validator of the user may raise anything.
+            is_whole = False
+        if not is_whole:
+            if self._dynamic_indexes:
+                self._plain = None  # as in `_decode`
+            return self._decode_slowly(data, refuse)
+        return rows if self._plain is not None else self._fitting(rows, refuse)
+
+    def _fitting(self, rows: list[PlainRow], refuse: Refuse) -> list[PlainRow]:
+        """Unpack and check the rows from the typed decoder."""
         fitting = []
         for row in rows:
             try:
@@ -203,89 +259,21 @@ class RowCodec:
         if type(row) is not list or len(row) != len(self._types):
             expected_width = counted(len(self._types), "column")
             raise WireError(f"{self.name}: not a row of {expected_width}: {row!r:.200}", hint=f"its columns are {self.schema}")
-        values = zip(row, self._types, strict=True)
-        return tuple(
-            [unpack(value, guarded=self._guarded) if wire_type is Any else _convert(value, wire_type) for value, wire_type in values]
-        )
+        return tuple([self._unpack_value(position, written) for position, written in enumerate(row)])
 
-
-def _convert(value: Any, wire_type: Any) -> Any:
-    """Convert a decoded value to the type of its column. The only MessagePack extension that is expected here is a large integer."""
-    # The conversion is strict, so a str is not accepted as an int. It does accept the str or int that encodes an enum, date or UUID.
-    return msgspec.convert(unpack(value) if isinstance(value, msgspec.msgpack.Ext) else value, wire_type)
-
-
-# --- types ------------------------------------------------------------------------------------------------------
-
-
-def members(annotation: Any) -> tuple[Any, ...]:
-    """Return the member types of a union. For any other annotation, return a tuple of just that type."""
-    if typing.get_origin(annotation) in (typing.Union, types.UnionType):
-        return typing.get_args(annotation)
-    return (type(None) if annotation is None else annotation,)
+    def _unpack_value(self, position: int, written: Any) -> Any:
+        if position in self._class_columns:
+            return self._class_columns[position].unpack(written)
+        wire_type = self._types[position]
+        if type(written) is wire_type:
+            return written
+        if wire_type is Any:
+            return unpack(written, guarded=self._guarded)
+        # The only extension that an exact column can hold is a large integer. The conversion is strict, so a str is not taken as an int.
+        return msgspec.convert(unpack(written) if type(written) is msgspec.msgpack.Ext else written, wire_type)
 
 
 def _is_exact(annotation: Any) -> bool:
     """Return whether an annotation is a single built-in scalar type, with or without None."""
     non_none = [member for member in members(annotation) if member is not type(None)]
     return len(non_none) <= 1 and all(member in SCALARS for member in non_none)
-
-
-def is_closed(annotation: Any) -> bool:
-    """Return whether `value_codec.py` supports the values of this type. Any, object and lattices count as supported."""
-    if annotation is Any or annotation is object or is_lattice(annotation):
-        return True
-    origin = typing.get_origin(annotation)
-    if origin is typing.Literal:
-        return all(type(value) in SCALARS for value in typing.get_args(annotation))
-    if origin in (tuple, frozenset):
-        return all(argument is Ellipsis or is_closed(argument) for argument in typing.get_args(annotation))
-    if origin in (typing.Union, types.UnionType):
-        return all(is_closed(argument) for argument in typing.get_args(annotation))
-    return annotation is None or annotation in (tuple, frozenset) or annotation in SCALARS
-
-
-def _wire_type(name: str, column: Column) -> Any:
-    """Return the type to which msgspec decodes a column, or Any for a dynamic column. Raise UsageError if it cannot be sent."""
-    annotation = column.type
-    if is_lattice(annotation) and annotation.values is not None:
-        annotation = annotation.values
-    if _is_exact(annotation):
-        return annotation
-    if is_closed(annotation):
-        return Any
-    try:
-        fault = _type_problem(inspect.type_info(annotation))
-    except (TypeError, NameError) as error:
-        fault = str(error)
-    if fault:
-        raise UsageError(
-            f"column {column.name!r} of {name!r} has type {column.text}, whose values cannot be sent or stored: {fault}",
-            hint="use builtins, tuples, frozensets, enums, frozen attrs or data classes, datetime, Decimal or UUID",
-        )
-    return annotation
-
-
-def _type_problem(info: inspect.Type) -> str:
-    """Return why a type cannot be sent, or "" if it can.
-
-    After encoding and decoding, its values must be hashable and equal to the originals.
-    """
-    match info:
-        case inspect.AnyType():
-            return "a part of it may be anything"
-        case inspect.CustomType() | inspect.ExtType() | inspect.RawType():
-            return f"{info.cls.__qualname__} is not known" if isinstance(info, inspect.CustomType) else "it is not known"
-        case inspect.ListType() | inspect.SetType() | inspect.DictType() | inspect.ByteArrayType() | inspect.TypedDictType():
-            return "a part of it can be changed in place, so it cannot be hashed"
-        case inspect.UnionType():
-            return next(filter(None, map(_type_problem, info.types)), "")
-        case inspect.TupleType():
-            return next(filter(None, map(_type_problem, info.item_types)), "")
-        case inspect.VarTupleType() | inspect.FrozenSetType():
-            return _type_problem(info.item_type)
-        case inspect.DataclassType() | inspect.StructType() | inspect.NamedTupleType():
-            if info.cls.__hash__ is None:
-                return f"{info.cls.__qualname__} cannot be hashed: make it frozen"
-            return next(filter(None, (_type_problem(part.type) for part in info.fields)), "")
-    return ""

@@ -20,13 +20,13 @@ from msgspec.msgpack import Decoder, Encoder, Ext
 
 from bloompy.errors import WireError
 from bloompy.lattices import GREATEST, LEAST, Bag, Map
+from bloompy.schema.sendable_types import SCALARS
 from bloompy.transports.decode_limits import check_hashes
 from bloompy.transports.named_tuples import TupleDescription, class_for, description_of
 
 NESTING_LIMIT = 32
 """How deeply tuples, frozensets, Maps and Bags may be nested."""
 
-SCALARS = frozenset({type(None), bool, int, float, str, bytes})
 _UNPACKED_SCALARS = SCALARS - {int}
 """The scalar types that never need packing. Integers are excluded, because large integers need packing."""
 
@@ -36,6 +36,7 @@ _INTEGER = 2
 _MAP = 3
 _BAG = 4
 _NAMED_TUPLE = 5
+TAGGED = 6  # only in columns whose types name classes: `classes/tagged_form.py`
 
 _INTEGER_BYTES = 1024
 """The size limit for an integer. Python can still print an integer of this size, for example in an error message."""
@@ -165,16 +166,6 @@ def _listed(value: Any) -> list[Any]:
     if type(value) is not list:
         raise WireError("a Map or Bag of something else than pairs")
     return value
-
-
-def ordered(value: Any) -> Any:
-    """Replace each frozenset in a value by a list of its members, sorted by their encoded bytes.
-
-    The encoder sorts sets itself, but it cannot sort members that have no order, such as enums.
-    """
-    if type(value) is frozenset:
-        return [msgspec.Raw(item) for item in sorted(ENCODER.encode(ordered(item)) for item in value)]
-    return tuple([ordered(item) for item in value]) if isinstance(value, tuple) else value
 
 
 def _pack_integer(value: int) -> Ext:

@@ -8,4 +8,5 @@ Where to begin:
 - `aggregates` computes an aggregate from all values of a group.
 - `partial_aggregates` computes the same results from pieces of a group.
 - `exact_sums`, `hashing` and `sketches` have the arithmetic that these modules need.
+- `records`, `frozen_mappings` and `zoned_times` describe the values that are more than numbers, texts and tuples.
 """

@@ -4,16 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence, Set
 from contextlib import suppress
-from dataclasses import fields, is_dataclass
 from enum import Enum
 from numbers import Integral
 from typing import Any, NamedTuple, SupportsComplex, SupportsFloat
 from uuid import UUID
 
-import attrs
-
 from bloompy.errors import UsageError
+from bloompy.values.frozen_mappings import is_frozen_mapping
 from bloompy.values.hashing import digest
+from bloompy.values.records import record_class
 
 
 class PartitionKey(NamedTuple):
@@ -84,11 +83,11 @@ def _stand_in(value: Any) -> Any:
             number = complex(value)
             if number == value:
                 return (number.real, number.imag) if number.imag else number.real
-    if attrs.has(type(value)):
-        names = [field.name for field in attrs.fields(type(value)) if field.eq and field.eq_key is None]
-    elif is_dataclass(value):
-        names = [field.name for field in fields(value) if field.compare]
-    else:
-        # We do not know when two such objects are equal. It is always right to give all of them the same owner.
-        names = list(getattr(value, "__struct_fields__", ()))
-    return tuple(_with_plain_types(getattr(value, name)) for name in names)
+    record = record_class(type(value))
+    if record is not None:
+        names = [field.name for field in record.fields if field.is_compared and field.compared_by is None]
+        return tuple(_with_plain_types(getattr(value, name)) for name in names)
+    if is_frozen_mapping(type(value)):
+        return frozenset(map(_with_plain_types, value.items()))
+    # We do not know when two such objects are equal. It is always right to give all of them the same owner.
+    return ()

@@ -17,7 +17,7 @@ from hypothesis import HealthCheck, assume, given, settings
 from hypothesis import strategies as st
 
 from bloompy import Bloom, Node, Row, interface, key, rule, table
-from bloompy.errors import StoreError, UsageError, WireError
+from bloompy.errors import StoreError, UsageError
 from bloompy.schema import Schema, parse_schema
 from bloompy.stores.migration.schema_changes import plan_migration
 from bloompy.stores.migration.type_parser import plain_text, stored_schema
@@ -224,18 +224,13 @@ def stored(of: Schema, row: tuple[Any, ...]) -> tuple[Any, ...]:
         assume(False)
         raise
     faults: list[Exception] = []
-    try:
-        encoded = rows.encode((row,))
-    except WireError as error:
-        assume("cannot hold an integer of more than 64 bits" not in error.message)  # The next test has this limit.
-        raise
+    encoded = rows.encode((row,))
     [found] = rows.decode(encoded, faults.append) or [faults]
     return tuple(found)
 
 
-def test_a_large_integer_beside_a_date_is_refused_with_a_remedy() -> None:
-    with pytest.raises(WireError, match=r"(?s)more than 64 bits.*a column of its own"):
-        RowCodec("t", schema("v: tuple[date, int]")).encode((((date.min, 2**64),),))
+def test_a_large_integer_beside_a_date_comes_back() -> None:
+    assert stored(schema("v: tuple[date, int]"), ((date.min, 2**64),)) == ((date.min, 2**64),)
     assert stored(schema("day: date, n: int"), (date.min, 2**64)) == (date.min, 2**64)
 
 

@@ -17,7 +17,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.msgpack import Ext
 
-from bloompy import lattice
+from bloompy import frozendict, lattice
 from bloompy.errors import RowError, UsageError, WireError
 from bloompy.lattices import GREATEST, LEAST, Bag, Map
 from bloompy.schema import Schema, parse_schema
@@ -172,6 +172,9 @@ TIME = datetime.datetime(2024, 5, 6, 7, 8, 9, tzinfo=datetime.UTC)
         ("a: frozenset[Colour] -> b: frozenset[Point]", (frozenset(Colour), frozenset({Point(1, 2), Point(0, 3)}))),
         ("a: tuple[frozenset[Colour], int]", ((frozenset(Colour), 1),)),
         ("a: Span -> b: tuple[Colour, ...]", (Span(TIME.date(), (Point(1, 2),)), (Colour.RED,))),
+        ("a: Painted -> b: Anything", (Painted(frozenset(Colour)), Anything((1, frozenset("x"))))),
+        ("a: str | uuid.UUID -> b: str | uuid.UUID", (uuid.UUID(int=1), str(uuid.UUID(int=1)))),
+        ("a: frozendict[int, Point]", (frozendict({1: Point(1, 2)}),)),
         ("a: frozenset[uuid.UUID]", (frozenset({uuid.UUID(int=1)}),)),
         ("k -> a: lmax, b: lmin, c: lbool, d: lset, e: lpset", ("x", 5, "y", True, frozenset({1, (2,)}), frozenset({1, 2.5}))),
         ("-> a: lmax, b: lmin", (LEAST, GREATEST)),
@@ -197,7 +200,7 @@ def test_equal_maps_and_bags_are_equal_bytes() -> None:
     assert codec("-> m: lmap, b: lbag").encode([one]) == codec("-> m: lmap, b: lbag").encode([other])
 
 
-@pytest.mark.parametrize("text", ["list", "dict", "complex", "Loose", "Anything", "tuple[Loose, ...]", "str | uuid.UUID", "lloose"])
+@pytest.mark.parametrize("text", ["list", "dict", "complex", "Loose", "tuple[Loose, ...]", "frozendict[int, list]", "lloose"])
 def test_a_type_that_cannot_be_sent_is_named(text: str) -> None:
     with pytest.raises(UsageError, match=r"column 'a' of 'c' has type .*cannot be sent") as caught:
         codec(f"-> a: {text}")
@@ -207,7 +210,7 @@ def test_a_type_that_cannot_be_sent_is_named(text: str) -> None:
 @pytest.mark.parametrize(
     ("text", "row", "message"),
     [
-        ("a: Painted", (Painted(frozenset(Colour)),), "(?s)c: '<' not supported.*its columns are a: Painted"),
+        ("a: Anything", (Anything(Colour.RED),), "(?s)c.a: a value of type Colour cannot be sent.*name Colour or a base class"),
         ("a", (Colour.RED,), "type Colour cannot be sent"),
         *[("a: str -> b", row, "surrogates") for row in [("\ud800", 1), ("k", "\ud800"), ("k", ("\ud800",)), ("k", frozenset(["\ud800"]))]],
     ],

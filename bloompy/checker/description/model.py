@@ -49,6 +49,7 @@ MODEL_ALLOWS = (
     "unused input",
     "no steps",
     "no properties",
+    "refused values",
     "short horizon",
     "coarse steps",
     "no dead letters",

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from attrs import frozen
 
 from bloompy.checker.checks.coverage_summary import count_invariants, count_properties, unused_inputs
+from bloompy.checker.checks.refused_values import refused_values
 from bloompy.checker.checks.state_reader import StateReader
 from bloompy.checker.checks.unmodeled_features import unmodeled_features, used_timers
 from bloompy.checker.description.properties import LIVENESS_KINDS, Property, beginning
@@ -99,6 +100,7 @@ def vacuity_warnings(
         (feature.name, f"the model leaves out something that its rules use: {feature.summary}", feature.remedy) for feature in features
     ]
     weaknesses += _message_weaknesses(space)
+    weaknesses += [("refused values", error.message, error.hint or "use another value") for error in refused_values(space)]
     weaknesses += _horizon_weaknesses(space)
     weaknesses += _step_size_weaknesses(space)
     if complete:

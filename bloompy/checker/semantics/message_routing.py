@@ -53,6 +53,7 @@ class MessageRouter:
         self._address = address
         self._program = program
         self._book = address_book
+        self.sent_rows: dict[str, dict[PlainRow, None]] = {}  # all rows for other addresses so far, by channel
         self.receivers: dict[str, set[str]] = {}
         number = address_book.numbers[address]
         address_book.channels.update(
@@ -89,6 +90,7 @@ class MessageRouter:
                 self.receivers.setdefault(name, set()).add(receiver)
                 if receiver == self._address:
                     continue
+                self.sent_rows.setdefault(name, {})[row] = None
                 receiver_no = self._book.numbers.get(receiver, DISCARDED if self._book.drops_undeliverable else None)
                 if receiver_no is None:
                     raise Misuse(

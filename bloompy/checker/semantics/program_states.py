@@ -136,6 +136,11 @@ class ProgramStates:
             durable = {name: self._in_store_order(name, table_rows) for name, table_rows in durable.items()}
         return self._states.setdefault((tables, "down", variant), ProgramState(tables, "down", rows, durable))
 
+    def durable_rows(self) -> dict[str, dict[PlainRow, None]]:
+        """Return the rows that are on disk in any state so far, by table."""
+        states = self._states.values()
+        return {name: {row: None for state in states for row in state.durable.get(name, ())} for name in self._durable_tables}
+
     def _in_store_order(self, table: str, rows: Sequence[PlainRow]) -> tuple[PlainRow, ...]:
         """Return the rows of a durable table in the order in which a store loads them: by their encoded keys."""
         # Few searches get here, so we import this on first use.

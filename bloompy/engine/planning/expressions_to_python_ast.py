@@ -9,17 +9,18 @@ from typing import Any, TypeAlias, TypeVar
 from bloompy.base.source_span import Span
 from bloompy.ir.ast_templates import filled
 from bloompy.ir.nodes import Const, Expression, Global, Python, Variable
+from bloompy.ir.rules import is_literal
 
 N = TypeVar("N", bound=ast.AST)
 
 Special: TypeAlias = Callable[[Expression], ast.expr]
-"""A callback that translates the Bloom-specific nodes. These are all nodes except `Const`, `Variable`, `Global` and `Python`."""
+"""A callback that translates the Bloom-specific nodes. These are all nodes except literals, `Variable`, `Global` and `Python`."""
 
 
 def to_ast(expression: Expression, special: Special) -> ast.expr:
     """Return an expression as a Python syntax tree. Each node keeps its position in the user's source."""
     match expression:
-        case Const(value):
+        case Const(value) if is_literal(value):
             tree: ast.expr = ast.Constant(value)
         case Variable(name) | Global(name):
             tree = ast.Name(name, ast.Load())

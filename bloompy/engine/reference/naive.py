@@ -409,7 +409,10 @@ class Naive:
         A NaN in a key is always an error.
         """
         if self.environment.debug or collection.durable or collection.kind in EVENTS:
-            return collection.schema.check(collection.name, row)
+            row = collection.schema.check(collection.name, row)
+            if collection.name in self.environment.message_checks:
+                self.environment.message_checks[collection.name](row)
+            return row
         if collection.schema.lattices:
             row = collection.schema.lifted(collection.name, row)
         for i in collection.schema.key_indexes:

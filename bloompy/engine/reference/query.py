@@ -26,6 +26,7 @@ from bloompy.ir.nodes import (
     Aggregate,
     Clause,
     Condition,
+    Const,
     Exists,
     Expression,
     Field,
@@ -73,6 +74,7 @@ class NestedLoopQuery:
     Attributes:
         aggregates: the aggregates in the head. Compiled expressions refer to them by position.
         exists: the `any(…)` subqueries that have been compiled so far. Compiled expressions refer to them by position, too.
+        defaults: in the same way, the defaults of columns that are not literals, such as enums.
     """
 
     def __init__(self, rule: Rule, program: Program, environment: Environment) -> None:
@@ -82,6 +84,7 @@ class NestedLoopQuery:
         self.scope = environment.scopes[rule.scope]
         self.aggregates = [node for column in rule.query.head for node in walk(column) if isinstance(node, Aggregate)]
         self.exists: list[Exists] = []
+        self.defaults: list[Any] = []
         self._functions: dict[int, Callable[[Names, QueryContext], Any]] = {}  # the compiled expressions, by their id
 
     def rows(self, facts: Facts, batch: TickBatch) -> list[PlainRow]:
@@ -252,6 +255,9 @@ class NestedLoopQuery:
             case Aggregate():
                 number = next(i for i, aggregate in enumerate(self.aggregates) if aggregate is node)
                 return _call("value", ast.Constant(number))
+            case Const(value):
+                self.defaults.append(value)
+                return _call("default", ast.Constant(len(self.defaults) - 1))
             case Parameter(name):
                 return _call("parameter", ast.Constant(name))
             case Method(name):
@@ -340,6 +346,10 @@ class QueryContext:
     def value(self, number: int) -> Any:
         """Return the value of the aggregate with this number for the current group."""
         return self.aggregated[number]
+
+    def default(self, number: int) -> Any:
+        """Return a default that is not a literal."""
+        return self.query.defaults[number]
 
     def parameter(self, name: str) -> Any:
         """Return the value of the param `self.name`."""

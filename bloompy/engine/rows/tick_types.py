@@ -40,6 +40,7 @@ class Environment:
         methods: the bound methods that rules call, by dotted name.
         debug: whether to check every derived row against its schema.
         profile: whether to count and time every rule.
+        message_checks: by channel, a function that raises an error for a derived row that cannot be sent. A node adds these.
     """
 
     me: str
@@ -48,6 +49,7 @@ class Environment:
     methods: Mapping[str, Callable[..., Any]]
     debug: bool = False
     profile: bool = False
+    message_checks: dict[str, Callable[[PlainRow], None]] = field(factory=dict)
 
 
 @define

@@ -38,7 +38,21 @@ from bloompy.engine.rule_codegen.instance_value_getters import (
     row_of,
 )
 from bloompy.engine.rule_codegen.shared_closure_factories import Given
-from bloompy.ir.nodes import Clause, Exists, Expression, Field, Get, Lookup, Member, Method, Parameter, RowVariable, TickValue, Variable
+from bloompy.ir.nodes import (
+    Clause,
+    Const,
+    Exists,
+    Expression,
+    Field,
+    Get,
+    Lookup,
+    Member,
+    Method,
+    Parameter,
+    RowVariable,
+    TickValue,
+    Variable,
+)
 from bloompy.ir.walk import walk
 from bloompy.schema import Schema
 
@@ -131,6 +145,8 @@ class ExpressionWriter:
                 return ast.Subscript(self._plain_row(row), ast.Constant(index), ast.Load())
             case Lookup(collection) | Get(collection):
                 return ast.Call(load_name(self._row_maker(collection)), [self._plain_row(node)], [])
+            case Const(value):
+                return self._closure_variable(f"_default{len(self.outer)}", (constant, value))
             case Parameter(name):
                 return self._closure_variable(f"_param_{identifier(name)}", (instance_item, PARAMETERS, name))
             case TickValue("me"):

@@ -54,7 +54,18 @@ def row_of(instance: InstanceContext, relation: str) -> Callable[[PlainRow], Any
 
 def check_of(instance: InstanceContext, relation: str, collection: str) -> Callable[[PlainRow], PlainRow]:
     """Return a function that checks a row against the schema of a relation. Its errors name `collection`."""
-    return partial(instance.workspace.schemas[relation].check, collection)
+    schema = instance.workspace.schemas[relation]
+    if not schema.has_class_columns:
+        return partial(schema.check, collection)
+    message_checks = instance.workspace.environment.message_checks
+
+    def check(row: PlainRow) -> PlainRow:
+        row = schema.check(collection, row)
+        if collection in message_checks:
+            message_checks[collection](row)
+        return row
+
+    return check
 
 
 def fitting_of(instance: InstanceContext, relation: str) -> Callable[[tuple[type, ...]], int | None]:

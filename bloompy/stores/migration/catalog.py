@@ -15,11 +15,12 @@ from bloompy.schema import PlainRow, Schema
 from bloompy.stores.canonical_key_bytes import key_bytes
 from bloompy.stores.change_codec import Encoded
 from bloompy.stores.main_file import FORMAT, RESTORE_HINT, MainFile
+from bloompy.stores.migration.class_keys import key_repairs
 from bloompy.stores.migration.key_upgrade import rekeyed
 from bloompy.stores.migration.schema_changes import SchemaMigration
 from bloompy.stores.migration.table_renames import Notes, StoredTable, TableOrigin, TableRenamePlan, plan
 from bloompy.stores.stored_row_decoding import checked_rows
-from bloompy.transports.row_codec import RowCodec, is_closed
+from bloompy.transports.row_codec import RowCodec
 
 _TEMPORARY_PREFIX = "\0"
 """The prefix of a table's temporary name while tables are being renamed."""
@@ -57,6 +58,8 @@ class StoreCatalog:
             if table.source and numbers[table.source] in self._main.seal.former:
                 self._rekey(numbers[table.source], table, recovered)
         numbers |= self._apply_plan(rename_plan, numbers)
+        if repairs := self._key_repairs(tables, numbers):
+            self._main.place(repairs)
         new_notes = {**rename_plan.notes, "bloompy": version()}
         if new_notes != notes:
             self._write_notes(new_notes)
@@ -73,7 +76,16 @@ class StoreCatalog:
         rename_plan, numbers, notes = self._plan_changes(tables, adopt)
         if rename_plan.changed or rename_plan.moved or {**notes, **rename_plan.notes, "order": {}} != {**notes, "order": {}}:
             return None
-        return {name: numbers[name] for name in tables}
+        return None if self._key_repairs(tables, numbers) else {name: numbers[name] for name in tables}
+
+    def _key_repairs(self, tables: Mapping[str, Schema], numbers: Mapping[str, int]) -> Encoded:
+        """Return the changes that give all keys with classes their current bytes."""
+        return {
+            (numbers[name], key): row
+            for name, schema in tables.items()
+            if schema.has_classes_in_key
+            for key, row in key_repairs(self._path, name, schema, self._main.rows(numbers[name])).items()
+        }
 
     def _plan_changes(self, tables: Mapping[str, Schema], adopt: bool) -> tuple[TableRenamePlan, dict[str, int], Notes]:
         """Compare the file with the program. Return the plan of changes, the number of each stored table, and the stored notes."""
@@ -125,7 +137,7 @@ class StoreCatalog:
         """Convert all rows of table `number` to the new schema."""
         name = migration.name
         schema = migration.new
-        new_codec = RowCodec(name, schema)
+        new_codec = RowCodec(name, schema, is_committed=True)
         stored = self._main.rows(number)
         old_rows = checked_rows(self._path, RowCodec(name, migration.old), stored)
         self._check_key_positions(migration, [key for key, _, _ in stored], old_rows)
@@ -138,7 +150,7 @@ class StoreCatalog:
     def _check_key_positions(self, migration: SchemaMigration, keys: list[bytes], rows: list[PlainRow]) -> None:
         """Raise StoreError if the rows have their key elsewhere than we think. Earlier releases did not note the order of the columns."""
         old = migration.old
-        if not all(is_closed(column.type) for column in old.columns if column.key):
+        if old.has_classes_in_key:
             return  # The class of a key may have changed, and with it the bytes.
         if any(key != key_bytes(migration.name, old, old.key_of(row)) for key, row in zip(keys, rows, strict=True)):
             message = f"{self._path} does not know the order of the columns of {migration.name!r}, so it cannot convert them"

@@ -13,11 +13,12 @@ import logging
 from collections.abc import Mapping
 
 from bloompy.schema import Schema
+from bloompy.schema.annotations import members
+from bloompy.schema.sendable_types import SCALARS
 from bloompy.stores.canonical_key_bytes import key_bytes
 from bloompy.stores.main_file import Stored
 from bloompy.stores.stored_row_decoding import checked_row
-from bloompy.transports.row_codec import RowCodec, members
-from bloompy.transports.value_codec import SCALARS
+from bloompy.transports.row_codec import RowCodec
 
 _LOG = logging.getLogger("bloompy.store")
 

@@ -25,9 +25,11 @@ import attrs
 from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.lattices import NAMES
 from bloompy.schema import Schema, parse_schema
+from bloompy.schema.sendable_types import declared_classes
+from bloompy.values.frozen_mappings import frozendict
 
 _BUILTINS = (int, str, float, bool, bytes, tuple, frozenset, object)
-_CLASSES = (datetime.datetime, datetime.date, datetime.time, datetime.timedelta, decimal.Decimal, uuid.UUID)
+_CLASSES = (datetime.datetime, datetime.date, datetime.time, datetime.timedelta, decimal.Decimal, uuid.UUID, frozendict)
 _STANDARD_TYPES: Mapping[str, Any] = {
     **{cls.__name__: cls for cls in (*_BUILTINS, *_CLASSES)},
     "Tuple": tuple,
@@ -49,6 +51,11 @@ def stored_schema(text: str, declared: Schema) -> Schema:
         SchemaError: if the text cannot be parsed.
     """
     names = _TypeNamespace({cls.__name__: cls for column in declared.columns for cls in classes_of(column.type)}, text)
+    # The text may also name a subclass of a class that is declared now, or a generic class.
+    for column in declared.columns:
+        for cls in declared_classes(column.type):
+            if names.get(cls.__name__, frozendict) is frozendict:  # The frozendict of a library hides ours.
+                names[cls.__name__] = cls
     by_text = {column.text: column.type for column in declared.columns if column.text}
 
     def resolve(written: str) -> Any:

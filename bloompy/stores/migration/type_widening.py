@@ -13,7 +13,9 @@ import typing
 from typing import Any
 
 from bloompy.lattices import is_lattice
-from bloompy.transports.row_codec import is_closed
+from bloompy.schema.sendable_types import declared_classes, is_closed
+from bloompy.values.frozen_mappings import is_frozen_mapping
+from bloompy.values.records import record_class
 
 
 def can_hold(new: Any, old: Any) -> bool:
@@ -32,7 +34,12 @@ def can_hold(new: Any, old: Any) -> bool:
         return is_closed(old)
     if _is_union(new):
         return any(can_hold(member, old) for member in typing.get_args(new))
-    return _takes_items(new, old) or (new is float and old is int)
+    return _takes_items(new, old) or (new is float and old is int) or _is_base_class(new, old)
+
+
+def _is_base_class(new: Any, old: Any) -> bool:
+    """Return whether `old` is a class of records that inherits from `new`, and that a column of the type `new` therefore declares."""
+    return isinstance(new, type) and record_class(old) is not None and new in old.__mro__ and old in declared_classes(new)
 
 
 def _is_union(annotation: Any) -> bool:
@@ -53,9 +60,11 @@ def _literal_values(annotation: Any) -> tuple[Any, ...]:
 
 
 def _takes_items(new: Any, old: Any) -> bool:
-    """Return whether both types are tuples or both are frozensets, and the items of `new` can hold the items of `old`."""
+    """Return whether both types are tuples, frozensets or frozen mappings, and the items of `new` can hold the items of `old`."""
     new_kind = typing.get_origin(new) or new
     old_kind = typing.get_origin(old) or old
+    if new_kind is old_kind and is_frozen_mapping(new_kind):
+        return all(map(can_hold, typing.get_args(new) or (Any, Any), typing.get_args(old) or (Any, Any)))
     if new_kind is not old_kind or new_kind not in (tuple, frozenset):
         return False
     new_items = typing.get_args(new) or (Any, ...)

@@ -24,11 +24,13 @@ from bloompy.groups.membership import RowOwners
 from bloompy.ir.migration_rules import migration_names
 from bloompy.program import Bloom
 from bloompy.schema import Column, Schema, parse_schema, schema_of
+from bloompy.schema.annotations import type_of_values
+from bloompy.schema.sendable_types import declared_classes, is_closed
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.stores.migration.schema_changes import SchemaMigration, plan_migration
 from bloompy.stores.migration.table_renames import Notes, StoredTable, TableRenamePlan, plan, renamed
 from bloompy.stores.migration.type_parser import classes_of, plain_text
-from bloompy.transports.row_codec import is_closed
+from bloompy.values.records import record_class
 
 CALLS = "bloompy:calls"
 """The table with the last call of each caller. `leading/call_records.py` explains it."""
@@ -52,7 +54,7 @@ class Layout(msgspec.Struct, frozen=True):
     Attributes:
         schema: the text of the schema, without type aliases.
         columns: the names of the columns, in the order of a row.
-        classes: the fields or members of each class in the columns' types.
+        classes: the fields or members of each class in the columns' types, and of each subclass that this process has defined.
         key: the positions of the key columns, or None if only a version with those classes can tell which keys are equal.
     """
 
@@ -202,9 +204,10 @@ def _describe(program: type[Bloom]) -> tuple[dict[str, Schema], dict[str, Layout
 
 def _layout_of(schema: Schema) -> Layout:
     seen: set[type] = set()
-    classes = sorted(text for column in schema.columns for text in _class_texts(column.type, seen))
-    has_plain_key = all(is_closed(column.type) for column in schema.columns if column.key)
-    return Layout(plain_text(schema), tuple(schema.names), tuple(classes), tuple(schema.key_indexes) if has_plain_key else None)
+    types = [column.type for column in schema.columns]
+    types += [cls for column_type in types for cls in declared_classes(type_of_values(column_type))]
+    classes = sorted(text for annotation in types for text in _class_texts(annotation, seen))
+    return Layout(plain_text(schema), tuple(schema.names), tuple(classes), None if schema.has_classes_in_key else schema.key_indexes)
 
 
 def _class_texts(annotation: Any, seen: set[type]) -> Iterator[str]:
@@ -214,11 +217,12 @@ def _class_texts(annotation: Any, seen: set[type]) -> Iterator[str]:
             continue
         seen.add(kind)
         if issubclass(kind, enum.Enum):
-            yield f"{kind.__name__}{[member.value for member in kind]}"
+            yield f"{kind.__name__}{[member.value if type(member.value) in (int, str) else member.name for member in kind]}"
             continue
-        fields = {}
+        record = record_class(kind)
+        fields = dict.fromkeys(record.names if record is not None else (), Any)
         with suppress(NameError):  # The codec reports a type that cannot be resolved.
-            fields = typing.get_type_hints(kind)
+            fields = typing.get_type_hints(kind) or fields
         yield f"{kind.__name__}{list(fields)}"
         for field_type in fields.values():
             yield from _class_texts(field_type, seen)

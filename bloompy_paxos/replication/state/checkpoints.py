@@ -132,7 +132,7 @@ class CheckpointWriter:
         # When a table gets another codec, the old one gets no more changes. So the order of the codecs is also that of the changes.
         self._unstored: dict[TableCodec, dict[Key, Any]] = {}
         self._writing: deque[tuple[TableCodec, Iterable[tuple[Key, Any]]]] = deque()
-        self._stray_keys: list[bytes] = []
+        self._first_changes: dict[bytes, bytes | None] = {}  # the changes of `ROWS` that the next slice begins with
         self._replaced: dict[str, list[Key]] = {}
         self._progress: bytes | None = None
 
@@ -147,7 +147,12 @@ class CheckpointWriter:
 
     def note_stray(self, keys: Iterable[bytes]) -> None:
         """Remember keys of `ROWS` that belong to no table. An interrupted checkpoint has left them, and the next one deletes them first."""
-        self._stray_keys += keys
+        self._first_changes |= dict.fromkeys(keys)
+
+    def note_moved_keys(self, table: TableCodec, outdated: Iterable[bytes], rows: Mapping[Key, Any]) -> None:
+        """Remember that the stored rows of a table need other keys. One slice moves all of them, so that no crash loses one."""
+        self.note_stray(store_key(table.number, key) for key in outdated)
+        self._first_changes |= {store_key(table.number, key): row for key, row in table.stored_form(list(rows.items()))}
 
     def note_replaced(self, keys_by_table: Mapping[str, list[Key]]) -> None:
         """Remember the keys of a checkpoint of format 1. They are deleted together with its `Progress`."""
@@ -161,8 +166,7 @@ class CheckpointWriter:
 
     def next_slice(self) -> DurableChanges:
         """Return the next part of the checkpoint. The store must get all slices, in their order."""
-        moved: dict[bytes, bytes | None] = dict.fromkeys(self._stray_keys)
-        self._stray_keys = []
+        moved, self._first_changes = self._first_changes, {}
         room = SLICE_ROWS
         while self._writing and room:
             table, remaining = self._writing[0]

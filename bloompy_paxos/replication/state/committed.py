@@ -64,6 +64,9 @@ class CommittedState:
         self.replace(progress, [change_of_stored(number, table) for number, table in stored.items() if number in numbers])
         self.checkpoints = CheckpointWriter()
         self.checkpoints.note_stray(store_key(number, key) for number, table in stored.items() if number not in numbers for key in table)
+        for number, codec in self.codecs.items():
+            if isinstance(codec, OwnTable) and (outdated := codec.outdated_keys(stored.get(number, ()), self.tables.read(codec.name))):
+                self.checkpoints.note_moved_keys(codec, outdated, self.tables.read(codec.name))
 
     def replace(self, progress: Progress, changes: Iterable[Change]) -> None:
         """Replace the whole state. `changes` write all rows of the new one."""
@@ -82,7 +85,7 @@ class CommittedState:
     def _rows_of(self, table: TableCodec) -> Change:
         if isinstance(table, ForeignTable):
             return change_of_stored(table.number, table.rows)
-        return table.encode((), list(self.tables.read(table.name).values()))
+        return table.encode((), list(self.tables.read(table.name).values()), is_committed=True)
 
     def _drop_from_store(self, table: TableCodec) -> None:
         self.checkpoints.note(table, dict.fromkeys(table.rows if isinstance(table, ForeignTable) else self.tables.read(table.name)))

@@ -13,9 +13,8 @@ from typing import Any, TypeAlias
 import msgspec
 
 from bloompy.schema import Key, PlainRow, Schema
-from bloompy.stores.canonical_key_bytes import key_bytes, row_bytes
+from bloompy.stores.canonical_key_bytes import key_bytes, new_key_bytes, row_bytes
 from bloompy.stores.migration.schema_changes import SchemaMigration
-from bloompy.transports.row_codec import is_closed
 from bloompy.transports.value_codec import unpack
 from bloompy_paxos.replication.state.catalog import Catalog, CatalogTable, DeclaredTables
 from bloompy_paxos.replication.state.entries import Change
@@ -45,14 +44,16 @@ class OwnTable:
         self._rows = StrictCodec(name, schema)
         self._keys = KeyCodec(name, schema)
         self._needs_store_keys = table.layout.key is None
-        self._has_classes = bool(table.layout.classes) or not all(is_closed(column.type) for column in schema.columns)
 
-    def encode(self, deleted: Sequence[Key], rows: Sequence[PlainRow]) -> Change:
-        """Encode changes. Raise WireError if a value cannot be stored."""
-        data = self._rows.typed.encode(rows) if rows else b""
-        if data and (self._has_classes or self._schema.lattices):
-            # Nothing checks the fields of an object. If a row that nobody can decode were committed, it would stop every replica.
+    def encode(self, deleted: Sequence[Key], rows: Sequence[PlainRow], *, is_committed: bool = False) -> Change:
+        """Encode changes. Raise WireError if a value cannot be stored. The fields of rows that are committed already are not checked."""
+        codec = self._rows.typed.for_committed_rows if is_committed else self._rows.typed
+        data = codec.encode(rows) if rows else b""
+        if data and not is_committed and (self._schema.has_class_columns or self._schema.lattices):
+            # Decoding runs code of the user. If a row that nobody can decode were committed, it would stop every replica.
             self._rows.decode_typed(data)
+            for row in rows if self._needs_store_keys else ():
+                new_key_bytes(self.name, self._schema, row)
         store_keys = tuple(self._store_keys([*deleted, *map(self.key_of, rows)])) if self._needs_store_keys else ()
         return Change(self.number, self._keys.encode_keys(deleted) if deleted else b"", data, store_keys)
 
@@ -70,8 +71,12 @@ class OwnTable:
 
     def stored_form(self, moved: Sequence[tuple[Key, Any]]) -> Iterable[tuple[bytes, bytes | None]]:
         """Encode pairs of a key and its row or None for the store."""
-        encoded = map(bytes, _split_rows(self._rows.typed.encode([row for _, row in moved if row is not None])))
+        encoded = map(bytes, _split_rows(self._rows.typed.for_committed_rows.encode([row for _, row in moved if row is not None])))
         return zip(self._store_keys([key for key, _ in moved]), [None if row is None else next(encoded) for _, row in moved], strict=True)
+
+    def outdated_keys(self, stored_keys: Iterable[bytes], keys: Iterable[Key]) -> set[bytes]:
+        """Return the stored keys that belong to none of these keys. The bytes of a key with classes depend on their annotations."""
+        return set(stored_keys).difference(self._store_keys(keys)) if self._needs_store_keys else set()
 
     def _store_keys(self, keys: Iterable[Key]) -> list[bytes]:
         return [key_bytes(self.name, self._schema, key) for key in keys]

@@ -1,0 +1,79 @@
+"""`frozendict`, a mapping that rows can hold, and the test for other classes of its kind."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any, TypeVar
+
+K = TypeVar("K")
+V = TypeVar("V", covariant=True)
+
+
+class frozendict(Mapping[K, V]):
+    """A dict that cannot change, so a row can hold it. It keeps the order of its keys, but equals any dict with the same items.
+
+        from bloompy import Bloom, frozendict, table
+
+        class Shards(Bloom):
+            config = table("no: int -> owners: frozendict[int, str]", durable=True)
+
+        owners = frozendict({1: "a"}) | {2: "b"}
+        assert owners == {1: "a", 2: "b"}
+
+    A column of this type freezes a plain dict. To send or store a frozendict, declare the type of its column.
+
+    Args:
+        items: a mapping, or pairs of a key and a value. The values must be hashable, as everything in a row.
+        named: further items, as for `dict`.
+    """
+
+    __slots__ = ("_hash", "_items")
+
+    def __init__(self, items: Mapping[K, V] | Iterable[tuple[K, V]] = (), /, **named: V) -> None:
+        self._items: dict[Any, V] = dict(items, **named)
+        self._hash: int | None = None
+
+    def __getitem__(self, key: K) -> V:
+        return self._items[key]
+
+    def __contains__(self, key: object) -> bool:
+        return key in self._items
+
+    def __iter__(self) -> Iterator[K]:
+        return iter(self._items)
+
+    def __len__(self) -> int:
+        return len(self._items)
+
+    def __eq__(self, other: object) -> bool:
+        if isinstance(other, frozendict):
+            return self._items == other._items
+        return self._items == other if isinstance(other, dict) else NotImplemented
+
+    def __hash__(self) -> int:
+        if self._hash is None:
+            self._hash = hash(frozenset(self._items.items()))
+        return self._hash
+
+    def __or__(self, other: Mapping[K, V]) -> frozendict[K, V]:
+        return frozendict({**self._items, **other}) if isinstance(other, Mapping) else NotImplemented
+
+    def __ror__(self, other: Mapping[K, V]) -> frozendict[K, V]:
+        return frozendict({**other, **self._items}) if isinstance(other, Mapping) else NotImplemented
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        # The hash stays behind, because texts have other hashes in another process.
+        return type(self), (self._items,)
+
+    def __repr__(self) -> str:
+        return f"{type(self).__name__}({self._items!r})"
+
+
+def is_frozen_mapping(cls: Any) -> bool:
+    """Return whether this is `frozendict`, or another class of hashable mappings. We expect that its constructor takes a dict.
+
+    The `Map` of the lattices does not count, because it consists of more than its items.
+    """
+    if not isinstance(cls, type) or not issubclass(cls, Mapping):
+        return False
+    return cls.__hash__ is not None and not cls.__module__.startswith("bloompy.lattices")
