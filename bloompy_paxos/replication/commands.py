@@ -261,6 +261,7 @@ def restore(settings: dict[str, Any], **arguments: Any) -> None:
         --new-group a:4001,d:4001,e:4001 --into new
 
     The new group has a new history, and may have another number of partitions. Start each member with its new store.
+    If only some partitions had run a migration, keep their number. The others run it when you start the new version.
     """
     from bloompy.tools.run_command import parameters_of
 

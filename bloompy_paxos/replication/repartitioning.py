@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import logging
 import shutil
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from contextlib import ExitStack, closing, contextmanager
 from functools import partial
 from pathlib import Path
@@ -31,7 +31,8 @@ from bloompy.stores.members.group_identity import GroupIdentity, addresses_of, i
 from bloompy.tools.serving.group_directory import GroupDirectory
 from bloompy_paxos.replication.input_logs.formats import INPUT_FORMAT, input_progress_from, pending_in, tables_in
 from bloompy_paxos.replication.log_reader import checksum_of
-from bloompy_paxos.replication.state.catalog import DeclaredTables
+from bloompy_paxos.replication.migration_records import check_left_out, finished_migrations, unfinished_deploy
+from bloompy_paxos.replication.state.catalog import MIGRATED_SCHEMA, DeclaredTables
 from bloompy_paxos.replication.state.checkpoints import CHECKPOINT, ROWS, Progress, format_of, store_key
 from bloompy_paxos.replication.state.committed import CommittedState
 from bloompy_paxos.replication.state.entries import Change, Forgetting, Term, TickState
@@ -65,21 +66,31 @@ def repartition(
 
     Raises:
         StoreError, GroupMismatch: a source is in use, damaged, or of another program.
-        UsageError: a partition is missing, a replica is not sealed, or the directory has other stores.
+        UsageError: a partition is missing, a replica is not sealed, or the directory has other stores. Also if rows would change their
+            partition although only some partitions have run a migration.
     """
     layout = group.layout
     partition_of_member(program, group.address, layout, layout[0][0], None)
     if not tables_of(program):
         raise UsageError(f"{program.__name__} has no durable tables, so its members need no stores", hint="start them with the new address")
     read = partial(read_stopped, program, unsealed=unsealed, parameters=parameters)
-    chosen, progress = _survey(sources, read, unsealed)
+    chosen, progress = _survey(program, sources, read, unsealed)
     if reset_time:
         progress.ticks.now = float("-inf")
         progress.origin += " at a new time"
     owners = RowOwners(program, len(layout))
+    if deploy := unfinished_deploy([choice.migrations for choice in chosen]):
+        if not all(_stays_together(program, read(choice.path), owners, group.address) for choice in chosen):
+            hint = (
+                f"finish the deploy first; from a backup, restore {len(chosen)} partitions with the same partition keys, "
+                "and start them with the new version"
+            )
+            raise UsageError(f"{deploy}, so rows cannot move to other partitions", hint=hint)
+        _LOG.warning("%s; start the new group with the new version, and it finishes the deploy", deploy)
+    records = {name: MIGRATED_SCHEMA for choice in chosen for name in choice.copies if name not in tables_of(program)}
     is_replica = cast(GroupShape, shape_of(program)).create_replica is not None
-    progress.catalog, codecs = first_tables(DeclaredTables(program, len(layout), "the new group"))
-    tables = replica_tables(program) if is_replica else with_identity(tables_of(program))
+    progress.catalog, codecs = first_tables(DeclaredTables(program, len(layout), "the new group"), records)
+    tables = replica_tables(program) if is_replica else with_identity(tables_of(program).extended(records))
     # A store that is there already may be from an earlier run, and may even be in use. It is never written again.
     missing = [member for member in group.names() if not _is_written(program, group.store_of(member), progress.origin)]
     # With `has_stores`, nobody can start the group with empty stores in place of those that an interrupted run has not written.
@@ -87,8 +98,12 @@ def repartition(
     counts = [0] * len(layout)
     with ExitStack() as stack:
         stores = {member: stack.enter_context(_new_store(tables, group.store_of(member))) for member in missing}
-        for path in chosen:
-            for partition, rows_by_table in enumerate(_divided(program, read(path), owners, group.address)):
+        for index, choice in enumerate(chosen):
+            # Of a table without a partition key, we take the first copy with rows. During a deploy, each partition keeps its own.
+            skipped = set() if deploy else {name for earlier in chosen[:index] for name in earlier.copies}
+            for partition, rows_by_table in enumerate(_divided(program, read(choice.path), owners, group.address, skipped)):
+                if deploy and partition != index:
+                    continue
                 counts[partition] += sum(map(len, rows_by_table.values()))
                 stored_rows = _as_replica_rows(rows_by_table, codecs) if is_replica else rows_by_table
                 for member in stores.keys() & layout[partition]:
@@ -138,15 +153,26 @@ def _converted_snapshot(program: type[Bloom], chunks: list[PlainRow], declared: 
 
 
 class _Choice(NamedTuple):
-    """The source of one partition. `checksum` is that of its rows, and `reach` has the term and the number of its last tick."""
+    """The source of one partition.
+
+    Attributes:
+        checksum: that of its rows.
+        reach: the term and the number of its last tick.
+        migrations: those that it has run.
+        copies: its tables that have rows, but no partition key.
+    """
 
     path: Path
     checksum: int
     reach: tuple[Term, int]
     founded: float
+    migrations: frozenset[str]
+    copies: frozenset[str]
 
 
-def _survey(sources: Sequence[Path], read: Callable[[Path], StoppedStore], unsealed: bool) -> tuple[list[Path], Progress]:
+def _survey(
+    program: type[Bloom], sources: Sequence[Path], read: Callable[[Path], StoppedStore], unsealed: bool
+) -> tuple[list[_Choice], Progress]:
     """Check the sources. Return one for each partition, and the `Progress` with which the new replicas begin."""
     chosen: dict[int, _Choice] = {}
     ticks = TickState()
@@ -159,10 +185,10 @@ def _survey(sources: Sequence[Path], read: Callable[[Path], StoppedStore], unsea
         has_other_origin = identity.origin != first[1].origin and not (source.founded and "" in (identity.origin, first[1].origin))
         if (identity.partitions, identity.group) != (first[1].partitions, first[1].group) or has_other_origin:
             raise UsageError(f"{first[0]} and {path} are stores of different groups", hint="give the stores of one group, or one backup")
-        if source.left_out:
-            _LOG.warning("%s has rows in %s, which the class does not declare; the new group lacks them", path, ", ".join(source.left_out))
+        check_left_out(program, path, source)
         checksum = sum(crc32(name.encode()) * checksum_of(rows) for name, rows in source.tables.items())
-        choice = _Choice(path, checksum, (source.term, source.step), source.founded)
+        copies = source.copied.intersection(source.tables)
+        choice = _Choice(path, checksum, (source.term, source.step), source.founded, finished_migrations(source), copies)
         chosen[identity.partition] = _better(chosen.get(identity.partition, choice), choice, identity.partition, unsealed)
         ticks = TickState(max(ticks.step, source.step), max(ticks.now, source.now))
     if first is None:
@@ -171,7 +197,7 @@ def _survey(sources: Sequence[Path], read: Callable[[Path], StoppedStore], unsea
         raise UsageError(f"no store has partition {', '.join(lacking)} of {first[1].partitions}", hint="give one store of each partition")
     origin = f"{(ticks.step + sum(choice.checksum for choice in chosen.values())) % 2**64:016x}"
     # The new group has no records of calls. So it must refuse a call that the old group may have run.
-    return [choice.path for _, choice in sorted(chosen.items())], Progress(origin=origin, forgetting=Forgetting(ticks.step), ticks=ticks)
+    return [choice for _, choice in sorted(chosen.items())], Progress(origin=origin, forgetting=Forgetting(ticks.step), ticks=ticks)
 
 
 def _better(earlier: _Choice, later: _Choice, partition: int, unsealed: bool) -> _Choice:
@@ -188,7 +214,8 @@ def _is_written(program: type[Bloom], path: Path, origin: str) -> bool:
     """Return whether an earlier run has made this store from the same rows. Raise UsageError if it is any other store."""
     if not path.exists():
         return False
-    identity = identity_in(rows_in(program, path), str(path))
+    rows, _ = rows_in(program, path)
+    identity = identity_in(rows, str(path))
     if identity is None or identity.origin != origin:
         raise UsageError(f"there is already a {path}, which was not made from these rows", hint="give --into a new directory")
     return True
@@ -197,14 +224,23 @@ def _is_written(program: type[Bloom], path: Path, origin: str) -> bool:
 # --- writing ----------------------------------------------------------------------------------------------------
 
 
-def _divided(program: type[Bloom], source: StoppedStore, owners: RowOwners, address: str) -> list[dict[str, list[PlainRow]]]:
-    """Return the rows of a source that go to each new partition, by table."""
+def _stays_together(program: type[Bloom], source: StoppedStore, owners: RowOwners, address: str) -> bool:
+    """Return whether the new group has as many partitions as the old one, and the source's own rows all stay in their partition."""
+    if source.identity.partitions != owners.partitions:
+        return False
+    divided = _divided(program, source, owners, address, source.copied)
+    return not any(rows for partition, rows in enumerate(divided, 1) if partition != source.identity.partition)
+
+
+def _divided(
+    program: type[Bloom], source: StoppedStore, owners: RowOwners, address: str, skipped: Set[str]
+) -> list[dict[str, list[PlainRow]]]:
+    """Return the rows of a source that go to each new partition, by table. Leave out the tables in `skipped`."""
     divided: list[dict[str, list[PlainRow]]] = [{} for _ in range(owners.partitions)]
     for name, rows in source.tables.items():
-        # All old partitions have a copy of a table without a key, and we take the first.
-        if source.identity.partition > 1 and name in source.copied:
+        if name in skipped:
             continue
-        column = program.program_ir.schemas[name].address
+        column = tables_of(program).get(name, MIGRATED_SCHEMA).address
         for row in rows:
             moved = row if column is None else (*row[:column], address, *row[column + 1 :])
             owner = owners.of_row(name, moved)

@@ -15,6 +15,7 @@ from attrs import frozen
 from bloompy.errors import StoreError, UsageError
 from bloompy.groups.addresses import layout_of
 from bloompy.groups.membership import Membership
+from bloompy.ir.migration_rules import is_migrations_table
 from bloompy.program import Bloom
 from bloompy.runtime.batch_bisection import DEAD_LETTER_TABLE
 from bloompy.schema import PlainRow
@@ -28,11 +29,11 @@ from bloompy_paxos.replication.errors import ReplicaDiverged
 from bloompy_paxos.replication.input_logs.formats import INPUT_FORMAT, InputProgress, Open, decode_logged, input_progress_from
 from bloompy_paxos.replication.input_logs.replay import InputReplay
 from bloompy_paxos.replication.log_reader import Decree, LogReader, decrees_in
-from bloompy_paxos.replication.state.catalog import DeclaredTables, is_internal
+from bloompy_paxos.replication.state.catalog import MIGRATED_SCHEMA, DeclaredTables, is_internal
 from bloompy_paxos.replication.state.checkpoints import CHECKPOINT, FORMAT, STATE_TABLES, stored_format
 from bloompy_paxos.replication.state.committed import CommittedState
 from bloompy_paxos.replication.state.entries import SESSION, Effects, Piece, Term, decode_command, decode_effects
-from bloompy_paxos.replication.state.table_codecs import ForeignTable
+from bloompy_paxos.replication.state.table_codecs import ForeignTable, OwnTable, change_of_stored
 from bloompy_paxos.replication.state.tables import PlainTables
 from bloompy_paxos.rules.sequencer import LOG, ReplicaLog
 
@@ -47,12 +48,14 @@ class StoppedStore:
 
     Attributes:
         identity: whose store it is. The store of a single node counts as partition 1 of 1.
-        tables: the rows of the program's tables, with their pending changes.
+        tables: the rows of the program's tables, with their pending changes. The records of migrations are among them even if the
+            program has none, because another version would otherwise run its migrations again.
         copied: the tables of which each partition has all rows.
         step, now: the number and the time of a replica's last tick.
         founded: the time of the first entry in a replica's log, which tells its history from any other.
         term: the term of a replica's last entry.
-        left_out: the tables of a replica that have rows, but that the program does not declare.
+        left_out: the other tables that have rows, but that the program does not declare.
+        is_of_other_version: whether a replica's group had other tables or migrations than the program. Other stores do not record that.
     """
 
     identity: GroupIdentity
@@ -63,6 +66,7 @@ class StoppedStore:
     founded: float = 0.0
     term: Term = Term()
     left_out: tuple[str, ...] = ()
+    is_of_other_version: bool = False
 
 
 def replica_tables(program: type[Bloom]) -> ProgramTables:
@@ -70,14 +74,21 @@ def replica_tables(program: type[Bloom]) -> ProgramTables:
     return tables_of(program).replaced_by({**tables_of(ReplicaLog), **STATE_TABLES, IDENTITY: IDENTITY_SCHEMA})
 
 
-def rows_in(program: type[Bloom], path: Path) -> dict[str, list[PlainRow]]:
-    """Return all rows of a store. We open a copy, because opening adapts a store to the program."""
+def rows_in(program: type[Bloom], path: Path) -> tuple[dict[str, list[PlainRow]], list[str]]:
+    """Return the rows of a store, and the names of the tables whose rows the program cannot read.
+
+    We open a copy, because opening adapts a store to the program.
+    """
     with private_copy(path) as (copy, summary):
         has_checkpoint = summary.rows.get(CHECKPOINT)
         if has_checkpoint and stored_format(rows := _load(copy, replica_tables(program))) == FORMAT:
-            return rows
+            return rows, []
+    tables = tables_of(program).extended(replica_tables(program))
+    known = {*tables, *(name for past in tables.histories.values() for name in past.names)}
+    undeclared = [name for name, row_count in summary.rows.items() if row_count and name not in known]
+    records = dict.fromkeys(filter(is_migrations_table, undeclared), MIGRATED_SCHEMA)
     with private_copy(path) as (copy, _):
-        return _load(copy, tables_of(program).extended(replica_tables(program)))
+        return _load(copy, tables.extended(records)), [name for name in undeclared if name not in records]
 
 
 def _load(path: Path, tables: ProgramTables) -> dict[str, list[PlainRow]]:
@@ -101,14 +112,16 @@ def read_stopped(program: type[Bloom], path: Path, unsealed: bool = False, param
     """
     if path.exists() and is_in_use(os.path.realpath(path)):
         raise StoreError(f"{path} is in use, so its rows may still change", hint="stop its node first")
-    rows = rows_in(program, path)
+    rows, unread = rows_in(program, path)
     identity = identity_in(rows, str(path)) or GroupIdentity(1, 1, {}, is_replica=False)
     declared = tables_of(program)
     names = [name for name in declared if name != DEAD_LETTER_TABLE]
     [(founded,)] = rows.get(f"{LOG}.founded") or [(0.0,)]
     if (progress := _progress_at_rest(rows)) is not None:
         copied = frozenset(name for name in names if not partition_column(identity, [name, *declared.histories[name].names]))
-        return StoppedStore(identity, {name: rows[name] for name in names if rows.get(name)}, copied, progress.step, progress.now, founded)
+        records = {name: rows[name] for name in rows if is_migrations_table(name) and name not in declared}
+        tables = {name: rows[name] for name in names if rows.get(name)} | records
+        return StoppedStore(identity, tables, copied.union(records), progress.step, progress.now, founded, left_out=_of_user(unread))
 
     if stored_format(rows) == INPUT_FORMAT and not unsealed:
         raise _not_sealed(path)
@@ -124,9 +137,42 @@ def read_stopped(program: type[Bloom], path: Path, unsealed: bool = False, param
     tables = {name: list(table.values()) for name in names if (table := state.tables.read(name))}
     codecs = {name: state.codecs[table.number] for name, table in state.progress.catalog.tables.items() if not is_internal(name)}
     copied = frozenset(codec.name for name, codec in codecs.items() if not state.progress.catalog.tables[name].partitioned_by)
-    left_out = [name for name, codec in codecs.items() if isinstance(codec, ForeignTable) and codec.rows and not codec.name]
-    left_out = [name for name in left_out if name not in (DEAD_LETTER_TABLE, BOOTSTRAPPED)]
-    return StoppedStore(identity, tables, copied, ticks.step, ticks.now, founded, state.progress.last_term, tuple(left_out))
+    records, unread = _undeclared_tables(state)
+    return StoppedStore(
+        identity,
+        tables | records,
+        copied.union(records),
+        ticks.step,
+        ticks.now,
+        founded,
+        state.progress.last_term,
+        _of_user(unread),
+        state.would_switch,
+    )
+
+
+def _undeclared_tables(state: CommittedState) -> tuple[dict[str, list[PlainRow]], list[str]]:
+    """Find a replica's tables that have rows but no declaration. Return the records of migrations, and the names of the others."""
+    records = {}
+    unread = []
+    for name, table in state.progress.catalog.tables.items():
+        codec = state.codecs[table.number]
+        if codec.name or not isinstance(codec, ForeignTable):
+            continue
+        for change in state.progress.ticks.pending:
+            if change.table == table.number:
+                codec.keep(change)
+        if codec.rows and is_migrations_table(name) and table.written == str(MIGRATED_SCHEMA):
+            decoded = OwnTable(table, name, MIGRATED_SCHEMA).decode(change_of_stored(table.number, codec.rows))
+            records[name] = [row for row in decoded.values() if row is not None]
+        elif codec.rows:
+            unread.append(name)
+    return records, unread
+
+
+def _of_user(tables: list[str]) -> tuple[str, ...]:
+    """Return the names without those of bloompy's own tables."""
+    return tuple(name for name in tables if not is_internal(name) and name not in (DEAD_LETTER_TABLE, BOOTSTRAPPED))
 
 
 def _not_sealed(path: Path) -> UsageError:

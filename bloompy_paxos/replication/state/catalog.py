@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import enum
 import typing
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from hashlib import blake2b
 from typing import Any, NamedTuple
@@ -36,6 +36,8 @@ CALLS = "bloompy:calls"
 """The table with the last call of each caller. `leading/call_records.py` explains it."""
 _CALLS_COLUMNS = "caller: int -> number: int, step: int, kind: int, data: bytes"
 _CALLS_SCHEMA = parse_schema(_CALLS_COLUMNS, {"int": int, "bytes": bytes}.__getitem__)
+MIGRATED_SCHEMA = parse_schema("name: str", {"str": str}.__getitem__)
+"""The schema of the tables that record which migrations have run."""
 
 
 def lifetimes_of(table: str) -> str:
@@ -182,6 +184,13 @@ class DeclaredTables:
         renames = self._plan(catalog)
         successors = {name: successor for name, successor in (catalog.successors | renames.moved).items() if name not in tables}
         return Catalog(self.signature, tables, successors, renames.notes, last_number)
+
+
+def with_copied_tables(catalog: Catalog, schemas: Mapping[str, Schema]) -> Catalog:
+    """Return a catalog with further tables, which its version does not declare. Each partition has a copy of them."""
+    numbered = enumerate(sorted(schemas.items()), catalog.last_number + 1)
+    added = {name: CatalogTable(number, _layout_of(schema), str(schema), "") for number, (name, schema) in numbered}
+    return msgspec.structs.replace(catalog, tables=catalog.tables | added, last_number=catalog.last_number + len(added))
 
 
 _DESCRIPTIONS: WeakKeyDictionary[type[Bloom], tuple[dict[str, Schema], dict[str, Layout], int]] = WeakKeyDictionary()

@@ -16,7 +16,7 @@ from bloompy.schema import Key, PlainRow, Schema
 from bloompy.stores.canonical_key_bytes import key_bytes, new_key_bytes, row_bytes
 from bloompy.stores.migration.schema_changes import SchemaMigration
 from bloompy.transports.value_codec import unpack
-from bloompy_paxos.replication.state.catalog import Catalog, CatalogTable, DeclaredTables
+from bloompy_paxos.replication.state.catalog import Catalog, CatalogTable, DeclaredTables, with_copied_tables
 from bloompy_paxos.replication.state.entries import Change
 from bloompy_paxos.replication.state.row_codecs import KeyCodec, StrictCodec, plain_rows, split_values
 
@@ -138,10 +138,11 @@ class ForeignTable:
 TableCodec: TypeAlias = OwnTable | ForeignTable
 
 
-def first_tables(declared: DeclaredTables) -> tuple[Catalog, dict[str, OwnTable]]:
-    """Return the catalog of a group that begins with this version, and the codec of each table."""
-    catalog = declared.catalog_after(Catalog(), set())
-    return catalog, {name: OwnTable(table, name, declared.schemas[name]) for name, table in catalog.tables.items()}
+def first_tables(declared: DeclaredTables, undeclared: Mapping[str, Schema] = {}) -> tuple[Catalog, dict[str, OwnTable]]:
+    """Return the catalog of a group that begins with this version, and the codec of each table. It keeps `undeclared` too."""
+    catalog = with_copied_tables(declared.catalog_after(Catalog(), set()), undeclared)
+    schemas = {**declared.schemas, **undeclared}
+    return catalog, {name: OwnTable(table, name, schemas[name]) for name, table in catalog.tables.items()}
 
 
 def move_rows(rows: dict[Any, Any], moved: Mapping[Any, Any]) -> None:
