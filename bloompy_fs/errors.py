@@ -69,6 +69,11 @@ _MESSAGES = {
     "EBADF": "this writer did not respond for too long, so the file was closed, or another writer has it",
     "EBUSY": "the root directory cannot be moved or removed",
     "EHOSTDOWN": "a partition that is needed for this did not answer; nothing was changed",
+    "EXDEV": (
+        "the other partition cannot take the rows that a subclass of the NameNode has for this file, so nothing was changed; "
+        "run the same class and version at all partitions, and put only plain values into `belonging`"
+    ),
+    "EFBIG": "the file has too many chunks or other rows to move to another partition; copy it, or rename its directory",
 }
 """Custom messages for the error codes whose standard `strerror` text would be misleading."""
 _RELATIVE = "not an absolute path: it must begin with '/'"

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Any, TypeVar
+from collections.abc import Callable
+from typing import Any, NamedTuple, TypeVar
 
 from bloompy.base.source_span import Span
 
@@ -17,13 +18,15 @@ class Param:
         span: the place of the declaration in the source.
         name: the name of the class attribute. It is empty until Python has created the class.
         private: whether to hide the value when a node records its ticks for replay. The recording then has only a hash.
+        draw: for a `start_param`, the function that returns its value in a real node.
     """
 
-    def __init__(self, default: Any, span: Span, private: bool = False) -> None:
+    def __init__(self, default: Any, span: Span, private: bool = False, draw: Callable[[NodeStart], Any] | None = None) -> None:
         self.default = default
         self.span = span
         self.name = ""
         self.private = private
+        self.draw = draw
 
     def __set_name__(self, owner: type, name: str) -> None:
         # If a class body assigns the same declaration to a second name, the first name stays.
@@ -43,3 +46,25 @@ def param(default: T, *, private: bool = False) -> T:
     """
     # The declared return type is the type of the value, so that type checkers understand `self.name` in rules.
     return Param(default, Span.of_caller(), private)  # type: ignore[return-value]
+
+
+class NodeStart(NamedTuple):
+    """Describes the start of a real node.
+
+    Attributes:
+        program: the instance, or its inner module that declares the param. Read other params from it.
+        has_store: whether the node has a store.
+    """
+
+    program: Any
+    has_store: bool
+
+
+def start_param(default: T, draw: Callable[[NodeStart], T]) -> T:
+    """Declare a param that is only safe with a new value at each start. This is for bloompy's own programs.
+
+    Args:
+        default: the value in simulations, and for `tick()`.
+        draw: returns the value for a `Node`. It is not called if the user gives a value, or declares the param again in a subclass.
+    """
+    return Param(default, Span.of_caller(), draw=draw)  # type: ignore[return-value]

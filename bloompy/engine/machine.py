@@ -75,6 +75,7 @@ class Machine:
 
     Attributes:
         member: the address at which the node listens. It differs from `me` only in a group, where `me` is the group's address.
+        given_params: the names of the params that the instance's constructor has received.
         step: the number of committed ticks.
         now: the time of the last committed tick, in seconds.
         lock: held during each tick and each read, so that other threads never see half a tick.
@@ -101,6 +102,7 @@ class Machine:
         self.program = program
         self.me = me
         self.member = me
+        self.given_params: tuple[str, ...] = ()
         self.clock = clock
         self.step = 0
         self.now = 0.0
@@ -223,6 +225,10 @@ class Machine:
         # The params of a member differ from those of a single node, and each member needs its own random numbers.
         self._evaluator = None
         self._random = self._new_random()
+
+    def discard_evaluator(self) -> None:
+        """Let the next use create another evaluator, because params have changed before the first tick."""
+        self._evaluator = None
 
     def forget(self) -> None:
         """Discard all rows, pending changes and timers, so that `restore` or `resume` can load another state. Callbacks stay."""

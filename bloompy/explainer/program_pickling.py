@@ -17,6 +17,7 @@ from attrs import evolve
 
 from bloompy.errors import UsageError
 from bloompy.program import Bloom, machine_of
+from bloompy.program.start_params import unset_start_params
 from bloompy.recording.header import RecordingHeader
 from bloompy.recording.program_origin import class_from, is_importable, origin_of
 from bloompy.recording.replay import instance_of
@@ -36,6 +37,7 @@ class ProgramRecipe(NamedTuple):
         values = machine_of(program).environment.parameters
         defaults = {name: getattr(declared, "default", None) for name, declared in program_class._declared.items()}
         overridden = {name: value for name, value in values.items() if name in defaults and value is not defaults[name]}
+        overridden |= {name: values[name] for name in unset_start_params(program)}
         # A param's value may be the class's own `Program`. Leave such a param out too, because the class provides that value.
         return cls(program_class, {name: value for name, value in overridden.items() if value is not program_class.program_ir})
 

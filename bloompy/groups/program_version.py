@@ -24,6 +24,7 @@ from bloompy.groups.partitioning import PLACE
 from bloompy.groups.shape import shape_of, single_node_class
 from bloompy.ir.printer import rule_text
 from bloompy.program import Bloom, machine_of
+from bloompy.program.start_params import unset_start_params
 from bloompy.values.hashing import digest
 
 
@@ -43,7 +44,9 @@ class ProgramVersion(NamedTuple):
     @classmethod
     def of(cls, program: Bloom) -> ProgramVersion:
         """Return the version of an instance."""
-        parameters = machine_of(program).environment.parameters
+        # Each member draws other values for its start params. That does not make it another version.
+        defaults = {name: declared.default for name, declared in unset_start_params(program).items()}
+        parameters = {**machine_of(program).environment.parameters, **defaults}
         params = tuple(sorted((name, _value_checksum(value)) for name, value in parameters.items() if name != PLACE))
         return cls(rules_checksum(type(program)), params, _checksum(program.me))
 

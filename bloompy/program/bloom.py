@@ -247,6 +247,7 @@ class Bloom:
         if provenance:
             make_evaluator = _with_input_recording(make_evaluator)
         machine = Machine(program, make_environment, make_evaluator, me, seed, clock)
+        machine.given_params = tuple(parameters)
         # Write to `__dict__` directly, because `__setattr__` rejects the names of collections and params.
         self.__dict__["_machine"] = machine
         for name, attribute in instance_attributes(cls, machine, params).items():

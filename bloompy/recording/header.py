@@ -15,6 +15,7 @@ import attrs
 from bloompy.base.version import version
 from bloompy.ir.program import Program
 from bloompy.program import Bloom, machine_of
+from bloompy.program.start_params import unset_start_params
 from bloompy.recording.program_origin import Origin, own_origin
 from bloompy.recording.rule_sources import RecordedRuleText, sources_of
 from bloompy.schema import Key, PlainRow
@@ -106,6 +107,7 @@ class RecordingHeader:
     def of(cls, program: Bloom, name: str = "") -> RecordingHeader:
         """Return the header for a node that starts now with this instance."""
         machine = machine_of(program)
+        drawn = unset_start_params(program)  # All other params of inner modules follow from the class and its own params.
         program_class = type(program)
         source = getattr(sys.modules.get(program_class.__module__), "__file__", None)
         return cls(
@@ -116,7 +118,7 @@ class RecordingHeader:
             module=program_class.__module__,
             program=program_class.__qualname__,
             source=os.path.abspath(source) if source else "",
-            parameters={name: value for name, value in machine.environment.parameters.items() if "." not in name},
+            parameters={name: value for name, value in machine.environment.parameters.items() if "." not in name or name in drawn},
             shapes=shapes_of(machine.program),
             rules=sources_of(machine.program),
             version=version(),

@@ -17,6 +17,7 @@ from bloompy.engine.provenance.replay import Replay
 from bloompy.engine.rows.tick_types import Tick, TickBatch
 from bloompy.errors import UsageError
 from bloompy.program import Bloom, machine_of
+from bloompy.program.start_params import set_params
 from bloompy.recording.header import RecordingHeader
 from bloompy.recording.records import Rows, TickRecord
 from bloompy.recording.values import is_fully_rebuilt
@@ -33,7 +34,10 @@ def instance_of(cls: type[Bloom], header: RecordingHeader, **options: Any) -> Bl
     declared = cls.program_ir.parameters
     program = object.__new__(cls)
     parameters = {name: value for name, value in header.parameters.items() if name in declared and is_fully_rebuilt(value)}
-    Bloom.__init__(program, **{"me": header.group or header.address, **options}, **parameters)
+    own = {name: value for name, value in parameters.items() if "." not in name}
+    Bloom.__init__(program, **{"me": header.group or header.address, **options}, **own)
+    # The node has drawn these params of inner modules, which no constructor takes.
+    set_params(program, {name: value for name, value in parameters.items() if name not in own})
     return program
 
 

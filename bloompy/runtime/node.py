@@ -30,6 +30,7 @@ from bloompy.explainer.observer_protocol import IntrospectionReceiver
 from bloompy.groups.addresses import layout_of
 from bloompy.interfaces import Store, Transport
 from bloompy.program import Bloom, machine_of
+from bloompy.program.start_params import draw_start_params
 from bloompy.recording.file_ring import recording_directory_of
 from bloompy.recording.recorder import Recorder
 from bloompy.recording.redaction import redactor_for
@@ -160,6 +161,7 @@ class Node(NodeLifecycle, Generic[P]):
             transport = self._new_transport("")
         self._transport: Transport = transport
         self._store: Store | None = _store_from_argument(store)
+        draw_start_params(program, has_store=store is not None)
         self.about = ServerInfo(name, may_change_port=listen is not None and listen.endswith(":0"))
         self.about.keeps(self._store)
         self._on_hang_up: Callable[[str], object] = lambda address: None

@@ -5,8 +5,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any
 
+from bloompy.errors import WireError
+from bloompy.transports.decode_limits import MAX_PARTS, has_too_many_parts
+from bloompy.transports.value_codec import ENCODER, NESTING_LIMIT, pack
 from bloompy_fs.common.operations import SHARES, arguments_fault
 
 PREPARE = 0
@@ -22,6 +26,17 @@ UNREACHED = "EHOSTDOWN"
 """The error for the client if a transaction is aborted because a partition has not voted in time."""
 CANCELLED = "ECANCELED"
 """The outcome that a partition records when it applies the decision to abort a transaction."""
+IMMOVABLE = "EXDEV"
+"""The error for the client if the belongings of a file cannot reach its new partition."""
+TOO_LARGE = "EFBIG"
+"""The error for the client if the metadata of a file does not fit into one message."""
+ANY_TABLE = "*"
+"""Stands for all tables in the vote for a `take`."""
+
+# A cargo must fit into one frame with the default limits, together with the decision and the log entry around it.
+_CARGO_BYTES = 14 * 2**20
+_CARGO_PARTS = MAX_PARTS * 9 // 10
+_CARGO_DEPTH = NESTING_LIMIT // 2
 
 _SHARE_OPERATIONS = frozenset({"mkdir", "rm", "rename", "chmod", "chown", "utime", *SHARES})
 """The operations that a participant can be asked to prepare."""
@@ -33,8 +48,8 @@ CARGO = (int, int, float, tuple, tuple)
 """The types of a *cargo*, which describes a file that moves to another partition.
 
 A cargo consists of the file's id, replication, creation time, chunks and *belongings*. A chunk is (seq, id, length).
-The belongings are the file's other metadata, such as its lease and its times. Each belonging is a pair (table, values), which holds the
-file's row in one of the tables of `BELONGINGS`.
+The belongings are the file's other metadata, such as its lease and its times. Each belonging is a pair (table, values), which holds a
+row of the file in one of the tables of `BELONGINGS`, or in a table of a subclass.
 """
 BELONGINGS: dict[str, tuple[type, ...]] = {
     "lease": (int, str),
@@ -44,7 +59,7 @@ BELONGINGS: dict[str, tuple[type, ...]] = {
     "chunk_bytes": (int,),
     "truncated": (int,),
 }
-"""The tables with per-file metadata, each with the types of its values.
+"""The NameNode's own tables with per-file metadata, each with the types of its values.
 
 When a file moves to another partition, its rows in these tables move with it.
 """
@@ -54,6 +69,7 @@ def share_fault(number: int, op: str, path: str, args: tuple[Any, ...]) -> str:
     """Return "" if an instruction of the coordinator is well formed, or else an errno name.
 
     A participant logs only well-formed instructions. This keeps its rules from failing later, when they apply the log entry.
+    No real decision fails this check, because the coordinator commits only a cargo that has passed `arrival_fault`.
     """
     expected_step = DECIDE if op == "decide" else PREPARE
     if number < 0 or number % STEPS != expected_step:
@@ -66,9 +82,47 @@ def share_fault(number: int, op: str, path: str, args: tuple[Any, ...]) -> str:
     return arguments_fault(op, path, args) if op in _SHARE_OPERATIONS else "EINVAL"
 
 
+def sorted_belongings(belongings: Iterable[tuple[str, Any]]) -> tuple[tuple[str, Any], ...]:
+    """Sort belongings in the same way at each replica, even if their values cannot be compared."""
+    return tuple(sorted(belongings, key=repr))
+
+
+def cargo_fault(cargo: tuple[Any, ...]) -> str:
+    """Return "" if a decision can carry this cargo to another partition, or else an errno name."""
+    if not _is_cargo(cargo):
+        return IMMOVABLE
+    try:
+        data = ENCODER.encode(pack(cargo, _CARGO_DEPTH))
+    except (WireError, UnicodeError):
+        return IMMOVABLE
+    *_, belongings = cargo
+    if not _arrives_unchanged(belongings):
+        return IMMOVABLE
+    return TOO_LARGE if len(data) > _CARGO_BYTES or has_too_many_parts(data, _CARGO_PARTS) else ""
+
+
+def arrival_fault(cargo: tuple[Any, ...], added_tables: tuple[str, ...]) -> str:
+    """Return "" if a partition that has named `added_tables` in its vote can take a cargo, or else an errno name.
+
+    A partition of an earlier version names no tables, and does not check a cargo that it gives.
+    """
+    if fault := cargo_fault(unpacked(cargo)):
+        return fault
+    *_, belongings = unpacked(cargo)
+    has_all_tables = ANY_TABLE in added_tables or all(table in BELONGINGS or table in added_tables for table, _ in belongings)
+    return "" if has_all_tables else IMMOVABLE
+
+
 def unpacked(cargo: tuple[Any, ...]) -> tuple[Any, ...]:
     """Pad a cargo to all five values. Earlier versions sent no belongings, and their transactions may still be in flight."""
     return cargo if len(cargo) >= len(CARGO) else (*cargo, ())
+
+
+def _arrives_unchanged(value: Any) -> bool:
+    """Return whether a value that can be sent arrives equal, and with its type. A named tuple loses its class, and NaN equals nothing."""
+    if isinstance(value, tuple | frozenset):
+        return type(value) in (tuple, frozenset) and all(map(_arrives_unchanged, value))
+    return bool(value == value)
 
 
 def _have_types(values: tuple[Any, ...], types: tuple[type, ...]) -> bool:
@@ -76,18 +130,29 @@ def _have_types(values: tuple[Any, ...], types: tuple[type, ...]) -> bool:
     return len(values) == len(types) and all(type(value) is expected for value, expected in zip(values, types, strict=True))
 
 
+def _fit_columns(values: Any, types: tuple[type, ...]) -> bool:
+    """Return whether columns of these types can hold a tuple of values. A column of floats also holds ints."""
+    if not isinstance(values, tuple) or len(values) != len(types):
+        return False
+    return all(type(value) is expected or (type(value), expected) == (int, float) for value, expected in zip(values, types, strict=True))
+
+
 def _is_cargo(cargo: tuple[Any, ...]) -> bool:
     """Return whether a tuple has the form that `CARGO` describes, including its chunks and belongings."""
-    if not _have_types(cargo, CARGO):
+    if not _fit_columns(cargo, CARGO):
         return False
     *_, chunks, belongings = cargo
     has_valid_chunks = all(type(chunk) is tuple and _have_types(chunk, (int, int, int)) for chunk in chunks)
-    return has_valid_chunks and all(map(_is_belonging, belongings))
+    if not has_valid_chunks or not all(map(_is_belonging, belongings)):
+        return False
+    # The file's id is the key of these tables, so a second row would be a conflict.
+    own_tables = [table for table, _ in belongings if table in BELONGINGS]
+    return len(own_tables) == len(set(own_tables))
 
 
 def _is_belonging(belonging: Any) -> bool:
-    """Return whether `belonging` is a pair (table, values) with the types that `BELONGINGS` lists for that table."""
-    if type(belonging) is not tuple or not _have_types(belonging, (str, tuple)):
+    """Return whether `belonging` is a pair (table, values). If `BELONGINGS` lists the table, the values must fit it."""
+    if type(belonging) is not tuple or len(belonging) != 2 or type(belonging[0]) is not str:
         return False
     table, values = belonging
-    return _have_types(values, BELONGINGS.get(table, ()))
+    return table not in BELONGINGS or _fit_columns(values, BELONGINGS[table])

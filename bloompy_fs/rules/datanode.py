@@ -17,7 +17,10 @@ Once the DataNode has reported all deletions that earlier leaders ordered, it co
 Only then may the leader trust its count of replicas, and delete surplus ones.
 """
 
+import time
+
 from bloompy import agg, channel, interface, param, periodic, row, rule, scratch, table
+from bloompy.declarations.params import start_param
 from bloompy_fs.common.open_chunk_queries import PipelineMessages
 from bloompy_fs.placement import DEFAULT_RACK
 from bloompy_fs.protocol import Reporting
@@ -30,7 +33,7 @@ class DataNode(Reporting, PipelineMessages):
         namenodes: addresses of the NameNodes, in groups. Each group works as one NameNode.
         node: the permanent name of this DataNode. incarnation: a number that grows with each start.
             The DataNode also adds one each time it forgets a NameNode. The number at the next start must be higher than any number reached
-            in this way.
+            in this way. By default, a `Node` takes the time in nanoseconds.
         data: address of the data port. web: "host:port" of its HTTP server, or "".
         host: name of the machine, used to place chunks near readers and writers. rack: the rack of the machine, such as "/hall1/rack3".
         disk: identifies its disk, which several DataNodes may share.
@@ -44,7 +47,7 @@ class DataNode(Reporting, PipelineMessages):
     # The docstring explains these params.
     namenodes: tuple[tuple[str, ...], ...] = param(())
     node = param("")
-    incarnation = param(0)
+    incarnation = start_param(0, lambda start: time.time_ns())
     data = param("")
     host = param("")
     rack = param(DEFAULT_RACK)

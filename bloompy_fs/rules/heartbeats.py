@@ -21,6 +21,8 @@ used between the backup and the restore.
 from math import inf
 
 from bloompy import agg, bootstrap, param, periodic, row, rule, scratch, table
+from bloompy.declarations.params import start_param
+from bloompy_fs.common.start_values import FIXED_CLUSTER_ID, draw_cluster_id, draw_leap
 from bloompy_fs.placement import DEFAULT_RACK, registration
 from bloompy_fs.protocol import Reporting
 
@@ -29,13 +31,13 @@ class Membership(Reporting):
     """Registers DataNodes, receives their heartbeats and block reports, and declares silent DataNodes dead."""
 
     # The id that the cluster gets at its first start.
-    cluster_id = param("cluster")
+    cluster_id = start_param(FIXED_CLUSTER_ID, draw_cluster_id)
     # A DataNode is dead after this time without a heartbeat.
     retention_s = param(15.0)
     # How long a dead DataNode stays in `silent`.
     remember_s = param(inf)
     # How far the epoch jumps ahead at a start. It is the same param as in `Sessions`.
-    leap = param(0)
+    leap = start_param(0, draw_leap)
     # How often the NameNode looks for dead DataNodes.
     sweep_s = param(1.0)
     # The timer for that check. Other modules use it for their own periodic work.

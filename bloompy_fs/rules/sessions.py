@@ -29,10 +29,12 @@ So if it meets such an id, the id must have been given out between the backup an
 """
 
 from bloompy import agg, interface, param, periodic, row, rule, scratch, table
+from bloompy.declarations.params import start_param
 from bloompy_fs.common.internal_proposals import EXPIRE, OWN, OWN_SESSIONS
 from bloompy_fs.common.operation_dispatch import Operations
 from bloompy_fs.common.operations import MEMBERS, PLAIN, PREPARED, READS, SILENT, WRITES, as_asked, as_logged, paths_written, request_fault
 from bloompy_fs.common.paths import lineage, parent_of
+from bloompy_fs.common.start_values import draw_leap
 from bloompy_fs.protocol import ALONE, Protocol
 
 
@@ -70,8 +72,8 @@ class Sessions(Operations, Protocol):
     reached = table("-> index: int", durable=True, default=0)
     # The highest log index that is decided or skipped in this tick.
     last = scratch("-> index", default=0)
-    # How far the indexes jump ahead at a start; 0 means no jump. A server chooses the distance at random.
-    leap = param(0)
+    # How far the indexes jump ahead at a start; 0 means no jump. A `Node` chooses the distance at random.
+    leap = start_param(0, draw_leap)
     # Has a row in the first tick after a start. `Membership.start` fills it.
     starting = scratch("-> time")
     # The indexes must jump ahead now, by at least `leap` plus `numbers`.
@@ -123,6 +125,8 @@ class Sessions(Operations, Protocol):
     attempt = scratch("session, reqid -> index, op, path, args, time")
     # A request fails with the errno name `code`. If it has several faults, the client gets the fault with the lowest `order`.
     fault = scratch("session, reqid, order, code")
+    # An attempt that carries out a committed transaction. It was checked before the vote, so a fault no longer stops it.
+    irrevocable = interface.input("session, reqid")
     # An attempt without any fault. The rules of an operation change state only for allowed attempts.
     allowed = scratch("session, reqid -> index, op, path, args, time")
     # The message for the client, in case the request fails with this `code`.
@@ -190,6 +194,8 @@ class Sessions(Operations, Protocol):
     def leap_ahead(self) -> None:
         # Jump ahead at each start. No other NameNode gives out indexes, so the jump needs no log entry.
         self.lacking <= ((0,) for s in self.starting if self.leap)
+        # Under `replicated(…)`, only the group's first tick is a start. A later leader sees that no gap has the size of its own leap.
+        self.lacking <= ((0,) for e in self.reached if self.leap and not any(g.upto - g.after == self.leap for g in self.gap))
         self.leaping <= ((self.reached.index, self.leap + agg.max(x.numbers)) for x in self.lacking)
 
     @rule
@@ -263,7 +269,7 @@ class Sessions(Operations, Protocol):
     def verdicts(self) -> None:
         # A failed request gets the fault with the lowest order, and the message for that fault if there is one.
         self.verdict <= (row(f, code=agg.argmin(f.code, f.order), result=agg.argmin(in_words(self.reason[f].words), f.order))
-                         for f in self.fault)
+                         for f in self.fault if f not in self.irrevocable)
         # A rejection is ignored if a decree or an attempt has the same request number. This is because a decree must have the same outcome
         # on all replicas, whatever other requests arrive in its tick.
         self.fault <= (u for u in self.unfit if u not in self.attempt and not self.decree(session=u.session, reqid=u.reqid))

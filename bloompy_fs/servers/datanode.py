@@ -14,7 +14,6 @@ import fcntl
 import os
 import secrets as random_secrets
 import socket
-import time
 from collections.abc import Callable
 from contextlib import AsyncExitStack
 from pathlib import Path
@@ -272,7 +271,6 @@ class DataNodeServer:
             me=self._address or "local",
             namenodes=self._namenodes,
             node=self.identity.node,
-            incarnation=time.time_ns(),
             data=self.data,
             host=self.host,
             web=self.web,

@@ -6,7 +6,10 @@ It passes the rows of `start`, `feed`, `commit` and `release` to the pool, and i
 
 from __future__ import annotations
 
+import secrets
+
 from bloompy import agg, interface, param, periodic, row, rule, scratch, table
+from bloompy.declarations.params import start_param
 from bloompy_mr.jobs.client_protocol import WAITING
 from bloompy_mr.rules.messages import Messages
 
@@ -25,7 +28,7 @@ class Slots(Messages):
     jobtracker = param("")
     # A value that changes each time the TaskTracker starts. A new value tells the JobTracker that earlier attempts and their map output are
     # gone.
-    incarnation = param("")
+    incarnation = start_param("", lambda start: secrets.token_hex(8))
     # The name of this machine. The JobTracker compares it with the hosts that store the input of map tasks.
     host = param("")
     # The address at which this TaskTracker serves map output and logs.

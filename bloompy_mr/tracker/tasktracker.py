@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import itertools
 import logging
-import secrets
 import shutil
 import socket
 import tempfile
@@ -148,7 +147,6 @@ class TaskTracker:
             stack.callback(shuffle.close)
             self.program = Slots(
                 jobtracker=self.jobtracker,
-                incarnation=secrets.token_hex(8),
                 host=self.host,
                 data_address=data_address,
                 map_slots=self.map_slots,

@@ -3,18 +3,29 @@
 For the namespace, `give` removes a file and `take` creates one. In two-phase commit, the old partition attaches the file's metadata to its
 vote. This *cargo* contains the inode, the list of chunks, and the file's *belongings*: its rows in other tables, such as its permissions.
 Each of these tables comes with rules that copy its rows to `belonging` when a file is `leaving`. Further rules insert the rows from
-`arriving` when a file arrives.
+`arriving` when a file arrives. A subclass can do the same for its own tables, with any number of rows for a file:
+
+```
+self.belonging <= (row(t, table="tag", values=(t.word,)) for x in self.leaving for t in self.tag(fid=x.fid))
+self.tag <+ ((x.fid, word) for x in self.arriving(table="tag") for (word,) in [x.values])
+self.tag <- (t for x in self.removed for t in self.tag(fid=x.fid))
+```
+
+The values must be plain, so take objects and named tuples apart. Otherwise the move fails with EXDEV, and changes nothing. It also fails
+if the new partition has no rule for one of the tables.
 
 The chunks themselves stay on their DataNodes.
 """
 
 from bloompy import agg, row, rule, scratch
+from bloompy_fs.common.arriving_tables import listing_added_tables
 from bloompy_fs.common.operations import WRITING
 from bloompy_fs.common.paths import name_of, parent_of
+from bloompy_fs.common.two_phase_messages import cargo_fault, sorted_belongings
 from bloompy_fs.rules.several.partitioning import Partitioning
 
 
-class Moving(Partitioning):
+class Moving(Partitioning, stages=[listing_added_tables]):
     """The operations `give` and `take`, which only transactions use."""
 
     # A request to receive the file that was at `origin`, and to store it at `path`. With `replace`, it may overwrite a file.
@@ -22,6 +33,10 @@ class Moving(Partitioning):
 
     # The chunks that travel with a leaving file, as (seq, chunk, length) for each.
     given_chunks = scratch("fid -> chunks", default=())
+    # The cargo of a `give` on which this partition votes in this tick.
+    offered_cargo = scratch("session, reqid -> cargo")
+    # A table of a subclass whose rows this partition takes from `arriving`. The stage of this class fills it.
+    added_table = scratch("table")
     # A file that this partition hands over in this tick.
     given = scratch("fid")
     # The file that a committed `take` brings. `Transactions.rule_on` fills it.
@@ -36,9 +51,12 @@ class Moving(Partitioning):
         self.leaving <= (row(x) for x in packed)
         self.given_chunks <= (row(x, chunks=agg.collect((c.seq, c.chunk, c.length))) for x in packed for c in self.fchunk(fid=x.fid)
                               if c.length != WRITING or x not in self.unfinished)
-        self.result <= (row(x, value=(b.fid, b.replication, b.time, self.given_chunks[b].chunks,
-                                      tuple(sorted((o.table, o.values) for o in self.belonging(fid=b.fid)))))
-                        for x in packed for b in self.by_id(x))
+        self.offered_cargo <= (row(x, cargo=(b.fid, b.replication, b.time, self.given_chunks[b].chunks,
+                                             sorted_belongings({(o.table, o.values) for o in self.belonging(fid=b.fid)})))
+                               for x in packed for b in self.by_id(x))
+        # The partition votes no if a decision could not carry the cargo. That is not a `fault`, so the share takes its locks until the
+        # abort. Replicas of earlier versions lack this check, and must have the same locks.
+        self.verdict <= (row(o, code=code, result=() if code else o.cargo) for o in self.offered_cargo for code in [cargo_fault(o.cargo)])
 
     @rule
     def give(self) -> None:

@@ -148,6 +148,7 @@ class Partitioning(NameNode):
         self.attempt <= (c for c in self.coming if c not in self.joint and self.site[c].partition == self.partition)
         # A trial is checked for faults like any attempt. But it is never allowed, so it changes nothing.
         self.allowed <= (a for a in self.attempt if a not in self.trial and not self.fault(session=a.session, reqid=a.reqid))
+        self.allowed <= (a for x in self.irrevocable for a in self.attempt(x))
 
     @rule
     def refuse_to_join_files_of_several(self) -> None:

@@ -12,6 +12,7 @@ Each step is an entry in the log of its partition:
 3. Decide, at the coordinator: after all votes have arrived, or after a timeout, this entry commits or aborts the transaction for good.
    The client gets its answer.
 4. Decide, at each participant: after a commit, it applies its share by the ordinary rules of that operation. It unlocks the paths.
+   It cannot refuse any more, so all checks belong to the steps before.
 5. End: when all participants have confirmed, the coordinator deletes its records.
 
 The steps prepare, decide and end of transaction number T are the requests 3T, 3T + 1 and 3T + 2 of the session `TRANSACTIONS`.
@@ -27,7 +28,7 @@ from bloompy import agg, channel, invariant, param, periodic, row, rule, scratch
 from bloompy_fs.common.internal_proposals import FORGET, OWN_BARRIERS, RETURNED, TRANSACTIONS
 from bloompy_fs.common.operations import as_logged, paths_sought, paths_written, said_for
 from bloompy_fs.common.paths import ROOT, TRASH, lineage, name_of, parent_of
-from bloompy_fs.common.two_phase_messages import CANCELLED, DECIDE, END, PREPARE, STEPS, UNREACHED, share_fault, unpacked
+from bloompy_fs.common.two_phase_messages import CANCELLED, DECIDE, END, PREPARE, STEPS, UNREACHED, arrival_fault, share_fault, unpacked
 from bloompy_fs.placement import COORDINATOR
 from bloompy_fs.rules.several.moving import Moving
 
@@ -102,7 +103,7 @@ class Transactions(Moving):
     missing = scratch("tx, partition")
     # The coordinator checks in this tick whether it can decide this transaction.
     prompted = scratch("tx")
-    # A partition has voted no, with this error code.
+    # The transaction must abort with this error code, usually because a partition has voted no.
     objection = scratch("tx -> code", default="")
     # The file that this transaction moves. The file's old partition has sent the file's metadata with its vote.
     freight = scratch("tx -> cargo", default=())
@@ -236,8 +237,9 @@ class Transactions(Moving):
         self.answered <+ (v for t in self.trial if not self.hopeless(tx=t.tx) for v in self.verdict(t))
         possible = (t for t in self.trial if not self.fault(session=t.session, reqid=t.reqid))
         self.prepared <+ (row(t) for t in possible)
-        # A yes has an empty result, except for `give`: its result is the file that moves (`Moving.pack`).
-        self.result <= (row(t, value=()) for t in possible if t.op != "give")
+        # A yes to a `give` has the file that moves (`Moving.pack`). A yes to a `take` names the added tables that the file may bring.
+        self.result <= (row(t, value=()) for t in possible if t.op not in ("give", "take"))
+        self.result <= (row(t, value=tuple(sorted(a.table for a in self.added_table))) for t in possible if t.op == "take")
         # Send each outcome to the coordinator, for a prepare and for a decision alike. A repeated instruction gets the stored answer.
         self.instructed <~ (row(v, address=address, number=v.reqid, partition=self.partition) for v in self.verdict(session=TRANSACTIONS)
                             if self.leads and self.partition != COORDINATOR for address in self.partitions[COORDINATOR])
@@ -260,6 +262,9 @@ class Transactions(Moving):
         # If several partitions object, prefer the error of a `give` to that of a `take`. After that, prefer the lowest partition.
         self.objection <= (row(c, code=agg.argmin(c.code, (self.share[c].op == "take", c.partition))) for c in self.counted if c.code)
         self.freight <= (row(c) for c in self.counted(code="") if self.share[c].op == "give")
+        # Both partitions of a move have voted yes, but the new one has not seen the cargo. So the coordinator checks that it can take it.
+        self.objection <= (row(f, code=code) for f in self.freight for c in self.counted(tx=f.tx, code="") if self.share[c].op == "take"
+                           for code in [arrival_fault(f.cargo, c.cargo)] if code)
 
     @rule
     def decide(self) -> None:
@@ -267,7 +272,8 @@ class Transactions(Moving):
         self.prompted <= ((i.number // STEPS,) for i in self.instructed if i.number % STEPS == PREPARE)
         self.prompted <= (row(t) for r in self.retry for t in self.transaction)
         # Once all votes have arrived, commit unless a partition objects. If votes are still missing after the timeout, abort.
-        self.resolved <= (row(t, commit=t not in self.objection, cargo=self.freight[t].cargo, code=self.objection[t].code)
+        self.resolved <= (row(t, commit=t not in self.objection, cargo=() if t in self.objection else self.freight[t].cargo,
+                              code=self.objection[t].code)
                           for p in self.prompted for t in self.transaction(p) if not self.missing(tx=t.tx))
         self.resolved <= (row(t, commit=False, cargo=(), code=UNREACHED) for r in self.retry for t in self.transaction
                           if r.time - t.time > self.transaction_timeout_s and self.missing(tx=t.tx))
@@ -291,6 +297,8 @@ class Transactions(Moving):
                         for path in paths_sought(p.op, p.path, p.args))
         self.attempt <= (row(r, index=r.tx, op=p.op, path=p.path, args=as_logged(p.op, p.args))
                          for r in self.ruling(commit=True) for p in self.prepared(r))
+        # A subclass may have checks that no lock keeps true, such as a limit on all files. The other partitions commit regardless.
+        self.irrevocable <= (row(r) for r in self.ruling(commit=True))
         self.cargo <= (row(r, fid=fid, replication=replication, time=time, chunks=chunks, belongings=belongings)
                        for r in self.ruling(commit=True) if self.prepared(r, op="take")
                        for fid, replication, time, chunks, belongings in [unpacked(r.cargo)])
@@ -326,7 +334,7 @@ class Transactions(Moving):
         self.owing <= (row(s) for s in self.share if s.partition != self.partition and s not in self.done)
         # Only the partition that takes a file needs the cargo.
         self.instruct <~ ((address, STEPS * d.tx + DECIDE, self.oldest.tx, "decide", "/",
-                           (d.commit, d.time, d.cargo if s.op == "take" else (), ""))
+                           (d.commit, float(d.time), d.cargo if s.op == "take" else (), ""))
                           for d in self.announced if self.leads for s in self.share(tx=d.tx) if s in self.owing
                           for address in self.partitions[s.partition])
 
@@ -361,13 +369,14 @@ class Transactions(Moving):
     @rule
     def depart(self) -> None:
         # The stored vote for a `give` is the cargo, which begins with the id of the file.
-        self.outgoing <= ((a.result[0],) for p in self.prepared(op="give") for a in self.answered((TRANSACTIONS, STEPS * p.tx + PREPARE)))
+        self.outgoing <= ((a.result[0],) for p in self.prepared(op="give")
+                          for a in self.answered((TRANSACTIONS, STEPS * p.tx + PREPARE), code=""))
 
     @invariant
     def what_is_committed_was_prepared(self) -> None:
-        """A participant is told to commit only a share that it has voted for, and no committed share fails."""
+        """A participant is told to commit only a share that it has voted for, and the paths of that share are still there."""
         (r for r in self.ruling(commit=True) if r not in self.prepared and self.partition != COORDINATOR)
-        (f for f in self.fault(session=TRANSACTIONS) if f.reqid % STEPS == DECIDE and f.code != CANCELLED)
+        (f for f in self.fault(session=TRANSACTIONS) if f.reqid % STEPS == DECIDE and f.code in ("ENOENT", "ENOTDIR"))
 
     @invariant(scope="cluster")
     def what_is_decided_is_decided_alike(self) -> None:

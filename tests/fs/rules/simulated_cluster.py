@@ -11,6 +11,7 @@ from collections.abc import Callable, Coroutine, Iterator, Mapping
 from operator import attrgetter
 from typing import Any
 
+from bloompy import invariant
 from bloompy.errors import CallTimeout
 from bloompy.sim import SimNode, Simulation
 from bloompy_fs.common.log_entry_compatibility import is_known
@@ -48,6 +49,20 @@ class Replica(ReplicatedNameNode, Watched):
         return is_known(op, args)
 
 
+class Partition(PartitionedNameNode):
+    """A partition with what must hold as long as no subclass adds checks."""
+
+    @invariant
+    def no_committed_share_has_a_fault(self):
+        (f for f in self.fault if f in self.irrevocable)
+
+
+class PartitionReplica(ReplicatedPartition, Partition):
+    """The replica of such a partition."""
+
+    understands = Replica.understands
+
+
 def addresses(partitions: int, members: int = 1) -> tuple[tuple[str, ...], ...]:
     """ "p0", "p1", … of one node each, or "p0a", "p0b", …."""
     return tuple(tuple(f"p{i}{letter}" for letter in "abcde"[:members]) if members > 1 else (f"p{i}",) for i in range(partitions))
@@ -60,7 +75,7 @@ def start(sim: Simulation, partitions: int = 1, members: int = 1, setup: Any = N
     for i, group in enumerate(groups):
         more: dict[str, Any] = {"members": group} if members > 1 else {}
         more |= {"partition": i, "partitions": groups, "retry_s": 0.1} if partitions > 1 else {}
-        several = ReplicatedPartition if members > 1 else PartitionedNameNode
+        several = PartitionReplica if members > 1 else Partition
         for address in group:
             sim.add(several if partitions > 1 else Replica if members > 1 else Watched, address, setup=setup, **more, **options)
     return groups

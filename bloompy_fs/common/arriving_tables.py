@@ -1,0 +1,32 @@
+"""Finds out from the rules of a partition which tables a moving file may bring to it. The partition names them in its vote."""
+
+from __future__ import annotations
+
+import attrs
+
+from bloompy.analysis.dependencies import references
+from bloompy.ir.equality_condition_classes import equalities
+from bloompy.ir.nodes import Const, Field, Program, RowVariable, Rule, Select
+from bloompy_fs.common.two_phase_messages import ANY_TABLE, BELONGINGS
+
+
+def listing_added_tables(program: Program) -> Program:
+    """Add rules that fill `added_table` with each table beyond `BELONGINGS` whose rows a rule takes from `arriving`. This is a stage."""
+    tables = {table for rule in program.rules for table in _arriving_tables(rule)}
+    span = program.by_name["added_table"].span
+    rules = [
+        Rule("Moving.listing_added_tables", number, "rule", "added_table", "<=", Select((Const(table, span),), (), span), span=span)
+        for number, table in enumerate(sorted(tables - BELONGINGS.keys()))
+    ]
+    return attrs.evolve(program, rules=(*program.rules, *rules))
+
+
+def _arriving_tables(rule: Rule) -> list[str]:
+    """Return the tables whose rows a rule reads from `arriving`. A read that selects no fixed table counts as `ANY_TABLE`."""
+    reads = sum(reference.collection == "arriving" for reference in references(rule, {}))
+    tables = []
+    for sides in equalities(rule.query.body):
+        match sides:
+            case (Field(RowVariable(_, "arriving"), "table"), Const(str(table))):
+                tables.append(table)
+    return tables if len(tables) >= reads else [ANY_TABLE]
