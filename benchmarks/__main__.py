@@ -16,7 +16,7 @@ NAMES = [
     "import_time", "tick_cost", "chain", "get_by_key", "many_rules", "projection", "grouping", "tracing", "join_order",  # one tick
     "incremental", "fqpath", "reachability", "operations", "questions",  # changes one a tick
     "closure", "tc", "sg", "apsp", "points_to", "triangles",  # bulk fixpoints
-    "memory", "file_memory", "replayed_leader", "store", "looking", "page",
+    "memory", "file_memory", "replayed_leader", "store", "row_codec", "looking", "page",
     "requests", "group_commit", "wordcount", "flows", "joins", "tpch",
     "empty_tasks", "stored_jobs", "tls_jobs", "hanging_task",
     "explaining", "local_jobs", "replicated_log", "large_values", "recording", "least_log", "replicated_namenode",  # processes

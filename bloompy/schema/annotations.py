@@ -84,8 +84,10 @@ def field_annotations(cls: Any) -> dict[str, Any]:
         inner_names = {name: attribute for name, attribute in vars(base).items() if name not in annotations}
         module_names = getattr(sys.modules.get(base.__module__), "__dict__", {})
         if written:
+            # `make_dataclass` gives a field without a type the text "typing.Any".
+            scope = {"typing": typing, **inner_names, **own_names, **module_names}
             holder = type(base.__name__, (), {"__annotations__": written})
-            annotations |= typing.get_type_hints(holder, inner_names | own_names | module_names, {}, include_extras=True)
+            annotations |= typing.get_type_hints(holder, scope, {}, include_extras=True)
     return annotations
 
 

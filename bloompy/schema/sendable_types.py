@@ -6,6 +6,7 @@ Bytes from a peer or from a disk can only choose among these classes. So no name
 
 from __future__ import annotations
 
+import sys
 import typing
 from collections.abc import Iterator, MutableMapping, MutableSequence, MutableSet
 from contextlib import suppress
@@ -112,7 +113,10 @@ def _is_built_in(cls: type) -> bool:
     """Return whether the codecs know a class without a declaration."""
     if cls in SCALARS or cls in (object, tuple, frozenset, frozendict, Map, Bag) or is_lattice(cls):
         return True
-    return cls.__module__ in _ABSTRACT_MODULES or ".".join(_place(cls)) in _STANDARD_CLASSES
+    # A class that `ABCMeta` makes for a caller also claims the module "abc".
+    if cls.__module__ in _ABSTRACT_MODULES and hasattr(sys.modules[cls.__module__], cls.__name__):
+        return True
+    return ".".join(_place(cls)) in _STANDARD_CLASSES
 
 
 def type_problem(annotation: Any) -> str:

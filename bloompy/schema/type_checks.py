@@ -37,7 +37,7 @@ def check_of(annotation: Any) -> Check:
     origin = typing.get_origin(annotation)
     arguments = typing.get_args(annotation)
     if origin is typing.Union or origin is types.UnionType:
-        return _check_union([check_of(argument) for argument in arguments])
+        return _check_union([check_of(argument) for argument in arguments], arguments)
     if origin is typing.Literal:
         return _check_literal(arguments)
     if origin is tuple:
@@ -74,10 +74,12 @@ def _check_class(expected: type) -> Check:
     return check
 
 
-def _check_union(member_checks: list[Check]) -> Check:
-    """Return a check for a union, given the checks for its member types."""
+def _check_union(member_checks: list[Check], member_types: tuple[Any, ...]) -> Check:
+    """Return a check for a union, given its member types and their checks."""
 
     def check(value: Any) -> Any:
+        if type(value) in member_types:
+            return value
         conversions = []
         # Prefer a member that accepts the value unchanged, so that 1 stays an int in a column of the type `float | int`.
         for member_check in member_checks:

@@ -225,7 +225,7 @@ class SimHost:
         limits = limits_for_batching(self.sim.limits, self.batch)
         counters = Counters(clock=self.own_clock.now, pace=Pace(self.own_clock.now))
         transport = SimTransport(self, limits, self.sim.layouts)
-        check_messages_in_ticks(self.machine)
+        check_messages_in_ticks(machine_of(program))
         self._create_drivers(SimCodec(self._codec(limits), transport), transport, store, limits, counters)
         transport.receiver = self.front
         self.transport = transport

@@ -7,7 +7,7 @@ from struct import Struct
 
 from bloompy.base.human_readable_text import counted
 from bloompy.engine.rows.tick_types import PlainRow
-from bloompy.errors import StoreError
+from bloompy.errors import StoreError, WireError
 from bloompy.stores.main_file import Stored
 from bloompy.transports.row_codec import RowCodec
 
@@ -52,7 +52,8 @@ def checked_row(path: str, codec: RowCodec, data: bytes) -> PlainRow:
     rows = codec.for_committed_rows.decode(data, faults.append)
     if len(rows) != 1:
         fault = faults[0] if faults else "no row"
-        raise StoreError(f"{path}: a row of {codec.name!r} does not fit the program: {fault}", hint=f"its columns are {codec.schema}")
+        hint = fault.hint if isinstance(fault, WireError) and fault.hint else f"its columns are {codec.schema}"
+        raise StoreError(f"{path}: a row of {codec.name!r} does not fit the program: {fault}", hint=hint)
     return rows[0]
 
 

@@ -12,6 +12,7 @@ In both directions, a fast path lets msgspec handle all rows at once. If that fa
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Sequence
 from functools import cached_property, partial
 from operator import itemgetter
@@ -73,8 +74,8 @@ class RowCodec:
                 self._types.append(self._class_columns[position].untagged_type)
             else:
                 self._types.append(value_type if _is_exact(value_type) else Any)
-        self._class_packers = [column.packed for column in self._class_columns.values()]
-        self._named_records = [cls for column in self._class_columns.values() for cls in column.named_records]
+        added = sorted({re.escape(ENCODER.encode(field)) for column in self._class_columns.values() for field in column.subclass_fields})
+        self._find_subclass_field = re.compile(b"|".join(added)).search if added else None
         self._has_untagged_form = all(column.untagged_type is not None for column in self._class_columns.values())
         self._dynamic_indexes = tuple(i for i, wire_type in enumerate(self._types) if wire_type is Any)
         self._dynamic_getters = tuple(map(itemgetter, self._dynamic_indexes))
@@ -90,7 +91,7 @@ class RowCodec:
         self._untyped: Decoder[Any] = Decoder()
         self._plain = self._plain_decoder()
         # Choosing the methods here saves plain rows a test in every call.
-        self.packed: Callable[[Sequence[PlainRow]], Sequence[PlainRow]] = self._pack_classes if self._class_columns else self._pack_dynamic
+        self.packed = self._packer()
         """Returns the rows with their values packed for `ENCODER`, or raises WireError if a value cannot be sent.
 
         The encoder may still raise one of `UNSENDABLE` for the result. The rows then need the slow path.
@@ -145,11 +146,18 @@ class RowCodec:
         except UNSENDABLE:
             return None
 
-    def _pack_classes(self, rows: Sequence[PlainRow]) -> Sequence[PlainRow]:
-        """This is `packed` for a schema with class columns."""
-        for packed in self._class_packers:
-            rows = packed(rows)
-        return self._pack_dynamic(rows) if self._dynamic_indexes else rows
+    def _packer(self) -> Callable[[Sequence[PlainRow]], Sequence[PlainRow]]:
+        """Return the function for `packed`."""
+        packers = [column.packed for column in self._class_columns.values()]
+        if self._dynamic_indexes or not packers:
+            packers.append(self._pack_dynamic)
+
+        def pack_in_turn(rows: Sequence[PlainRow]) -> Sequence[PlainRow]:
+            for packer in packers:
+                rows = packer(rows)
+            return rows
+
+        return packers[0] if len(packers) == 1 else pack_in_turn
 
     def _pack_dynamic(self, rows: Sequence[PlainRow]) -> Sequence[PlainRow]:
         """Pack the values of the dynamic columns."""
@@ -201,23 +209,20 @@ class RowCodec:
 
     def _decode_classes(self, data: bytes | msgspec.Raw, refuse: Refuse) -> list[PlainRow]:
         """This is `decode` for a schema with class columns. The fast path works if all their values are untagged."""
-        if not self._has_untagged_form:
-            return self._decode_slowly(data, refuse)
-        try:
-            rows: list[PlainRow] = (self._plain or self._typed).decode(data)
-            is_whole = True
-            for cls in self._named_records:
-                if type.__subclasses__(cls):
-                    # Earlier releases wrote an instance of a subclass without a tag. msgspec skips its further fields in silence.
-                    is_whole = len(ENCODER.encode(rows)) == len(data)
-                    break
-        except Exception:  # A validator of the user may raise anything.
-            is_whole = False
-        if not is_whole:
-            if self._dynamic_indexes:
-                self._plain = None  # as in `_decode`
-            return self._decode_slowly(data, refuse)
-        return rows if self._plain is not None else self._fitting(rows, refuse)
+        if self._has_untagged_form:
+            plain = self._plain
+            try:
+                rows = (plain or self._typed).decode(data)
+                # Earlier releases wrote an instance of a subclass without a tag. If msgspec has skipped its fields, the rows have shrunk.
+                find = self._find_subclass_field
+                is_whole = find is None or not find(data) or len(ENCODER.encode(rows)) == len(data)
+            except Exception:  # A validator of the user may raise anything.
+                if self._dynamic_indexes:
+                    self._plain = None  # as in `_decode`
+            else:
+                if is_whole:
+                    return rows if plain else self._fitting(rows, refuse)
+        return self._decode_slowly(data, refuse)
 
     def _fitting(self, rows: list[PlainRow], refuse: Refuse) -> list[PlainRow]:
         """Unpack and check the rows from the typed decoder."""
@@ -259,14 +264,14 @@ class RowCodec:
         if type(row) is not list or len(row) != len(self._types):
             expected_width = counted(len(self._types), "column")
             raise WireError(f"{self.name}: not a row of {expected_width}: {row!r:.200}", hint=f"its columns are {self.schema}")
-        return tuple([self._unpack_value(position, written) for position, written in enumerate(row)])
+        for position, wire_type in enumerate(self._types):
+            if position in self._class_columns:
+                row[position] = self._class_columns[position].unpack(row[position])
+            elif type(row[position]) is not wire_type:
+                row[position] = self._unpack_value(row[position], wire_type)
+        return tuple(row)
 
-    def _unpack_value(self, position: int, written: Any) -> Any:
-        if position in self._class_columns:
-            return self._class_columns[position].unpack(written)
-        wire_type = self._types[position]
-        if type(written) is wire_type:
-            return written
+    def _unpack_value(self, written: Any, wire_type: Any) -> Any:
         if wire_type is Any:
             return unpack(written, guarded=self._guarded)
         # The only extension that an exact column can hold is a large integer. The conversion is strict, so a str is not taken as an int.

@@ -38,6 +38,7 @@ class RecordClass:
 
     Attributes:
         post_init: the method that the constructor calls last, or None.
+        has_validators: whether a field of an attrs class has a validator.
         caches_hash: whether the hash needs an attribute that only the constructor sets.
     """
 
@@ -48,6 +49,7 @@ class RecordClass:
         self.is_attrs = attrs.has(cls)
         self.is_struct = hasattr(cls, "__struct_fields__")
         self.post_init: Callable[[Any], object] | None = getattr(cls, "__attrs_post_init__" if self.is_attrs else "__post_init__", None)
+        self.has_validators = self.is_attrs and any(field.validator is not None for field in attrs.fields(cls))
         self.caches_hash = _ATTRS_HASH in getattr(getattr(cls.__hash__, "__code__", None), "co_names", ())
 
     def has_own(self, method: str) -> bool:
@@ -93,7 +95,7 @@ class RecordClass:
     def restore(self, values: Mapping[str, Any]) -> Any:
         """Make a record as `assemble` does, and run its validators and its `post_init`. Raise whatever these raise."""
         record = self.assemble(values)
-        if self.is_attrs:
+        if self.has_validators:
             attrs.validate(record)
         if self.post_init is not None and not self.is_struct:
             self.post_init(record)

@@ -20,11 +20,10 @@ def warn_of_unsendable_types(name: str, declaration: object) -> None:
     """Issue a `SyntaxWarning` for each doubtful column of a declaration."""
     if not isinstance(declaration, Collection):
         return
-    is_durable = bool(declaration.said.get("durable"))
-    if is_durable or declaration.kind == "channel":
+    if declaration.durable or declaration.kind == "channel":
         span = declaration.span
         for column in filter(has_classes, declaration.schema.columns):
-            for doubt in _doubts(column, is_durable):
+            for doubt in _doubts(column, declaration.durable):
                 text = f"column {column.name!r} of {name!r} has type {column.text}, {doubt}"
                 warnings.warn_explicit(text, SyntaxWarning, file_for_warnings(span.file), span.line)
 

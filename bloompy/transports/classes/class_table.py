@@ -10,21 +10,31 @@ from typing import Any
 import msgspec
 
 from bloompy.errors import WireError
-from bloompy.schema.annotations import field_annotations, field_types, members
+from bloompy.schema.annotations import class_of, field_annotations, field_types, members
 from bloompy.schema.sendable_types import SCALARS, SENDABLE_TYPES_HINT, class_problem, declared_classes, stored_name
 from bloompy.schema.type_checks import Check, check_of
 from bloompy.values.records import record_class
 
+_OWN_CLASS = "="
+"""Stands before the name of the class that is the type of the column itself. A reader whose class has another name then still finds it."""
+
 
 class ClassTable:
-    """The classes that a type declares. It notices subclasses that are defined later."""
+    """The classes that a type declares. It notices subclasses that are defined later.
+
+    Attributes:
+        runs_user_code: whether that is true of any result of `fields_of` so far.
+    """
 
     def __init__(self, annotation: Any) -> None:
         self._annotation = annotation
+        options = [class_of(option) for option in members(annotation) if option is not type(None)]
+        self._own_class = options[0] if len(options) == 1 else None
         self._by_name: dict[str, list[type]] = {}
         self._classes: list[type] = []
         self._subclasses: list[list[type]] | None = None  # those of each class in `_classes`, when we last looked
         self._fields: dict[type, FieldChecks] = {}
+        self.runs_user_code = False
 
     def current(self) -> list[type]:
         """Return the classes that the type declares now."""
@@ -42,10 +52,17 @@ class ClassTable:
         """Return whether the type declares a class."""
         return cls in self._classes or cls in self.current()
 
-    def class_named(self, name: str) -> type:
-        """Return the class with a stored name. Raise WireError unless there is exactly one."""
+    def tag_of(self, cls: type) -> str:
+        """Return the text by which `class_named` finds a class."""
+        return _OWN_CLASS + stored_name(cls) if cls is self._own_class else stored_name(cls)
+
+    def class_named(self, tag: str) -> type:
+        """Return the class with a tag or a stored name. Raise WireError unless there is exactly one."""
+        name = tag.removeprefix(_OWN_CLASS)
         if name not in self._by_name:
             self.current()
+            if name not in self._by_name and name != tag and self._own_class in self._classes:
+                return typing.cast(type, self._own_class)
         classes = self._by_name.get(name, ())
         if len(classes) == 1:
             return classes[0]
@@ -72,6 +89,7 @@ class ClassTable:
             if problem := class_problem(cls):
                 raise WireError(problem, hint=SENDABLE_TYPES_HINT)
             self._fields[cls] = FieldChecks(cls)
+            self.runs_user_code |= self._fields[cls].runs_user_code
         return self._fields[cls]
 
 
@@ -81,6 +99,7 @@ class FieldChecks:
     Attributes:
         record: describes the class, or is None for a named tuple.
         fitting_scalars: for each field, the scalar types whose values need no check.
+        runs_user_code: whether the user's code takes part in making or comparing an instance.
     """
 
     def __init__(self, cls: Any) -> None:
@@ -90,7 +109,8 @@ class FieldChecks:
         self._checks: dict[str, Check] = {name: check_of(field_type) for name, field_type in self._types.items()}
         self._constrained = {name: written for name, written in field_annotations(cls).items() if _has_constraints(written)}
         self.fitting_scalars = {name: self._fitting_scalars(name) for name in self._types}
-        self._runs_own_code = record is not None and (record.post_init is not None or any(map(record.has_own, ("__init__", "__eq__"))))
+        self._has_own_methods = record is not None and (record.post_init is not None or any(map(record.has_own, ("__init__", "__eq__"))))
+        self.runs_user_code = self._has_own_methods or (record is not None and record.has_validators)
 
     def _fitting_scalars(self, name: str) -> frozenset[type]:
         if name in self._constrained:
@@ -147,7 +167,7 @@ class FieldChecks:
 
     def check_restorable(self, record: Any, values: Mapping[str, Any]) -> None:
         """Raise an error if the values of a record's fields are not enough to make it again."""
-        if self.record is None or not (self._runs_own_code or self.record.is_attrs):
+        if self.record is None or not self.runs_user_code:
             return
         name = stored_name(self._cls)
         hint = f"keep all data of {name} in its fields, and let its validators and its post-init method accept their own results"
@@ -155,12 +175,12 @@ class FieldChecks:
             copy = self.record.restore(values)
         except Exception as error:  # A validator may raise anything.
             raise WireError(f"{name} rejects the fields of {record!r:.200}: {type(error).__name__}: {error}", hint=hint) from None
-        for attribute, value in getattr(record, "__dict__", {}).items() if self._runs_own_code else ():
+        for attribute, value in getattr(record, "__dict__", {}).items() if self._has_own_methods else ():
             if attribute in values or attribute.startswith("_attrs") or isinstance(getattr(self._cls, attribute, None), cached_property):
                 continue
             if not hasattr(copy, attribute) or (type(value) in SCALARS and getattr(copy, attribute) != value):
                 raise WireError(f"{record!r:.200} would lose its attribute {attribute!r}, which is not a field", hint=hint)
-        if (self.record.is_struct or self.record.has_own("__eq__")) and self._runs_own_code and copy != record:
+        if (self.record.is_struct or self.record.has_own("__eq__")) and self._has_own_methods and copy != record:
             raise WireError(f"{record!r:.200} would not come back equal", hint=hint)
 
 

@@ -18,7 +18,7 @@ from bloompy.schema.type_checks import check_of
 from bloompy.transports.classes.class_table import ClassTable
 from bloompy.transports.classes.tagged_form import TaggedReader, TaggedWriter
 from bloompy.transports.classes.untagged_check import untagged_check
-from bloompy.transports.classes.untagged_reader import UntaggedReader
+from bloompy.transports.classes.untagged_reader import UntaggedReader, added_fields
 from bloompy.transports.value_codec import ENCODER, TAGGED, pack
 from bloompy.values.records import record_class
 from bloompy.values.zoned_times import zone_name_if_ambiguous
@@ -36,7 +36,9 @@ class ClassColumnCodec:
 
     Attributes:
         untagged_type: the type as which msgspec decodes the untagged form, or None if the column's type has no such form.
-        named_records: the classes of records that the type and its fields name. That leaves out their subclasses.
+        packed: returns some rows with the values of this column packed for `ENCODER`. Usually they need no copy.
+            The encoder can still fail for a large integer, or a set without an order. Call `pack` for each value then.
+        subclass_fields: the names of the fields that subclasses add. msgspec skips them in silence if an untagged value has them.
 
     Raises:
         UsageError: the values of the type cannot be sent.
@@ -55,45 +57,54 @@ class ClassColumnCodec:
         self._position = position
         self._is_committed = is_committed
         self._check_type = check_of(annotation)
-        self._keeps_untagged = untagged_check(annotation, position)
-        self.untagged_type = None if self._keeps_untagged is None else annotation
+        quick_packer = untagged_check(annotation, position, self._pack_each)
+        self.packed = quick_packer or self._pack_each
+        self.untagged_type = None if quick_packer is None else annotation
         self._decode_untagged: Callable[[bytes], Any] | None = None if self.untagged_type is None else Decoder(annotation).decode
-        self.named_records = [cls for cls in declared_classes(annotation, with_subclasses=False) if record_class(cls) is not None]
-        classes = ClassTable(annotation)
+        self._named_records = [cls for cls in declared_classes(annotation, with_subclasses=False) if record_class(cls) is not None]
+        self._classes = classes = ClassTable(annotation)
+        self.subclass_fields = added_fields(self._named_records, classes.current())
+        self._always_tagged: set[type] = set()  # the classes of records that have passed `pack`, and have no untagged form here
         self._tagged_writer = TaggedWriter(classes, is_committed)
         self._tagged_reader = TaggedReader(classes, guarded, is_committed)
         self._untagged_reader = UntaggedReader(classes, guarded, is_committed)
 
     # -- encoding
 
-    def packed(self, rows: Sequence[PlainRow]) -> Sequence[PlainRow]:
-        """Return the rows with the values of this column packed for `ENCODER`. Usually they need no copy.
-
-        The encoder can still fail for a large integer, or a set without an order. Call `pack` for each value then.
-        """
-        try:
-            if self._keeps_untagged is not None and self._keeps_untagged(rows):
-                return rows
-        except Exception:
-            pass  # `pack` finds out what is wrong.
+    def _pack_each(self, rows: Sequence[PlainRow]) -> Sequence[PlainRow]:
         position = self._position
         return [(*row[:position], self.pack(row[position]), *row[position + 1 :]) for row in rows]
 
     def pack(self, value: Any) -> Any:
         """Return a value in a form that `ENCODER` takes. Raise WireError if the value would not come back."""
+        if type(value) in self._always_tagged and (quick := self._tagged_writer.pack_flat(value)) is not None:
+            return quick
         trial = self._try_untagged(value)
         if trial is not None and _is_unchanged(value, trial[1]):
             return trial[0]
         try:
-            if not self._is_committed:
-                self._check_column_type(value)
-            return pack(value) if type(value) in (int, type(None)) and self._is_plain_here(value) else self._tagged_writer.pack(value)
+            return self._pack_tagged(value)
         except Exception as error:
             # Only a field that `==` ignores may have changed. Earlier releases have taken such a value, so it is not refused now.
             with suppress(Exception):
                 if trial is not None and trial[1] == value:
                     return trial[0]
             raise self._error(error) from None
+
+    def _pack_tagged(self, value: Any) -> Any:
+        kind = type(value)
+        if not self._is_committed:
+            self._check_column_type(value)
+        if kind in (int, type(None)) and self._is_plain_here(value):
+            return pack(value)
+        tagged = self._tagged_writer.pack(value)
+        if self._is_committed:
+            return tagged
+        if self._classes.runs_user_code:
+            self._tagged_reader.unpack(tagged)  # A validator may reject a part that comes back plainer.
+        if record_class(kind) is not None and (self._decode_untagged is None or kind not in self._named_records):
+            self._always_tagged.add(kind)
+        return tagged
 
     def _is_plain_here(self, value: int | None) -> bool:
         """Return whether None or an integer needs no tag. A large one has an extension of its own, which earlier releases read."""
@@ -108,7 +119,7 @@ class ClassColumnCodec:
 
     def _try_untagged(self, value: Any) -> tuple[Raw, Any] | None:
         """Return the untagged form of a value, and what a reader makes of it. Return None if that fails, or is hopeless."""
-        if self._decode_untagged is None or (type(value) not in self.named_records and record_class(type(value)) is not None):
+        if self._decode_untagged is None or (type(value) not in self._named_records and record_class(type(value)) is not None):
             return None
         try:
             try:
@@ -139,7 +150,7 @@ class ClassColumnCodec:
                 data = ENCODER.encode(written)
                 value = self._decode_untagged(data)
                 # msgspec skips the fields of a subclass in silence. The value then encodes to fewer bytes.
-                if not any(map(type.__subclasses__, self.named_records)) or len(ENCODER.encode(value)) == len(data):
+                if not any(map(type.__subclasses__, self._named_records)) or len(ENCODER.encode(value)) == len(data):
                     return value
         return self._untagged_reader.read(written, self._type)
 

@@ -8,6 +8,8 @@ The data of the extension is one MessagePack *tree*. None, a bool, a number, a s
 | a member of an enum | the name of its class | its value if that is an int or a str, and otherwise its name in an array |
 | a frozen mapping of a declared class | the name of its class | its keys and values in turn, in one array |
 | a value of Python or bloompy | one of the numbers below | its parts in an array, or its text |
+
+The name of a class begins with "=" if that class is the type of the column.
 """
 
 from __future__ import annotations
@@ -25,8 +27,8 @@ from msgspec.msgpack import Decoder, Ext
 from bloompy.errors import WireError
 from bloompy.lattices import GREATEST, LEAST, Bag, Map
 from bloompy.schema.annotations import tuple_field_names
-from bloompy.schema.sendable_types import SCALARS, SENDABLE_TYPES_HINT, stored_name
-from bloompy.transports.classes.class_table import ClassTable
+from bloompy.schema.sendable_types import SCALARS, SENDABLE_TYPES_HINT
+from bloompy.transports.classes.class_table import ClassTable, FieldChecks
 from bloompy.transports.decode_limits import check_hashes
 from bloompy.transports.value_codec import ENCODER, NESTING_LIMIT, TAGGED, pack, unpack
 from bloompy.values.frozen_mappings import frozendict, is_frozen_mapping
@@ -62,10 +64,29 @@ class TaggedWriter:
     def __init__(self, classes: ClassTable, is_committed: bool) -> None:
         self._classes = classes
         self._is_committed = is_committed
+        self._flat: dict[type, tuple[str, FieldChecks]] = {}  # the tag and the fields of each class that `pack_flat` has met
 
     def pack(self, value: Any) -> Ext:
         """Return the tagged form of a value. Raise WireError if the value would not come back."""
         return Ext(TAGGED, ENCODER.encode(self._tree(value, NESTING_LIMIT)))
+
+    def pack_flat(self, record: Any) -> Ext | None:
+        """Quickly pack a record of a class that `pack` has accepted before. Return None unless all fields are fitting scalars."""
+        kind = type(record)
+        if kind not in self._flat:
+            self._flat[kind] = self._classes.tag_of(kind), self._classes.fields_of(kind)
+        tag, fields = self._flat[kind]
+        if fields.runs_user_code:
+            return None
+        values = {}
+        try:
+            for name, scalars in fields.fitting_scalars.items():
+                values[name] = value = getattr(record, name)
+                if type(value) not in scalars:
+                    return None
+            return Ext(TAGGED, ENCODER.encode((tag, values)))
+        except (AttributeError, OverflowError, UnicodeEncodeError):
+            return None
 
     def _tree(self, value: Any, depth: int) -> Any:
         kind = type(value)
@@ -99,7 +120,7 @@ class TaggedWriter:
     def _name(self, cls: type) -> str:
         if not self._is_committed:
             self._classes.check_declared(cls)
-        return stored_name(cls)
+        return self._classes.tag_of(cls)
 
     def _with_fields(self, value: Any, values: dict[str, Any], depth: int) -> tuple[str, dict[str, Any]]:
         name = self._name(type(value))
@@ -121,7 +142,7 @@ class TaggedWriter:
             return _FROZENDICT
         name = self._name(kind)
         if not self._is_committed and kind(dict(mapping)) != mapping:
-            raise WireError(f"{mapping!r:.200} would not come back equal", hint=f"let the constructor of {name} take a dict of its items")
+            raise WireError(f"{mapping!r:.200} would not come back equal", hint="let the constructor of its class take a dict of its items")
         return name
 
 
@@ -152,6 +173,7 @@ class TaggedReader:
     def __init__(self, classes: ClassTable, guarded: bool, is_committed: bool) -> None:
         self._classes = classes
         self._guarded = guarded
+        self._records: dict[str, FieldChecks] = {}  # by tag, the classes of records that were read before
         self._is_committed = is_committed
 
     def unpack(self, tagged: Ext) -> Any:
@@ -165,7 +187,7 @@ class TaggedReader:
             raise _too_deep()
         tag, content = tree
         if type(tag) is str:
-            return self._instance(self._classes.class_named(tag), content, depth)
+            return self._with_fields(self._records[tag], content, depth) if tag in self._records else self._instance(tag, content, depth)
         if tag in _TEXT_PARSERS and type(content) is str:
             return _TEXT_PARSERS[tag](content)
         parts = self._values(content, depth)
@@ -199,7 +221,8 @@ class TaggedReader:
             check_hashes(keys, "members of a set or keys of a mapping")
         return keys
 
-    def _instance(self, cls: Any, content: Any, depth: int) -> Any:
+    def _instance(self, tag: str, content: Any, depth: int) -> Any:
+        cls: Any = self._classes.class_named(tag)
         if record_class(cls) is None:
             if issubclass(cls, Enum):
                 return cls[content[0]] if type(content) is list else cls(unpack(content, guarded=self._guarded))
@@ -208,10 +231,20 @@ class TaggedReader:
             if tuple_field_names(cls) is None:
                 raise WireError(f"a value of type {cls.__qualname__} cannot be sent or stored", hint=SENDABLE_TYPES_HINT)
         fields = self._classes.fields_of(cls)
+        if tag == self._classes.tag_of(cls):  # A peer could make up any number of former names.
+            self._records[tag] = fields
+        return self._with_fields(fields, content, depth)
+
+    def _with_fields(self, fields: FieldChecks, trees: dict[str, Any], depth: int) -> Any:
+        if type(trees) is not dict:
+            raise WireError("the fields of a value are not in a map")
+        values = {}
+        needs_checks = fields.runs_user_code
         # As in the untagged form, a field that this version of the class lacks is left out.
-        values = {
-            name: tree if type(tree) in SCALARS else self._value(tree, depth - 1)
-            for name, tree in content.items()
-            if name in fields.fitting_scalars
-        }
-        return fields.restore(values, self._is_committed)
+        for name, scalars in fields.fitting_scalars.items():
+            if name in trees:
+                values[name] = tree = trees[name]
+                if type(tree) not in scalars:
+                    values[name] = self._value(tree, depth - 1)
+                    needs_checks = True
+        return fields.restore(values, self._is_committed) if needs_checks else fields.assemble(values)

@@ -13,15 +13,18 @@ The test may fail for a value that the form would keep. The caller then decodes 
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Sequence
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from functools import cache
-from typing import Any
+from types import CodeType
+from typing import Any, TypeAlias
 from uuid import UUID
 
 from msgspec import inspect
 
+from bloompy.schema import PlainRow
+from bloompy.schema.annotations import class_of
 from bloompy.transports.value_codec import ENCODER
 from bloompy.values.records import RecordClass, record_class
 from bloompy.values.zoned_times import zone_name_if_ambiguous
@@ -43,38 +46,70 @@ _CONSTRAINTS = ("gt", "ge", "lt", "le", "multiple_of", "min_length", "max_length
 """The attributes that a `msgspec.Meta` sets in the description of a type."""
 
 
-def untagged_check(annotation: Any, position: int) -> Callable[[Iterable[Any]], bool] | None:
-    """Return a function that tests the values at one position of some rows. Return None if the type has no untagged form."""
+_HARMLESS_BUILTINS = frozenset(
+    {"ValueError", "TypeError", "abs", "isinstance", "len", "max", "min", "bytes", "float", "int", "str", "tuple"}
+)
+"""A method that uses only these names, and the fields of a frozen record, cannot change that record."""
+
+Packer: TypeAlias = Callable[[Sequence[PlainRow]], Sequence[PlainRow]]
+
+
+def untagged_check(annotation: Any, position: int, otherwise: Packer) -> Packer | None:
+    """Return a function that tests the values at one position of some rows. Return None if the type has no untagged form.
+
+    The function returns the rows themselves if all pass, and else what `otherwise` makes of them.
+    """
     generator = _CheckGenerator()
     try:
-        name = generator.loop(inspect.type_info(annotation), f"item[{position}]")
+        return generator.packer(inspect.type_info(annotation), position, otherwise)
     except (TypeError, NameError):
         return None
-    check: Callable[[Iterable[Any]], bool] = generator.namespace[name]
-    return check
 
 
 class _CheckGenerator:
     """Writes the source of the tests. Only the names of fields come from the user. Its methods raise TypeError for an unfit type."""
 
     def __init__(self) -> None:
-        self.namespace: dict[str, Any] = {}
+        self._namespace: dict[str, Any] = {}
         self._enclosing: list[inspect.Type] = []
 
     def _name_for(self, constant: Any) -> str:
-        name = f"constant_{len(self.namespace)}"
-        self.namespace[name] = constant
+        name = f"constant_{len(self._namespace)}"
+        self._namespace[name] = constant
         return name
 
     def _function(self, argument: str, lines: list[str]) -> str:
         name = self._name_for(None)
-        exec("\n    ".join([f"def {name}({argument}):", *lines]), self.namespace)
+        exec("\n    ".join([f"def {name}({argument}):", *lines]), self._namespace)
         return name
 
-    def loop(self, info: inspect.Type, value: str = "item") -> str:
-        """Define a function that tests the expression `value` for each `item` of its argument, and return its name."""
-        test = self._test(info, "value")
-        return self._function("items", ["for item in items:", f" value = {value}", f" if not ({test}): return False", "return True"])
+    def packer(self, info: inspect.Type, position: int, otherwise: Packer) -> Packer:
+        """Return the function that `untagged_check` describes."""
+        lines = [
+            "try:",
+            "    for row in rows:",
+            f"        value = row[{position}]",
+            f"        if not ({self._test(info, 'value')}):",
+            "            break",
+            "    else:",
+            "        return rows",
+            "except Exception:",  # A field may be missing, or a method of the user may raise. `otherwise` finds out.
+            "    pass",
+            f"return {self._name_for(otherwise)}(rows)",
+        ]
+        function: Packer = self._namespace[self._function("rows", lines)]
+        return function
+
+    def _loop(self, info: inspect.Type) -> str:
+        """Define a function that tests each item of its argument, and return its name."""
+        lines = ["for value in items:", f"    if not ({self._test(info, 'value')}):", "        return False", "return True"]
+        return self._function("items", lines)
+
+    @property
+    def _must_be_exact(self) -> bool:
+        """Whether code of the user looks at the decoded part. It could tell a part from an equal one, such as the same instant in UTC."""
+        records = [record_class(class_of(getattr(enclosing, "cls", None))) for enclosing in self._enclosing]
+        return any(record is not None and (record.has_validators or record.post_init is not None) for record in records)
 
     def _test(self, info: inspect.Type, value: str) -> str:
         """Return a condition that holds only if the untagged form keeps the result of the expression `value`."""
@@ -97,7 +132,9 @@ class _CheckGenerator:
             case inspect.FloatType():
                 return self._is(float, value)
             case inspect.DateTimeType():
-                is_kept = f"{value}.tzinfo in {self._name_for((None, UTC))} or {self._name_for(_equals_its_instant)}({value})"
+                is_kept = f"{value}.tzinfo in {self._name_for((None, UTC))}"
+                if not self._must_be_exact:
+                    is_kept += f" or {self._name_for(_equals_its_instant)}({value})"
                 return f"{self._is(datetime, value)} and ({is_kept})"
             case inspect.TimeType():
                 return f"{self._is(time, value)} and {value}.tzinfo in {self._name_for((None, UTC))}"
@@ -108,35 +145,37 @@ class _CheckGenerator:
             case inspect.UnionType():
                 return f"({' or '.join(self._test(member, value) for member in info.types)})"
             case inspect.VarTupleType():
-                return f"{self._is(tuple, value)} and {self.loop(info.item_type)}({value})"
+                return f"{self._is(tuple, value)} and {self._loop(info.item_type)}({value})"
             case inspect.FrozenSetType():
-                return f"{self._is(frozenset, value)} and {self.loop(info.item_type)}({value})"
+                return f"{self._is(frozenset, value)} and {self._loop(info.item_type)}({value})"
             case inspect.TupleType():
                 return self._tuple_test(tuple, list(info.item_types), value)
             case inspect.NamedTupleType():
-                return self._tuple_test(getattr(info.cls, "__origin__", info.cls), [field.type for field in info.fields], value)
+                return self._tuple_test(class_of(info.cls), [field.type for field in info.fields], value)
             case inspect.DataclassType() | inspect.StructType():
                 return self._record_test(info, value)
         raise TypeError("msgspec cannot bring the values of this type back")
 
     def _part_test(self, info: inspect.Type, value: str) -> str:
         test = self._test(info, value)
+        if info != inspect.FloatType() or self._must_be_exact:
+            return test
         # People often write an int into a float field. A small one comes back as the equal float.
-        return f"({test} or type({value}) is int and abs({value}) <= {2**53})" if info == inspect.FloatType() else test
+        return f"({test} or type({value}) is int and abs({value}) <= {2**53})"
 
     def _tuple_test(self, cls: type, items: list[inspect.Type], value: str) -> str:
         tests = [self._part_test(item, f"{value}[{position}]") for position, item in enumerate(items)]
         return " and ".join([self._is(cls, value), f"len({value}) == {len(items)}", *tests])
 
     def _record_test(self, info: inspect.DataclassType | inspect.StructType, value: str) -> str:
-        record = record_class(getattr(info.cls, "__origin__", info.cls))
+        record = record_class(class_of(info.cls))
         if record is None or record.caches_hash:
             raise TypeError("msgspec makes instances that cannot be hashed")
         tests = [self._is(record.cls, value), *(self._part_test(field.type, f"{value}.{field.name}") for field in info.fields)]
         loses_fields = any(name.startswith("_") for name in record.names) and (record.is_attrs or not _writes_private_fields())
         if loses_fields or record.has_own("__eq__") or (record.is_struct and record.post_init is not None):
             return "False"
-        if record.post_init is not None:
+        if record.post_init is not None and not _only_validates(record):
             tests.append(f"{self._post_init_test(record)}({value})")
         return " and ".join(tests)
 
@@ -150,6 +189,15 @@ class _CheckGenerator:
             f"return {' and '.join([*(f'copy.{name} == value.{name}' for name in record.names), 'True'])}",
         ]
         return self._function("value", lines)
+
+
+def _only_validates(record: RecordClass) -> bool:
+    """Return True if `post_init` can only look at the fields, and raise. The record has passed it once, so its copy will pass, too."""
+    code = getattr(record.post_init, "__code__", None)
+    if code is None or code.co_freevars or CodeType in map(type, code.co_consts) or record.cls.__setattr__ is object.__setattr__:
+        return False
+    is_redefined = not getattr(record.post_init, "__globals__", {}).keys().isdisjoint(code.co_names)
+    return not is_redefined and _HARMLESS_BUILTINS.union(record.names).issuperset(code.co_names)
 
 
 def _equals_its_instant(moment: datetime) -> bool:

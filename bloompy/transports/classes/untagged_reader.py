@@ -108,6 +108,12 @@ class UntaggedReader:
         return self._classes.fields_of(class_of(annotation)).restore(values, self._is_committed)
 
 
+def added_fields(bases: list[type], classes: list[type]) -> set[str]:
+    """Return the written names of the fields that some classes have, and one of their bases among `bases` lacks."""
+    names = {cls: _written_names(record).keys() for cls in classes if (record := record_class(cls)) is not None}
+    return {name for cls in names for base in bases if base in cls.__mro__ for name in names[cls] - names[base]}
+
+
 def _ambiguous(written: Any, classes: list[type]) -> WireError:
     message = f"{written!r:.200} does not say whether it is a {' or a '.join(map(stored_name, classes))}"
     return WireError(message, hint="declare the same type as its writer, and upgrade the writer to bloompy 0.3.0 or later")

@@ -26,6 +26,8 @@ Moves: TypeAlias = dict[str, dict[Key, PlainRow | None]]
 _split_rows = msgspec.msgpack.Decoder(list[msgspec.Raw]).decode
 _ARRAY = Struct(">BI")
 """The header of a MessagePack array: the byte 0xDD, and the length."""
+_NANS = (b"\xcb\x7f\xf8", b"\xcb\xff\xf8", b"NaN")
+"""Encoded rows have one of these if they have a NaN, as a float or as a Decimal."""
 
 
 def change_of_stored(table: int, rows: Mapping[bytes, bytes]) -> Change:
@@ -52,8 +54,9 @@ class OwnTable:
         if data and not is_committed and (self._schema.has_class_columns or self._schema.lattices):
             # Decoding runs code of the user. If a row that nobody can decode were committed, it would stop every replica.
             self._rows.decode_typed(data)
-            for row in rows if self._needs_store_keys else ():
-                new_key_bytes(self.name, self._schema, row)
+        if self._schema.nan_keys and not is_committed and any(map(data.__contains__, _NANS)):
+            for row in rows:
+                new_key_bytes(self.name, self._schema, row)  # It raises if the NaN is in the key.
         store_keys = tuple(self._store_keys([*deleted, *map(self.key_of, rows)])) if self._needs_store_keys else ()
         return Change(self.number, self._keys.encode_keys(deleted) if deleted else b"", data, store_keys)
 
