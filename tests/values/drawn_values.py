@@ -239,13 +239,22 @@ class _Drawer:
 
     def _field(self, name, decorator, root, depth):
         is_attrs = "attrs" in decorator
-        special = ["private", "private default", "not compared", "converted", "recursive"] if decorator else []
+        special = ["private", "private default", "not compared", "converted", "recursive", "shown"] if decorator else []
         form = self.pick(["plain", "plain", "plain", "plain", "default", "None", *special])
         if form == "converted":
             number = _Type("int", lambda: self.pick(["0", "1", "5"]))
             doubling = [f"{name}: int", "def __post_init__(self):", f"    object.__setattr__(self, '{name}', 2 * self.{name})"]
             lines = [f"{name}: int = attrs.field(converter=lambda n: 2 * n, validator=attrs.validators.ge(0))"] if is_attrs else doubling
             return _Field(lines, name, number, may_misfit=False)
+        if form == "shown":  # A second field follows from this one, and tells it from an equal value.
+            leaf = self.pick(["float", "datetime", "Decimal"])
+            lines = [
+                f"{name}: {leaf}",
+                f"{name}_text: str = ''",
+                f"def {'__attrs_post_init__' if is_attrs else '__post_init__'}(self):",
+                f"    object.__setattr__(self, '{name}_text', str(self.{name}))",
+            ]
+            return _Field(lines, name, _Type(leaf, lambda: self.pick(LEAVES[leaf])))
         if form == "recursive":
             return _Field([f"{name}: '{root} | None' = None"], name, _Type("itself", lambda: "None"), is_optional=True)
         field_type = self.type(depth)
