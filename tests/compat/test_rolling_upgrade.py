@@ -40,7 +40,7 @@ SHORT_LOG = ["--set", "keep=50"]
 """A replica that restarts then needs a snapshot, so snapshots go from each version to the other."""
 
 
-@pytest.fixture(scope="module", params=["681e0285", "b20e3aaa"])
+@pytest.fixture(scope="module", params=["681e0285", "b20e3aaa", "91beeea6"])
 def old(request, tmp_path_factory):
     return sources_of(request.param, tmp_path_factory.mktemp(request.param))
 
