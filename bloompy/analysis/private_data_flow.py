@@ -15,7 +15,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Iterator
-from types import CodeType
 from typing import Any, TypeAlias
 
 from attrs import Factory, define, frozen
@@ -25,6 +24,9 @@ from bloompy.declarations import ModuleDeclaration, Param
 from bloompy.ir import nodes
 from bloompy.ir.walk import free_names
 from bloompy.lattices import lset
+from bloompy.user_code.ownership import home_of
+from bloompy.user_code.variables import looks_up_computed_names
+from bloompy.user_code.walk import QUICK_ITEMS, Walk
 
 EACH = -1
 """A key of `ValueLocation.parts` that stands for every element of a tuple or set, at any position."""
@@ -34,6 +36,7 @@ _TUPLE = re.compile(r"\(_0,\)|\(_0(, _\d+)+\)|\[_0(, _\d+)*\]")
 _SET = re.compile(r"\{_0(, _\d+)*\}")
 # The ways in which a rule can need the real value instead of its hash. In a message, {} becomes the name of the private values.
 _COMPUTES = "computes with {}"
+_MAY_COMPUTE = "may compute with {}"
 _CHOOSES = "chooses by {}"
 _ORDERS = "orders by {}"
 _CONSTANT = "mixes {} with a constant, or with a value of the tick"
@@ -270,8 +273,9 @@ class PrivacyAnalysis:
             case nodes.Python():
                 return self._python(expression, scope)
             case nodes.Method(name):
-                param_names = _read_by(self._cls, name) & set(self.parameters)
-                self._record_use(expression, _COMPUTES, [self.parameters[param_name] for param_name in param_names], result)
+                named, possible = _params_of(self._cls, name)
+                self._record_use(expression, _COMPUTES, map(self._parameter, named), result)
+                self._record_use(expression, _MAY_COMPUTE, map(self._parameter, possible), result)
             case nodes.Const(None | "" | b"" | ()):  # Recordings do not hash None and empty values, so these constants still match.
                 pass
             case _:
@@ -418,21 +422,25 @@ def _declared(cls: type | None, kind: type, prefix: str = "") -> Iterator[tuple[
             yield from _declared(declaration.program, kind, f"{prefix}{name}.")
 
 
-def _read_by(cls: type | None, method: str) -> set[str]:
-    """Return the dotted names that a helper method mentions, directly or through other helpers.
+def _params_of(cls: type | None, method: str) -> tuple[list[str], list[str]]:
+    """Return the dotted names of the params that a helper method reads, and of those that it may read.
 
-    The names include every param that the method reads.
+    A method that passes `self` on, as every decorator does, may read all params of its class.
     """
     module, dot, method_name = method.rpartition(".")
-    # A name that begins with "@" is a function of a stage, and not a method of an inner module.
-    owner = dict(_declared(cls, ModuleDeclaration))[module].program if module and cls and method[0] != "@" else cls
-    names = [method_name]
-    for name in names:
-        code = getattr(getattr(owner, name, None), "__code__", None) if not name.startswith("__") else None
-        names += _names_in(code).difference(names) if code else ()
-    return {module + dot + name for name in names}
-
-
-def _names_in(code: CodeType) -> set[str]:
-    """Return the global and attribute names that a code object uses, including the names in its nested functions."""
-    return set(code.co_names).union(*(_names_in(inner) for inner in code.co_consts if isinstance(inner, CodeType)))
+    # A name that begins with "@" is a function of a stage, and not a method.
+    if cls is None or method.startswith("@"):
+        return [], []
+    owner = dict(_declared(cls, ModuleDeclaration))[module].program if module else cls
+    names = [name for name, _ in _declared(owner, Param) if "." not in name]
+    stand_in = object.__new__(owner)
+    vars(stand_in).update(dict.fromkeys(names))
+    # A function beyond the budget can read a param only if the method passes `self` on.
+    walk = Walk(QUICK_ITEMS)
+    walk.homes.update(home_of(base.__module__) for base in owner.__mro__ if vars(base).get("_declared"))
+    walk.add_method(stand_in, method_name)
+    walk.run()
+    named = [module + dot + name for name in names if (id(vars(stand_in)), name) in walk.lookups]
+    is_passed_on = any(reached.value is stand_in for reached in walk.reached)
+    looks_anywhere = any(looks_up_computed_names(spot.place.value) for spot in walk.blind_spots)
+    return named, [module + dot + name for name in names if is_passed_on or looks_anywhere]

@@ -9,6 +9,7 @@ from attrs import evolve
 
 from bloompy.base.progress_line import ProgressLine
 from bloompy.checker.description.model import ROW_ORDER, ModelDescription
+from bloompy.checker.description.stimuli import ExternalInput
 from bloompy.checker.exploration_result import Exploration as Exploration
 from bloompy.checker.reports.counterexample import Counterexample, build_counterexample
 from bloompy.checker.reports.replay_result import ModelReplay as ModelReplay
@@ -19,8 +20,10 @@ from bloompy.checker.search.second_search import run_second_searches
 from bloompy.checker.search.vacuity import vacuity_warnings
 from bloompy.checker.semantics.assumptions import relaxed
 from bloompy.errors import UsageError
+from bloompy.program.impure_rules import find_impure_rule
 from bloompy.sim.argument_checks import check_count, check_seconds
 from bloompy.sim.vacuity.weak_tests import warn_doubtful
+from bloompy.user_code.impure_functions import UNREPEATABLE
 
 
 def explore(
@@ -83,6 +86,7 @@ def explore(
             remaining_s = None if limit_s is None else started_at + limit_s - time.monotonic()
             counterexample = _try_what_is_left_out(search, evolve(options, limit_s=remaining_s), remarks)
     if counterexample is None:
+        _warn_if_impure(search)
         _warn_if_vacuous(search)
     breadth_first = search.breadth_first
     return Exploration(
@@ -152,6 +156,20 @@ def _try_what_is_left_out(search: ModelSearch, options: SearchOptions, remarks: 
         message = f"the model passes only because it ends at until_s={model.until_s:g}. At {time_s:g} s, it fails: {failure.what}"
         warn_doubtful(message, hint=f'write until_s={time_s:g} to see a run; if you intend this, write Model(allow="short horizon")')
     return None
+
+
+def _warn_if_impure(search: ModelSearch) -> None:
+    """Warn if a rule reaches the clock or random numbers. The search evaluates each tick once, so it has seen only one outcome."""
+    automata = search.space.automata
+    stimuli = [stimulus for automaton in automata for stimulus in automaton.inputs]
+    rows = [row for stimulus in stimuli if isinstance(stimulus, ExternalInput) for row in stimulus.rows]
+    for automaton, member in zip(automata, search.space.model.members, strict=True):
+        if impure := find_impure_rule(type(member.make()), automaton.instance.environment, UNREPEATABLE, is_thorough=True, rows=rows):
+            message = (
+                f"{impure.rule.label} {impure.fault}. The search has tried only one of its results, so it proves nothing about the others"
+            )
+            warn_doubtful(message, hint=impure.hint())
+            return
 
 
 def _warn_if_vacuous(search: ModelSearch) -> None:

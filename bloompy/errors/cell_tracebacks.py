@@ -17,6 +17,7 @@ from bloompy.base.human_readable_text import counted, printable
 from bloompy.base.notebook_cells import cell_name, ipython_shell, place_text, shows_html
 from bloompy.errors.base import BloomError, RuleError
 from bloompy.errors.rule_notes import rule_lines, rule_note
+from bloompy.user_code.ownership import OUR_PACKAGES, Owner, owner_of_module
 
 _INSTALLED = "_bloompy_shortens_tracebacks"
 """The attribute that marks a shell whose `showtraceback` is ours."""
@@ -24,9 +25,8 @@ _INSTALLED = "_bloompy_shortens_tracebacks"
 _PICTURE = "_bloompy_picture"
 """The attribute in which an error carries its `_Picture`."""
 
-_OUR_PACKAGES = ("bloompy", "bloompy_fs", "bloompy_mr", "bloompy_paxos")
-_PLUMBING = (*_OUR_PACKAGES, "IPython", "anyio", "uvloop", *sys.stdlib_module_names)
-"""A short traceback leaves out the frames of these packages."""
+_PLUMBING = ("IPython", "anyio", "uvloop")
+"""A short traceback leaves out the frames of these packages, beside those of bloompy and the standard library."""
 
 _MAX_FRAMES = 3
 """A short traceback has at most this many frames: the outermost one, and the innermost ones."""
@@ -44,6 +44,11 @@ class _Frame(NamedTuple):
 
     summary: traceback.FrameSummary
     package: str
+
+    @property
+    def is_shown(self) -> bool:
+        """Whether a short traceback has this frame."""
+        return owner_of_module(self.package) in (Owner.USER, Owner.INSTALLED) and self.package not in _PLUMBING
 
 
 class _Line(NamedTuple):
@@ -116,16 +121,16 @@ def _is_expected(error: BaseException) -> bool:
     if isinstance(error, BaseExceptionGroup) and all(map(_is_expected, error.exceptions)):
         return True
     frames = _frames_of(error)
-    ours = [number for number, frame in enumerate(frames) if frame.package in _OUR_PACKAGES]
+    ours = [number for number, frame in enumerate(frames) if frame.package in OUR_PACKAGES]
     if not ours:
         return False
     # Ctrl-C can arrive anywhere. Any other error must come from code of the user that we have called, such as a test.
-    return isinstance(error, KeyboardInterrupt) or any(frame.package not in _PLUMBING for frame in frames[ours[-1] :])
+    return isinstance(error, KeyboardInterrupt) or any(frame.is_shown for frame in frames[ours[-1] :])
 
 
 def _lines(error: BaseException, replaced: Sequence[str]) -> Iterator[_Line]:
     """Yield the lines of a short traceback. `replaced` has the texts to leave out."""
-    frames = [frame.summary for frame in _frames_with_wrapped(error) if frame.package not in _PLUMBING]
+    frames = [frame.summary for frame in _frames_with_wrapped(error) if frame.is_shown]
     if isinstance(error, RuleError) and error.span is not None and error.span.line:
         span = error.span
         # The class statement says nothing more than the line in its body.

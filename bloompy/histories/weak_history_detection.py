@@ -19,7 +19,8 @@ from bloompy.base.human_readable_text import counted, printable, short_place
 from bloompy.histories.history import History
 from bloompy.histories.operation import Operation
 from bloompy.sim.vacuity.evidence import note_check
-from bloompy.sim.vacuity.weak_tests import is_our_frame, warn_doubtful
+from bloompy.sim.vacuity.weak_tests import warn_doubtful
+from bloompy.user_code.ownership import is_core_frame
 
 NO_ANSWERS: Final = "no answers"
 NO_READS: Final = "no reads"
@@ -178,6 +179,6 @@ def _by_function(operations: Sequence[Operation]) -> str:
 def _place_of_call() -> str:
     """Return where the test called the checker, such as " at test_store.py:12". That is the innermost frame outside bloompy."""
     frame: FrameType | None = sys._getframe()
-    while frame is not None and is_our_frame(frame):
+    while frame is not None and is_core_frame(frame):
         frame = frame.f_back
     return "" if frame is None else f" at {short_place(f'{frame.f_code.co_filename}:{frame.f_lineno}')}"

@@ -41,10 +41,10 @@ from bloompy.lang import (
     singleton_columns,
 )
 from bloompy.lang.mistakes import rows_as_scalars
-from bloompy.lang.mistakes.impure_calls import hint_against
 from bloompy.lang.query_compiler_base import QueryBindings
 from bloompy.lang.symbol_table import MISSING, TICK_VALUES, shown
 from bloompy.lattices import Growth, growth_of
+from bloompy.user_code.impure_functions import hint_against
 
 # For each kind of expression that a rule may not contain: its description in the error message, and a hint.
 _FORBIDDEN = {

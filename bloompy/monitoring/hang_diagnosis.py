@@ -10,6 +10,7 @@ import traceback
 from types import FrameType
 
 from bloompy.runtime.observing.health import Health
+from bloompy.user_code.ownership import Owner, owner_of_module
 
 _SYNC_FUNCTION = ("bloompy.runtime.driver", "_synchronise")
 """The (module, function) that calls a store's fsync.
@@ -33,7 +34,7 @@ def diagnose_hang(thread: int | None, for_s: float) -> Health:
     frames = [frame for frame, _ in traceback.walk_stack(innermost)]
     calls = {(_module_of(frame), frame.f_code.co_name) for frame in frames}
     # Report the innermost frame outside the standard library. A line in `threading` or `socket` would not help the user.
-    culprit = next((frame for frame in frames if _module_of(frame).partition(".")[0] not in sys.stdlib_module_names), innermost)
+    culprit = next((frame for frame in frames if owner_of_module(_module_of(frame)) is not Owner.PYTHON), innermost)
     place = f"its thread is in {culprit.f_code.co_name}(), line {culprit.f_lineno} of {culprit.f_code.co_filename}"
     # Check the store first: a tick writes to its store, so the store and the tick can both be on the stack.
     if _SYNC_FUNCTION in calls or any(module.startswith("bloompy.stores.") for module, _ in calls):

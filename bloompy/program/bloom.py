@@ -51,6 +51,7 @@ from bloompy.program.class_body import (
     prepare_members,
     reserved_names,
 )
+from bloompy.program.impure_rules import warn_if_impure
 from bloompy.program.inheritance import DECLARATIONS, Declaration, check_mixins, merge_declarations
 from bloompy.program.instance_setup import ModuleHandle as ModuleHandle
 from bloompy.program.instance_setup import bound_helpers, instance_attributes, rule_scopes
@@ -102,6 +103,9 @@ class Bloom:
     If a class body has a mistake, Python raises a `RuleError` when you define the class (see `bloompy.errors`). The class keyword `stages`
     takes functions that change the program (see `bloompy.stages`).
 
+    The first instance gives a `RuntimeWarning` if a function of its rules reads the clock or draws random numbers. If the result does not
+    depend on that, name the function in the class: `__deterministic__ = "log_line"`. You can also give a tuple of names.
+
     Optional class attributes tell `bloompy ui` how to show a node. The node does not start if one does not fit its collections.
 
     - `__kind__ = "Shop"` names the node's group on the page. The default is the name of the class.
@@ -142,6 +146,9 @@ class Bloom:
     _owners: ClassVar[dict[str, type[Any]]] = {}
     _own_rules: ClassVar[dict[str, CompiledMethod]] = {}
     _helper_names: ClassVar[tuple[str, ...]]
+
+    __has_tick_values__: ClassVar[bool] = True
+    """Whether rules can read `self.now` and `self.rand`. If so, they should use no other clock or random numbers."""
 
     _machine: Machine
     """Holds the rows of this instance, and runs its ticks."""
@@ -243,6 +250,8 @@ class Bloom:
         def make_environment(address: str) -> Environment:
             return Environment(address, scopes, params, helpers, debug, profile, message_checks)
 
+        if cls.__has_tick_values__:
+            warn_if_impure(cls, make_environment(me), parameters)
         make_evaluator = _evaluator_factory(evaluator)
         if provenance:
             make_evaluator = _with_input_recording(make_evaluator)

@@ -10,7 +10,6 @@ such as "kvs.". For the outermost program, the prefix is empty. `root` is always
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from types import FunctionType
 from typing import TYPE_CHECKING, Any
 from weakref import WeakValueDictionary
 
@@ -19,6 +18,7 @@ from bloompy.engine.rows.tick_types import Scope
 from bloompy.lang.rule_decorators import RuleMethod
 from bloompy.program.assembly import DEAD_LETTER, bottom_scope_name, method_scope_name
 from bloompy.program.class_body import is_helper
+from bloompy.user_code.variables import closure_of
 
 if TYPE_CHECKING:
     from bloompy.program.class_protocol import ProgramClass
@@ -68,7 +68,7 @@ def _new_scopes(cls: type[ProgramClass]) -> _ClassScopes:
     for name, declaration in cls._declared.items():
         if isinstance(declaration, RuleMethod):
             function = declaration.function
-            scopes[method_scope_name(name, declaration)] = Scope(function.__globals__, _closure_values(function))
+            scopes[method_scope_name(name, declaration)] = Scope(function.__globals__, closure_of(function))
             scopes.has_closures |= function.__closure__ is not None
         elif isinstance(declaration, ModuleDeclaration):
             inner_scopes = _new_scopes(declaration.program)
@@ -77,18 +77,6 @@ def _new_scopes(cls: type[ProgramClass]) -> _ClassScopes:
         elif isinstance(declaration, LatticeCollection):
             scopes[bottom_scope_name(name)] = Scope({"bottom": declaration.lattice.bottom}, {})
     return scopes
-
-
-def _closure_values(function: FunctionType) -> dict[str, Any]:
-    """Return the current values of the variables that a function takes from enclosing functions, by name."""
-    values = {}
-    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
-        try:
-            values[name] = cell.cell_contents
-        except ValueError:
-            # The cell is empty: the enclosing function has not assigned the variable yet, or has deleted it.
-            continue
-    return values
 
 
 def bound_helpers(cls: type[ProgramClass], params: Mapping[str, Any], root: type, prefix: str = "") -> dict[str, Callable[..., Any]]:

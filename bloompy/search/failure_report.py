@@ -24,7 +24,7 @@ from bloompy.search.shrinking import Shrunk
 from bloompy.sim.address_names import AddressNames
 from bloompy.sim.schedule import Decision, Schedule
 from bloompy.sim.simulation import Simulation
-from bloompy.sim.vacuity.weak_tests import is_our_frame
+from bloompy.user_code.ownership import is_core_frame
 
 REPORT = "bloompy_report"
 """The name of the attribute in which an exception carries its `Report`."""
@@ -235,7 +235,7 @@ def _traceback_without_bloompy(error: BaseException) -> TracebackType | None:
     frames = []
     traceback = error.__traceback__
     while traceback is not None:
-        if not is_our_frame(traceback.tb_frame):
+        if not is_core_frame(traceback.tb_frame):
             frames.append(traceback)
         traceback = traceback.tb_next
     shortened: TracebackType | None = None

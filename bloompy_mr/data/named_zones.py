@@ -7,9 +7,24 @@ So a flow gives each time a `ZoneAtOffset`, of which there is one object for eac
 
 from __future__ import annotations
 
+import dataclasses
+from collections import deque
+from collections.abc import Callable
+from copy import copy
 from datetime import UTC, datetime, timedelta, timezone
+from functools import lru_cache, partial
+from operator import is_
+from types import GeneratorType
 from typing import Any
 from zoneinfo import ZoneInfo
+
+import attrs
+
+from bloompy.user_code.objects import SCALARS
+
+_MANY_ITEMS = 100
+_WITHOUT_TIMES = deque[tuple[Any, int]](maxlen=8)
+"""The last containers with more than `_MANY_ITEMS` items in which `as_instant` has found no time, each with its length."""
 
 
 class ZoneAtOffset(ZoneInfo):
@@ -80,12 +95,73 @@ def depends_on_fold(value: Any) -> bool:
 def as_instant(value: Any) -> Any:
     """Return a datetime whose zone has several offsets in a form that compares as an instant. Return other values unchanged.
 
-    This also converts the items of tuples, lists and frozensets.
+    This also converts the items of tuples, lists, sets and generators, and the fields of frozen data classes.
     """
     kind = type(value)
-    if kind in (tuple, list, frozenset):
-        return kind(map(as_instant, value))
-    if kind is not datetime or value.tzinfo is None or value.tzinfo.utcoffset(None) is not None:
+    if kind in SCALARS:
+        return value
+    convert = _converter_for(kind)
+    return value if convert is None else convert(value)
+
+
+@lru_cache(maxsize=1024)
+def _converter_for(kind: Any) -> Callable[[Any], Any] | None:
+    """Return the function that does the work of `as_instant` for a type, or None if its values stay as they are."""
+    if kind is datetime:
+        return _converted_time
+    if kind in (tuple, list, set, frozenset):
+        return partial(_converted_items, kind)
+    if kind in (type({}.values()), type({}.items())):
+        return _converted_view
+    if issubclass(kind, tuple) and hasattr(kind, "_fields"):
+        return partial(_converted_items, partial(tuple.__new__, kind))
+    if kind in (GeneratorType, map, zip):
+        return partial(map, as_instant)
+    if getattr(getattr(kind, "__dataclass_params__", None), "frozen", False):
+        return partial(_converted_fields, [field.name for field in dataclasses.fields(kind)])
+    if "frozen" in getattr(kind.__setattr__, "__name__", "") and attrs.has(kind):
+        return partial(_converted_fields, [field.name for field in attrs.fields(kind)])
+    return None
+
+
+def _converted_items(build: Callable[[Any], Any], items: Any) -> Any:
+    """Return a container with converted items, or the container itself if it has no time to convert."""
+    if len(items) <= _MANY_ITEMS:
+        return items if SCALARS.issuperset(map(type, items)) else _rebuilt(build, items)
+    # A function may return the same large table for each row. Searching it each time would make the rule quadratic.
+    if any(items is known and len(items) == size for known, size in tuple(_WITHOUT_TIMES)):
+        return items
+    converted = items if SCALARS.issuperset(map(type, items)) else _rebuilt(build, items)
+    if converted is items:
+        _WITHOUT_TIMES.append((items, len(items)))
+    return converted
+
+
+def _converted_view(view: Any) -> Any:
+    """Return the values or items of a dict as a converted list, or the view itself if it has no time to convert."""
+    items = list(view)
+    converted = _rebuilt(list, items)
+    return view if converted is items else converted
+
+
+def _rebuilt(build: Callable[[Any], Any], items: Any) -> Any:
+    converted = list(map(as_instant, items))
+    return items if all(map(is_, converted, items)) else build(converted)
+
+
+def _converted_fields(names: list[str], value: Any) -> Any:
+    """Return a copy of a frozen object with converted fields, or the object itself if it has no time to convert."""
+    converted = value
+    for name in names:
+        old = getattr(value, name, None)
+        if (new := as_instant(old)) is not old:
+            converted = copy(value) if converted is value else converted
+            object.__setattr__(converted, name, new)
+    return converted
+
+
+def _converted_time(value: datetime) -> datetime:
+    if value.tzinfo is None or value.tzinfo.utcoffset(None) is not None:
         return value
     # `zoneinfo` calls the name `key`, and pytz calls it `zone`.
     name = getattr(value.tzinfo, "key", None) or getattr(value.tzinfo, "zone", None)

@@ -16,10 +16,10 @@ from bloompy.engine.split_evaluation import JoinInputs
 from bloompy.ir.nodes import Global, Rule
 from bloompy.ir.rewrite import rebuild
 from bloompy.schema import PlainRow
+from bloompy.user_code.impure_calls import may_draw
 from bloompy_mr.credentials import FsSecret
 from bloompy_mr.flows.columns.return_types import declared_return_type, is_python_function
 from bloompy_mr.flows.formats.reader import Bad
-from bloompy_mr.flows.job_fingerprints import uses_randomness
 from bloompy_mr.flows.records.order_preserving_shuffle import ColumnCopyEmission, RecordEmission
 from bloompy_mr.flows.shuffle import DistinctEmission, GroupEmission, RepartitionEmission
 from bloompy_mr.io.file_systems import TaskFileSystem, files_of
@@ -114,7 +114,7 @@ def _obstacle(function: Any) -> str:
     """Return why `function` must be called for each row, or "" if one call for each distinct value is enough."""
     if not declared_return_type(function):
         return "which is not declared to return a str, int, float or bool"
-    return "which draws at random" if uses_randomness(function) else ""
+    return "which draws at random" if may_draw(function) else ""
 
 
 def row_wise_call(rule: Rule, environment: Environment) -> str:

@@ -152,10 +152,10 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
     - A time from CSV or JSON lines has the offset in its text, such as +02:00.
     - A time from Parquet, `.rows`, a param, or rows that you pass keeps its named zone. A time that the clocks skip, such as 02:30 in
       spring, becomes 03:30.
-    - The same holds for `astimezone`, `fromtimestamp` and `tzinfo=` in a rule, or in a function that the rule calls. It also holds for any
-      function that is declared `-> datetime`, or whose result fills a `datetime` column.
+    - The same holds for `astimezone`, `fromtimestamp` and `tzinfo=` in a rule, and for the result of any function that a rule calls.
+      That includes the times in tuples, lists and frozen data classes.
 
-    bloompy looks at functions and global times when you define the class, so define them before it. Inside a function, and in your own sets
+    bloompy looks at global times when you define the class, so define them before it. Inside a function, and in your own sets
     and dicts, a time of the repeated hour with a `ZoneInfo` equals no time of another zone.
 
     Args:
@@ -166,6 +166,7 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
     It also raises FlowRefused if only some of the base classes have `records=True`.
     """
 
+    __has_tick_values__ = False
     _data_sets: ClassVar[Mapping[str, DataSet]] = {}
     _records: ClassVar[bool] = False
     _merged: ClassVar[tuple[str, ...]] = ()

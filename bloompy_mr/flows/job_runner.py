@@ -14,7 +14,7 @@ from bloompy.engine.rows.tick_types import Environment
 from bloompy_mr.client import Client
 from bloompy_mr.errors import JobFailed
 from bloompy_mr.flows.collection_data import WorkDirectory
-from bloompy_mr.flows.job_fingerprints import fingerprint
+from bloompy_mr.flows.job_fingerprints import fingerprint, warn_of_unseen_inputs
 from bloompy_mr.flows.report import Run, filled
 from bloompy_mr.flows.run_context import FinishedFlowJob
 from bloompy_mr.flows.skipped_record_counts import SKIPPED
@@ -74,6 +74,8 @@ class FlowJobRunner:
         files = files_of(output, self._place.secret)
         counters = dict[str, int]()
         reused = files.exists(join(output, SUCCESS))
+        if reused and self._kept:
+            warn_of_unseen_inputs(work, self._kept, output)
         slowest = None
         if not reused:
             client = self._connected(work.reduce_tasks if watch else 0)

@@ -1,33 +1,43 @@
 """Rewrites the rules of a flow, so that the times which they put into a named zone compare as instants, like those from files.
 
 Without this, a rule that groups by `r.time.astimezone(BERLIN)` would merge the two hours of the night when the clocks go back.
+Any function of the user may return such a time, unless its declared type rules that out. So its code does not matter.
 """
 
 from __future__ import annotations
 
+import ast
 import builtins
-import inspect
 import re
-from collections import ChainMap
-from collections.abc import Mapping
-from datetime import datetime
-from types import CodeType
+from datetime import datetime, timedelta
+from decimal import Decimal
+from types import FunctionType
 from typing import Any
+from zoneinfo import ZoneInfo
 
 from attrs import evolve, frozen
 
-from bloompy.ir.nodes import Aggregate, Expression, Global, Method, Program, Python, Rule
+from bloompy.engine.names.references import add_rule, named_by_expressions
+from bloompy.engine.rows.tick_types import Environment
+from bloompy.ir.ast_templates import parsed
+from bloompy.ir.nodes import Aggregate, Expression, Global, Method, Parameter, Program, Python, Rule
 from bloompy.ir.rewrite import STAGE, replaced
 from bloompy.program.instance_setup import rule_scopes
+from bloompy.program.param_values import param_defaults
 from bloompy.stages.generated_rule_helper_calls import calling
+from bloompy.user_code.objects import MISSING
+from bloompy.user_code.ownership import Owner, owner_of
+from bloompy.user_code.variables import variable_of
+from bloompy.user_code.walk import QUICK_ITEMS, Walk
 from bloompy_mr.data.named_zones import as_instant, depends_on_fold
-from bloompy_mr.flows.columns.return_types import declared_return_type, is_python_function
+from bloompy_mr.flows.columns.return_types import rules_out_times
 from bloompy_mr.flows.formats.type_conversion import without_none
 
 _ZONE_METHODS = ("_0.astimezone", "_0.fromtimestamp")
 _ZONE_KEYWORD = re.compile(r"\b(tz|tzinfo)=")
-_ZONE_WORDS = frozenset({"astimezone", "fromtimestamp", "localize", "tz", "tzinfo"})
-"""A function whose code has one of these names or keywords may put a time into a zone."""
+_TEXT_METHODS = frozenset({*dir(str), *dir(re.Pattern)})
+_PLAIN_METHODS = frozenset(name for kind in (str, bytes, int, float, list, set, dict, Decimal, datetime, timedelta) for name in dir(kind))
+_TIMELESS_FUNCTIONS = (len, int, float, str, bool, repr, any, all, isinstance, round, abs)
 
 
 def with_instants(cls: Any, program: Program) -> Program:
@@ -35,8 +45,9 @@ def with_instants(cls: Any, program: Program) -> Program:
 
     Rules without such expressions stay the same objects.
     """
-    names = {name: ChainMap(dict(scope.closure), scope.globals) for name, scope in rule_scopes(cls).items()}
-    rules = tuple(_rewritten(rule, program, _ZoneSources(cls, names.get(rule.scope, {}))) for rule in program.rules)
+    defaults = param_defaults(cls)
+    environment = Environment("", rule_scopes(cls), defaults, {})
+    rules = tuple(_rewritten(rule, program, _ZoneSources(cls, environment, rule.scope)) for rule in program.rules)
     return program if rules == program.rules else evolve(program, rules=rules)
 
 
@@ -56,56 +67,107 @@ class _ZoneSources:
 
     Attributes:
         cls: the class of the flow.
-        names: the global and closure variables of the rule, as far as they exist when the class is defined.
+        environment: the variables of its rules as far as they exist when the class is defined, and the defaults of its params.
+        scope: the rule's key in the scopes.
     """
 
     cls: type
-    names: Mapping[str, Any]
+    environment: Environment
+    scope: str
 
     def converted(self, node: Any) -> Expression | None:
-        """Return the replacement for a source of a zone, or None for any other node."""
-        # All other global times compare as instants already, because their `tzinfo` is not a `ZoneAtOffset`.
-        if isinstance(node, Global) and depends_on_fold(self.names.get(node.name)):
-            return calling(as_instant, node, span=node.span)
+        """Return the replacement for a source of a zone or for a call, and None for any other node."""
+        if _is_path(node):
+            return calling(as_instant, node, span=node.span) if self._is_computed_or_folded(node) else node
+        if not isinstance(node, Python):
+            return None
         callee = _callee_of(node)
         if isinstance(callee, Method) and callee.name.startswith(STAGE):
-            return node  # type: ignore[no-any-return]  # The rule belongs to an inner flow, which has been rewritten already.
-        if callee is None or not (self._sets_zone(callee) or _ZONE_KEYWORD.search(node.template)):
-            return None
-        return calling(as_instant, evolve(node, parts=replaced(node.parts, self.converted)), span=node.span)
+            return node  # The rule belongs to an inner flow, which has been rewritten already.
+        parts = replaced(node.parts, self.converted)
+        if isinstance(callee, Python) and _callee_of(callee) is None:
+            # The function itself is not a time, but the object whose method it is may be one.
+            parts = (evolve(callee, parts=replaced(callee.parts, self.converted)), *parts[1:])
+        rewritten = evolve(node, parts=parts)
+        return calling(as_instant, rewritten, span=node.span) if self._is_source(node) else rewritten
 
-    def _sets_zone(self, callee: Expression) -> bool:
-        match callee:
-            case Global(name):
-                return _may_return_zoned_time(self.names.get(name))
-            case Method(name):
-                return _may_return_zoned_time(getattr(self.cls, name, None))
-        return isinstance(callee, Python) and callee.template in _ZONE_METHODS
+    def _is_source(self, node: Python) -> bool:
+        callee = _callee_of(node)
+        if callee is not None and (_ZONE_KEYWORD.search(node.template) or getattr(callee, "template", "") in _ZONE_METHODS):
+            return True
+        syntax = parsed(node.template)
+        if isinstance(syntax, ast.BinOp):
+            return any(self._holds_foreign_code(part) for part in node.parts if _is_path(part))
+        # A call with a known growth gives a lattice value, and the analysis of monotonicity must still see it.
+        return isinstance(syntax, ast.Call | ast.Attribute | ast.Subscript) and node.growth is None and self._is_foreign(node)
 
+    def _is_foreign(self, node: Expression) -> bool:
+        """Return whether the value of an expression may come from code that is neither Python's nor bloompy's."""
+        if isinstance(node, Method):
+            return not node.name.startswith(STAGE)
+        if _is_path(node):
+            return self._holds_foreign_code(node)
+        if not isinstance(node, Python):
+            return False
+        if (callee := _callee_of(node)) is not None:
+            function = self._value_of(callee)
+            if any(function is timeless for timeless in _TIMELESS_FUNCTIONS) or rules_out_times(function):
+                return False
+            if self._is_unknown_function(callee, function):
+                return True
+        return any(map(self._is_foreign, node.parts))
 
-def _may_return_zoned_time(function: Any) -> bool:
-    """Return whether a user's function is declared to return a `datetime`, or sets a zone without a declaration that rules out times."""
-    if not is_python_function(function) or declared_return_type(function):
+    def _is_unknown_function(self, callee: Expression, function: Any) -> bool:
+        """Return whether only a run can tell what is called: a param, an item, a name that is defined later, or a method of a value."""
+        if not (isinstance(callee, Python) and callee.template.startswith("_0.")):
+            return function is MISSING or function is None
+        method = callee.template.removeprefix("_0.")
+        owner = callee.parts[0]
+        if not _is_path(owner):
+            return not isinstance(owner, Python) and method not in _PLAIN_METHODS and not hasattr(re.Match, method)
+        return method not in _TEXT_METHODS and all(
+            reached.value is MISSING or reached.value is None for reached in self._walk(owner).reached
+        )
+
+    def _holds_foreign_code(self, path: Expression) -> bool:
+        """Return whether a name leads to a function or class of the user or of an installed package, or to a zone."""
+        for reached in self._walk(path).reached:
+            value = reached.value
+            definition = value if type(value) is FunctionType or issubclass(type(value), type) else type(value)
+            if owner_of(definition) in (Owner.USER, Owner.INSTALLED) or issubclass(type(value), ZoneInfo) or depends_on_fold(value):
+                return True
         return False
-    function = inspect.unwrap(function)
-    code = getattr(function, "__code__", None)
-    return code is not None and (_sets_zone(code) or "datetime" in _return_annotation(function))
+
+    def _is_computed_or_folded(self, path: Expression) -> bool:
+        """Return whether a name is a property, or a time in a repeated hour. All other global times compare as instants already."""
+        if isinstance(path, Global):
+            return depends_on_fold(self._value_of(path))
+        ends = () if isinstance(path, Parameter) else self._walk(path).reached[:1]
+        return any(depends_on_fold(end.value) or end.receiver is not MISSING for end in ends)
+
+    def _value_of(self, node: Expression) -> Any:
+        """Return the value of a helper method, or of a variable of a module. Return `MISSING` for any other expression."""
+        if isinstance(node, Method):
+            return getattr(self.cls, node.name, MISSING)
+        scope = self.environment.scopes.get(self.scope)
+        if scope is None or not _is_path(node):
+            return MISSING
+        (use,) = named_by_expressions([node]).uses
+        variable = variable_of(use, scope.globals, scope.closure)
+        return MISSING if use.origin == "self" or variable.attributes else variable.value
+
+    def _walk(self, path: Expression) -> Walk:
+        """Return a walk from a name up to the first functions of the user."""
+        walk = Walk(QUICK_ITEMS, stop=lambda reached: type(reached.value) is FunctionType and owner_of(reached.value) is Owner.USER)
+        add_rule(walk, self.scope, named_by_expressions([path]), self.environment)
+        return walk.run()
 
 
-def _return_annotation(function: Any) -> str:
-    """Return the declared result of a function as a text, or "" if it has none."""
-    try:
-        return str(function.__annotations__.get("return", ""))
-    except NameError:  # From Python 3.14 on, reading the annotations evaluates them.
-        return ""
-
-
-def _sets_zone(code: CodeType) -> bool:
-    """Return whether compiled code, or code nested in it, has one of the `_ZONE_WORDS`."""
-    # Python keeps the keywords of a call among the constants, as a tuple.
-    keywords = [word for constant in code.co_consts if type(constant) is tuple for word in constant if type(word) is str]
-    nested = (constant for constant in code.co_consts if isinstance(constant, CodeType))
-    return not _ZONE_WORDS.isdisjoint([*code.co_names, *keywords]) or any(map(_sets_zone, nested))
+def _is_path(node: Any) -> bool:
+    """Return whether a node is a global or a param, or a chain of attributes of one."""
+    if isinstance(node, Python) and node.template.startswith("_0.") and node.template[3:].isidentifier():
+        return _is_path(node.parts[0])
+    return isinstance(node, Global | Parameter)
 
 
 def _converted_result(value: Expression) -> Expression:

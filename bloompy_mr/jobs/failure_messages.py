@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import linecache
-import os
 import re
-import sys
 import traceback
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
@@ -13,6 +11,7 @@ from traceback import FrameSummary, StackSummary, TracebackException
 from typing import Any
 
 from bloompy.errors import BloomError
+from bloompy.user_code.ownership import is_our_file, is_standard_file
 from bloompy_mr.io.file_systems import TaskFileSystem
 from bloompy_mr.io.line_reader import line_number
 from bloompy_mr.io.splits import Split
@@ -22,8 +21,6 @@ MAX_CHARACTERS = 20_000
 
 The limit is needed because the message is sent to the JobTracker, and from there to clients.
 """
-_BLOOMPY_DIRECTORIES = tuple(os.path.abspath(sys.modules[package].__path__[0]) + os.sep for package in ("bloompy", "bloompy_mr"))
-_STDLIB_PREFIXES = (os.path.dirname(os.__file__) + os.sep, "<frozen ")
 
 
 def reason(error: BaseException) -> str:
@@ -50,11 +47,6 @@ def shortened(text: str) -> str:
     return text.encode("utf-8", "backslashreplace").decode()
 
 
-def is_ours(file: str) -> bool:
-    """Return whether a source file belongs to bloompy rather than to the user."""
-    return file.startswith(_BLOOMPY_DIRECTORIES)
-
-
 def _remove_bloompy_frames(summary: TracebackException | None) -> bool:
     """Remove bloompy's frames from a traceback.
 
@@ -76,9 +68,7 @@ def _user_frames(stack: Iterable[FrameSummary]) -> Iterator[FrameSummary]:
     """Yield the frames of the user's code and its callees. Skip the frames of standard library functions that bloompy itself called."""
     is_internal = True
     for frame in stack:
-        # Installed packages may be located inside the standard library's directory.
-        is_stdlib = frame.filename.startswith(_STDLIB_PREFIXES) and "-packages" not in frame.filename
-        is_internal = is_ours(frame.filename) or (is_internal and is_stdlib)
+        is_internal = is_our_file(frame.filename) or (is_internal and is_standard_file(frame.filename))
         if not is_internal:
             yield frame
 
@@ -125,7 +115,7 @@ def name_line(error: Exception, function: Callable[..., Any], yielded: Any) -> N
 
     If `yielded` is a suspended generator, the note shows its current `yield`. Otherwise it shows the function's first line.
     """
-    if any(not is_ours(frame.f_code.co_filename) for frame, _ in traceback.walk_tb(error.__traceback__)):
+    if any(not is_our_file(frame.f_code.co_filename) for frame, _ in traceback.walk_tb(error.__traceback__)):
         return
     if yielded is None and "'NoneType' object is not iterable" in str(error):
         error.add_note("the function returned None: write `yield key, value`, or return a list of pairs")

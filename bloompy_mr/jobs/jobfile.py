@@ -27,6 +27,7 @@ import cloudpickle  # type: ignore[import-untyped]
 import msgspec
 
 from bloompy.base.version import version
+from bloompy.user_code.ownership import Owner, is_users_file, owner_of_module
 from bloompy_mr.credentials import AsUser, ClusterSecret, FsSecret, tls_in
 from bloompy_mr.data import class_registry
 from bloompy_mr.data.earlier_pickles import JobUnpickler
@@ -338,11 +339,7 @@ def is_users(module: ModuleType) -> bool:
 
     The standard library, bloompy and installed packages do not count as the user's code.
     """
-    name = getattr(module, "__name__", "").partition(".")[0]
-    if name in sys.stdlib_module_names or name in ("bloompy", "bloompy_fs", "bloompy_mr"):
-        return False
-    file = _file_of(module)
-    return bool(file) and "site-packages" not in file and "dist-packages" not in file
+    return bool(_file_of(module)) and is_users_file(_file_of(module)) and owner_of_module(getattr(module, "__name__", "")) is Owner.USER
 
 
 def _file_of(module: ModuleType) -> str:

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from bloompy_mr.jobs.failure_messages import is_ours
+from bloompy.user_code.ownership import is_our_file
 from bloompy_mr.tracker.tasklogs import KEPT_BYTES, log_tail_text
 
 CRASHES = frozenset({signal.SIGSEGV, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGABRT})
@@ -51,7 +51,7 @@ def crash_report(log: Path) -> str:
     log_tail = log_tail_text(log, KEPT_BYTES)
     dump = _DUMP.search(log_tail)
     frames = _FRAME.findall(dump[0] if dump else "")
-    user_frames = [(file, number, name) for file, number, name in frames if not is_ours(file) and not file.startswith("<")]
+    user_frames = [(file, number, name) for file, number, name in frames if not is_our_file(file) and not file.startswith("<")]
     # `faulthandler` lists the innermost frame first, but a Python traceback lists it last.
     lines = [f'  File "{file}", line {number}, in {name}' for file, number, name in reversed(user_frames)]
     if lines:

@@ -15,7 +15,7 @@ import pytest
 from bloompy import agg, interface, param, rule, scratch
 from bloompy_mr import Flow, files
 from bloompy_mr.errors import JobFailed
-from bloompy_mr.flows.job_fingerprints import digest
+from bloompy_mr.flows.value_digests import digest
 from bloompy_mr.io.input_listing import SUCCESS
 from tests.flows.inprocess import InProcess
 

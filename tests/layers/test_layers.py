@@ -18,6 +18,7 @@ ROOT = Path(__file__).parents[2]
 LAYERS = [
     # A program as data
     ["bloompy.base"],
+    ["bloompy.user_code"],
     ["bloompy.errors"],
     ["bloompy.values"],
     ["bloompy.lattices"],

@@ -32,7 +32,7 @@ def compile_without_sources(paths: list[Path], folder: Path) -> None:
 
 def test_lazy_names_are_imported_without_sources(tmp_path: Path) -> None:
     package = ROOT / "bloompy"
-    compile_without_sources([package / "__init__.py", *package.glob("base/*.py"), *package.glob("errors/*.py")], tmp_path)
+    compile_without_sources([package / "__init__.py", *package.glob("base/*.py"), *package.glob("user_code/*.py"), *package.glob("errors/*.py")], tmp_path)
     code = "import bloompy; print(bloompy.__file__.endswith('.pyc'), bloompy.BloomError.code, hasattr(bloompy, 'nothing'))"
     assert python(code, tmp_path) == "True BLM000 False\n"
 

@@ -122,7 +122,7 @@ ALLOWED = {
     "std/meter.py",  # measures a real process for `Gather`, whose rules do not import it
     "engine/machine.py",  # a lock for readers of other threads; draws from a seed
     "program/bloom.py", "runtime/counters.py", "runtime/observing/tick_rates.py",  # the default of a clock that a simulation replaces
-    "engine/names/change_detection.py", "stores/migration/type_parser.py", "values/partition_hash.py",  # what a path is made of, and the type UUID
+    "stores/migration/type_parser.py", "values/partition_hash.py",  # the type UUID
     "engine/rule_codegen/disk_cache.py",  # a file beside the source, as Python has one
     "engine/explain/profile.py", "engine/views/numpy_threshold.py", "engine/explain/explanation_builder.py", "analysis/report_format.py",  # only tell
 }  # fmt: skip

@@ -6,9 +6,9 @@ It only makes `search/mirror_check.py` thorough.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from functools import partial
-from types import CodeType, FunctionType, MethodType
+from collections import deque
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from types import FunctionType
 from typing import Any
 
 from bloompy.analysis.dependencies import expressions
@@ -16,8 +16,11 @@ from bloompy.checker.description.stimuli import ExternalInput
 from bloompy.checker.reductions.node_permutations import NodePermutation
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
 from bloompy.checker.semantics.state_space import StateSpace
-from bloompy.ir.nodes import Const, Global, Rule
-from bloompy.sim.vacuity.weak_tests import is_our_code
+from bloompy.engine.names.references import add_rule, named_by_query
+from bloompy.ir.nodes import Const, Rule
+from bloompy.user_code.objects import CONTAINERS, is_plain_data
+from bloompy.user_code.ownership import home_of, is_core_file, module_of
+from bloompy.user_code.walk import BlindSpot, Reached, Walk
 
 
 def sign_in_nodes(space: StateSpace, renamings: Sequence[NodePermutation]) -> str | None:
@@ -34,17 +37,17 @@ def sign_in_nodes(space: StateSpace, renamings: Sequence[NodePermutation]) -> st
         for rule in automaton.program.rules:
             if _changes(_values_in(rule, automaton), renamings):
                 return f"the rule {rule.place} names one of them"
-        if _changes([*environment.parameters.values(), *environment.methods.values()], renamings, only_in_functions=True):
+        if _changes(_values_behind(filter(callable, environment.parameters.values())), renamings):
             return f"a function of {automaton.address} names one of them"
         for stimulus in automaton.inputs:
-            if isinstance(stimulus, ExternalInput) and _changes([stimulus.when], renamings):
+            if isinstance(stimulus, ExternalInput) and _changes(_values_behind([stimulus.when]), renamings):
                 return f"the when= of the input {stimulus} names one of them"
     return None
 
 
 def has_sign_in_properties(space: StateSpace, renamings: Sequence[NodePermutation], met: Collection[str]) -> bool:
     """Return whether a property or a cluster invariant names an interchangeable node. `met` has the `sometimes` that came true."""
-    if _changes([prop.predicate for prop in space.model.properties if prop.name not in met], renamings):
+    if _changes(_values_behind(prop.predicate for prop in space.model.properties if prop.name not in met), renamings):
         return True
     return any(
         _changes(_values_in(rule, automaton), renamings)
@@ -54,53 +57,50 @@ def has_sign_in_properties(space: StateSpace, renamings: Sequence[NodePermutatio
 
 
 def _values_in(rule: Rule, automaton: NodeAutomaton) -> Iterator[Any]:
-    """Yield the constants of a rule, and the values of its Python names."""
-    scope = automaton.instance.environment.scopes.get(rule.scope)
-    for node in expressions(rule.query):
-        if isinstance(node, Const):
-            yield node.value
-        elif isinstance(node, Global) and scope is not None:
-            yield scope.closure.get(node.name, scope.globals.get(node.name))
+    """Yield the constants of a rule, and the values that its Python names lead to."""
+    yield from (node.value for node in expressions(rule.query) if isinstance(node, Const))
+    environment = automaton.instance.environment
+    # A param may name nodes, if it is renamed with them. `sign_in_nodes` compares the params of the nodes for that.
+    params = {id(value) for value in environment.parameters.values() if is_plain_data(value)}
+    names = {name.rpartition(".")[2] for name in environment.parameters}
+
+    def is_param(reached: Reached) -> bool:
+        return id(reached.value) in params and not names.isdisjoint(reached.name.split("."))
+
+    walk = Walk(stop=is_param)
+    add_rule(walk, rule.scope, named_by_query(rule.query), environment)
+    yield from _values_of(walk, is_param)
 
 
-def _changes(values: Iterable[Any], renamings: Sequence[NodePermutation], only_in_functions: bool = False) -> bool:
-    """Return whether a renaming changes one of some values, or a value that a function among them uses."""
-    waiting = [value for value in values if callable(value) or not only_in_functions]
-    visited: set[int] = set()
-    for value in waiting:  # The list grows during the loop. It keeps each value alive, so no `id` repeats.
-        if id(value) in visited:
-            continue
-        visited.add(id(value))
-        if callable(value) or isinstance(value, CodeType):
-            waiting += _used_by(value)
-        elif any(_content(value, renaming.new_addresses) != _content(value, {}) for renaming in renamings):
-            return True
-    return False
+def _values_behind(functions: Iterable[Any]) -> Iterator[Any]:
+    """Yield the values that some functions can reach."""
+    walk = Walk()
+    for function in functions:
+        if type(function) is FunctionType and not is_core_file(function.__code__.co_filename):
+            walk.homes.add(home_of(module_of(function)))
+        walk.add(function)
+    return _values_of(walk, lambda _: False)
 
 
-def _used_by(function: Any) -> list[Any]:
-    """Return the constants and outer variables of a user's function."""
-    if isinstance(function, partial):
-        return [function.func, *function.args, *function.keywords.values()]
-    if isinstance(function, MethodType):
-        return [function.__func__]
-    if isinstance(function, CodeType):
-        return list(function.co_consts)
-    if not isinstance(function, FunctionType) or is_our_code(function.__code__):
-        return []
-    used = [function.__code__, *(function.__defaults__ or ()), *(function.__kwdefaults__ or {}).values()]
-    used += [function.__globals__.get(name) for name in _names_in(function.__code__)]
-    for cell in function.__closure__ or ():
-        try:
-            used.append(cell.cell_contents)
-        except ValueError:  # The variable has no value yet.
-            continue
-    return used
+def _values_of(walk: Walk, is_left_out: Callable[[Reached], bool]) -> Iterator[Any]:
+    """Run a walk, and yield its blind spots, the constants in its code, and its values. A container stands for its items."""
+    walk.run()
+    yield from walk.blind_spots
+    for _, names in walk.code:
+        yield from names.constants
+    for reached in walk.reached:
+        is_item = reached.parent is not None and not reached.name and type(reached.parent.value) in CONTAINERS
+        if not is_item and not is_left_out(reached):
+            yield reached.value
 
 
-def _names_in(code: CodeType) -> list[str]:
-    """Return the global names and the attributes that some code and its inner functions use."""
-    return [*code.co_names, *(name for inner in code.co_consts if isinstance(inner, CodeType) for name in _names_in(inner))]
+def _changes(values: Iterable[Any], renamings: Sequence[NodePermutation]) -> bool:
+    """Return whether a renaming changes one of some values. Anything could be behind a blind spot, so that counts as a change."""
+    return any(
+        type(value) is BlindSpot or _content(value, renaming.new_addresses) != _content(value, {})
+        for value in values
+        for renaming in renamings
+    )
 
 
 def _content(value: Any, new_names: Mapping[str, str], depth: int = 6) -> Any:
@@ -109,7 +109,7 @@ def _content(value: Any, new_names: Mapping[str, str], depth: int = 6) -> Any:
         return repr(new_names.get(value, value))
     if isinstance(value, int | float | bytes):
         return repr(value)
-    if not depth or not isinstance(value, tuple | list | set | frozenset | dict):
+    if not depth or not isinstance(value, tuple | list | set | frozenset | dict | deque):
         return f"<{id(value)}>"
     items = [_content(item, new_names, depth - 1) for item in (value.items() if isinstance(value, dict) else value)]
     is_ordered = isinstance(value, tuple | list) and not all(isinstance(item, str) for item in value)

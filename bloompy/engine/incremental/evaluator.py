@@ -41,6 +41,7 @@ from bloompy.engine.incremental.rule_binding import RuleFunctions
 from bloompy.engine.incremental.tick_binding import RawPending, SlowPathNeeded, TickRunner, right_sides, rows_by_key
 from bloompy.engine.incremental.tick_delta import Emptied, Rows, VariableRows, row_changes
 from bloompy.engine.names.change_detection import NameWatch
+from bloompy.engine.names.references import classes_in_columns
 from bloompy.engine.planning.query_planner import MeasuredSizes
 from bloompy.engine.planning.rule_lowering import START, TICK
 from bloompy.engine.rows import packed_pages
@@ -513,7 +514,7 @@ class IncrementalEvaluator:
         if self._is_first_tick:  # The first tick computes everything anyway.
             self._stale_components.clear()
             if self._watch is None and self._prepared.names:
-                self._watch = NameWatch(self._prepared.names, self.environment)
+                self._watch = NameWatch(self._prepared.names, self.environment, classes_in_columns(self.program))
 
     def _prepare_general_path(self, batch: TickBatch) -> dict[str, Any] | None:
         """Prepare for a tick on the general path.
@@ -954,7 +955,7 @@ class IncrementalEvaluator:
         self._rebuilt = True
         self._build()
         if self._prepared.names:
-            self._watch = NameWatch(self._prepared.names, self.environment)
+            self._watch = NameWatch(self._prepared.names, self.environment, classes_in_columns(self.program))
         for collection in self.program.collections:
             if collection.kind == "table":
                 self._relations[collection.name].rows = old_relations[collection.name].rows

@@ -1,71 +1,78 @@
-"""Finds the global and nonlocal names that a rule or a Python function uses, with the attributes that it reads from them.
+"""Finds the Python names that a rule uses, with the attributes that it reads from them. A walk of the user's code begins at these.
 
-For `x.price < settings.limit`, the result contains the path `("settings", "limit")`. For a rule, this module searches the query.
-For a function, it searches the bytecode.
+For `x.price < settings.limit`, the result contains the path `("settings", "limit")`.
 """
 
 from __future__ import annotations
 
 import ast
-import dis
-import re
-from collections.abc import Iterator
-from functools import lru_cache
-from types import CodeType
-from typing import TypeAlias
+import typing
+from collections.abc import Iterable, Iterator
+from typing import Any
 
-from attrs import frozen
-
+from bloompy.engine.rows.tick_types import Environment, Scope
 from bloompy.ir.ast_templates import hole, parsed
-from bloompy.ir.nodes import Aggregate, Clause, Condition, Exists, Expression, Global, Iterate, Method, Parameter, Python, Select
+from bloompy.ir.nodes import (
+    Aggregate,
+    Clause,
+    Condition,
+    Const,
+    Exists,
+    Expression,
+    Global,
+    Iterate,
+    Method,
+    Parameter,
+    Program,
+    Python,
+    Select,
+)
 from bloompy.ir.walk import parts
+from bloompy.user_code.names import Names, Use
+from bloompy.user_code.objects import SCALARS
+from bloompy.user_code.ownership import Owner, owner_of
+from bloompy.user_code.walk import Walk
 
-Path: TypeAlias = tuple[str, ...]
-"""A name, followed by the attributes that are read from it. `a.b.c` is `("a", "b", "c")`."""
-
-_VERB = re.compile("LOAD|STORE|DELETE|IMPORT")
-"""Matches the words in an instruction's name that say what it does with a name."""
-_NAME_OPCODES = frozenset(opcode for opcode in (*dis.hasname, *dis.haslocal, *dis.hasfree) if "SUPER" not in dis.opname[opcode])
-"""The opcodes whose argument is a name.
-
-The opcodes for `super().name` are left out, because only some Python versions have them. `change_detection.py` handles `super()` itself.
-"""
-_IGNORED_OPNAMES = frozenset({"CACHE", "EXTENDED_ARG", "NOP", "PUSH_NULL"})
-"""Instructions that may come between a name and its attribute without ending the path."""
+_NO_NAMES = Scope({}, {})
+_PLAIN_USE = Use("global", ())
 
 
-@frozen
-class NameReferences:
-    """The names that one rule or function uses.
-
-    Attributes:
-        outside: the paths that begin with a global, a builtin, or a variable of an enclosing function.
-        own: the paths that begin with `self`, with that prefix removed. For a rule, these are methods and params. For a function, its first
-            parameter counts as `self`.
-        imported: the modules that a function imports in its body, as written there.
-        all: every global name and attribute name in a function's code, whichever object it is read from.
-    """
-
-    outside: tuple[Path, ...]
-    own: tuple[Path, ...]
-    imported: tuple[str, ...] = ()
-    all: tuple[str, ...] = ()
-
-
-def named_by_query(query: Select) -> NameReferences:
+def named_by_query(query: Select) -> Names:
     """Return the names that the expressions of a rule's query use."""
-    outside: dict[Path, None] = {}
-    own: dict[Path, None] = {}
-    for expression in (*query.head, *_expressions_of(query.body)):
-        for node, path in _paths_in(expression, ()):
-            paths = own if isinstance(node, Method | Parameter) else outside
-            paths[path] = None
-    return NameReferences(tuple(outside), tuple(own))
+    return named_by_expressions((*query.head, *_expressions_of(query.body)))
+
+
+def named_by_expressions(expressions: Iterable[Expression]) -> Names:
+    """Return the names that some expressions use. The paths of params and methods begin with "self"."""
+    collector = _NameCollector()
+    for expression in expressions:
+        collector.visit(expression, _PLAIN_USE)
+    return Names(tuple(collector.uses), tuple(dict.fromkeys(collector.attributes)), tuple(collector.texts))
+
+
+def add_rule(walk: Walk, scope_key: str, names: Names, environment: Environment) -> None:
+    """Let a walk begin at the names of a rule. `scope_key` is its `Rule.scope`."""
+    scope = environment.scopes.get(scope_key, _NO_NAMES)
+    walk.add_rule(names, scope.globals, scope.closure, environment.parameters, environment.methods)
+
+
+def classes_in_columns(program: Program) -> list[type]:
+    """Return the user's classes that the types of a program's columns name, with their subclasses. Rules may call their methods."""
+    classes: dict[type, None] = {}
+    waiting: list[Any] = [column.type for collection in program.collections for column in collection.schema.columns]
+    while waiting:
+        annotation = waiting.pop()
+        if not isinstance(annotation, type):
+            waiting += typing.get_args(annotation)
+        elif annotation.__module__ not in ("builtins", "typing") and annotation not in classes and owner_of(annotation) is Owner.USER:
+            classes[annotation] = None
+            waiting += type.__subclasses__(annotation)
+    return list(classes)
 
 
 def hint_for(error: Exception, query: Select) -> str | None:
     """Return a hint for the user if the error is a `NameError` about a name in the query. Return None for any other error."""
-    if type(error) is not NameError or not any(path[0] == error.name for path in named_by_query(query).outside):
+    if type(error) is not NameError or not any(use.path[0] == error.name for use in named_by_query(query).uses):
         return None
     return f"hint: bind {error.name} with a `for`, as in (… for {error.name} in self.collection), or define it in the module"
 
@@ -78,118 +85,52 @@ def _expressions_of(body: tuple[Clause, ...]) -> Iterator[Expression]:
                 yield expression
 
 
-def _paths_in(expression: Expression, attributes: Path) -> Iterator[tuple[Expression, Path]]:
-    """Yield the node and the path of each name in an expression.
+class _NameCollector:
+    """Collects the parts of `Names` from expressions.
 
-    `attributes` is the chain of attributes that the surrounding code reads from the expression's value.
+    The argument `use` of its methods says what the surrounding code does with a value. Its path has only the attributes.
     """
-    match expression:
-        case Global(name):
-            yield expression, (name, *attributes)
-        case Method(name) | Parameter(name):
-            yield expression, (name,)
-        case Python(template, template_parts):
-            yield from _paths_in_template(parsed(template), template_parts, attributes)
-        case Exists(body):
-            for inner in _expressions_of(body):
-                yield from _paths_in(inner, ())
-        case _:
-            if isinstance(expression, Aggregate) and expression.user:
-                yield expression, (expression.function,)
-            for part in parts(expression):
-                yield from _paths_in(part, ())
 
+    def __init__(self) -> None:
+        self.uses: dict[Use, None] = {}
+        self.attributes: list[str] = []
+        self.texts: dict[str, None] = {}
 
-def _paths_in_template(node: ast.AST, template_parts: tuple[Expression, ...], attributes: Path) -> Iterator[tuple[Expression, Path]]:
-    """Yield the names used in one AST node of an expression template.
+    def visit(self, expression: Expression, use: Use) -> None:
+        match expression:
+            case Global(name):
+                self.uses[use._replace(path=(name, *use.path))] = None
+            case Method(name) | Parameter(name):
+                self.uses[use._replace(origin="self", path=("self", name, *use.path))] = None
+            case Python(template, template_parts):
+                self._visit_template(parsed(template), template_parts, use)
+            case Const(str(text)):
+                self.texts[text] = None
+            case _:
+                self.attributes += use.path
+                if isinstance(expression, Aggregate) and expression.user:
+                    self.uses[Use("global", tuple(expression.function.split(".")))] = None
+                for part in _expressions_of(expression.body) if isinstance(expression, Exists) else parts(expression):
+                    self.visit(part, _PLAIN_USE)
 
-    A template looks like `_0.limit + _1`. Its placeholders stand for `template_parts`.
-
-    `attributes` is the chain of attributes that the surrounding code reads from the value of `node`.
-    """
-    if (number := hole(node)) is not None:
-        yield from _paths_in(template_parts[number], attributes)
-    elif isinstance(node, ast.Attribute):
-        yield from _paths_in_template(node.value, template_parts, (node.attr, *attributes))
-    else:
-        for child in ast.iter_child_nodes(node):
-            yield from _paths_in_template(child, template_parts, ())
-
-
-@lru_cache(maxsize=4096)
-def named_by_code(code: CodeType) -> NameReferences:
-    """Return the names that a function uses, including those in nested functions.
-
-    If the function assigns to a global or nonlocal variable, that variable is left out. Such a variable is the function's private state,
-    for example a cache.
-    """
-    self_name = code.co_varnames[0] if code.co_argcount else None
-    outside: dict[Path, None] = {}
-    own: dict[Path, None] = {}
-    assigned: set[str] = set()
-    imported: dict[str, None] = {}
-    codes = code, *_nested_codes(code)
-    for current in codes:
-        # A path begins when a name is loaded, and grows with each attribute that is loaded directly afterwards.
-        open_path: list[str] = []
-        for operation, name in _name_operations(current):
-            if operation == "LOAD ATTRIBUTE" and open_path:
-                open_path.append(name)
-                continue
-            _record_path(open_path, self_name, outside, own)
-            open_path = []
-            is_nonlocal = name in code.co_freevars
-            if operation in ("LOAD GLOBAL", "LOAD NAME") or (operation == "LOAD VARIABLE" and (name == self_name or is_nonlocal)):
-                open_path = [name]
-            elif operation == "STORE GLOBAL" or (operation == "STORE VARIABLE" and is_nonlocal):
-                assigned.add(name)
-            elif operation == "IMPORT NAME":
-                imported[name] = None
-    names = dict.fromkeys(name for current in codes for name in current.co_names)
-    return NameReferences(tuple(path for path in outside if path[0] not in assigned), tuple(own), tuple(imported), tuple(names))
-
-
-def _name_operations(code: CodeType) -> Iterator[tuple[str, str]]:
-    """Yield what each instruction does with a name, such as `("LOAD GLOBAL", "len")`. Yield `("", "")` for any other instruction.
-
-    Each Python version has its own instructions, and some combine two operations, as `STORE_FAST_LOAD_FAST` does. So instructions are
-    recognised through the tables of `dis` and the words in their names.
-    `tests/engine/test_name_references.py` compares the results with the syntax trees of many functions.
-    """
-    for instruction in dis.get_instructions(code):
-        if instruction.is_jump_target:
-            # A jump can also lead here, so this instruction must not extend the path of the previous one.
-            yield "", ""
-        if instruction.opname in _IGNORED_OPNAMES:
-            continue
-        names = instruction.argval if isinstance(instruction.argval, tuple) else (instruction.argval,)
-        verbs = _VERB.findall(instruction.opname) if instruction.opcode in _NAME_OPCODES else ()
-        if verbs:
-            for verb, name in zip(verbs, names, strict=False):
-                yield f"{verb} {_kind_of_name(instruction)}", name
-        else:
-            yield "", ""
-
-
-def _kind_of_name(instruction: dis.Instruction) -> str:
-    """Return what an instruction's argument names: "VARIABLE" (local or nonlocal), "ATTRIBUTE", "GLOBAL", or else a plain "NAME"."""
-    if instruction.opcode not in dis.hasname:
-        return "VARIABLE"
-    word = instruction.opname.rpartition("_")[2]
-    return {"ATTR": "ATTRIBUTE", "METHOD": "ATTRIBUTE", "NAME": "NAME"}.get(word, "GLOBAL")
-
-
-def _record_path(path: list[str], self_name: str | None, outside: dict[Path, None], own: dict[Path, None]) -> None:
-    """Add a finished path to `own` if it reads an attribute of `self_name`, or to `outside` if it begins with another name."""
-    if path and path[0] != self_name:
-        outside[tuple(path)] = None
-    elif len(path) > 1:
-        own[tuple(path[1:])] = None
-
-
-def _nested_codes(code: CodeType) -> Iterator[CodeType]:
-    """Yield the code objects of all functions, lambdas, classes and comprehensions inside a function, at any depth."""
-    for constant in code.co_consts:
-        if isinstance(constant, CodeType):
-            yield constant
-            yield from _nested_codes(constant)
+    def _visit_template(self, node: ast.AST, template_parts: tuple[Expression, ...], use: Use) -> None:
+        """Visit one node of a template such as `_0.limit + _1`, whose placeholders stand for `template_parts`."""
+        if (number := hole(node)) is not None:
+            self.visit(template_parts[number], use)
+            return
+        if isinstance(node, ast.Attribute):
+            self._visit_template(node.value, template_parts, use._replace(path=(node.attr, *use.path)))
+            return
+        self.attributes += use.path
+        children = [child for child in ast.iter_child_nodes(node) if not isinstance(child, ast.expr_context)]
+        # The classes in `(A, B)` and `A | B` are only tested for if the whole is.
+        uses = [_PLAIN_USE._replace(is_type_test=use.is_type_test and isinstance(node, ast.Tuple | ast.BinOp))] * len(children)
+        if isinstance(node, ast.Call | ast.Subscript):
+            callee, *arguments = (None if (number := hole(child)) is None else template_parts[number] for child in children)
+            constants = tuple(argument.value for argument in arguments if isinstance(argument, Const) and type(argument.value) in SCALARS)
+            if len(constants) == len(arguments):
+                uses[0] = _PLAIN_USE._replace(arguments=constants)
+            if callee == Global("isinstance"):
+                uses[-1] = _PLAIN_USE._replace(is_type_test=True)
+        for child, child_use in zip(children, uses, strict=True):
+            self._visit_template(child, template_parts, child_use)

@@ -30,6 +30,7 @@ import attrs
 
 from bloompy.ir.nodes import Program
 from bloompy.schema import Schema, schema_of
+from bloompy.user_code.ownership import OUR_PACKAGES, Owner, owner_of
 
 MIN_CACHED_RULES = 20
 """Programs with fewer rules are not cached, because preparing them is as fast as reading the file."""
@@ -37,9 +38,7 @@ MIN_CACHED_RULES = 20
 _DIGEST_BYTES = 32
 """The length of a key, and of a checksum."""
 _ROOT = Path(__file__).parents[3]
-"""The folder that contains the packages of this distribution."""
-_PACKAGES = ("bloompy", "bloompy_fs", "bloompy_mr", "bloompy_paxos")
-"""The packages of this distribution. A change to any of their source files invalidates all cache files."""
+"""The folder that contains the packages of this distribution. A change to any of their source files invalidates all cache files."""
 
 
 class DiskCacheEntry:
@@ -117,11 +116,11 @@ class DiskCacheEntry:
 def rules_cache_entry(cls: type) -> DiskCacheEntry:
     """Return the cache entry for the compiled rules of a class.
 
-    Only classes in `_PACKAGES` are cached. Their rules depend only on source files that the cache key covers.
+    Only classes in `OUR_PACKAGES` are cached. Their rules depend only on source files that the cache key covers.
     A user's class could depend on any file.
     """
     file = getattr(sys.modules.get(cls.__module__), "__file__", None) or ""
-    in_distribution = cls.__module__.partition(".")[0] in _PACKAGES and file.startswith(f"{_ROOT}{os.sep}")
+    in_distribution = cls.__module__.partition(".")[0] in OUR_PACKAGES and file.startswith(f"{_ROOT}{os.sep}")
     # A class that is defined inside a function has "<locals>" in its name, and may differ from call to call.
     # So may a class from `replicated` or `partitioned`: it has the caller's module, but its base may be any class.
     is_fixed = "<" not in cls.__qualname__ and "__group__" not in vars(cls)
@@ -175,7 +174,7 @@ def _sources_hash() -> bytes:
 
     As with bytecode, only the modification time and the size of each file count, not its content.
     """
-    files = sorted(source for package in _PACKAGES for source in _sources(f"{_ROOT}{os.sep}{package}"))
+    files = sorted(source for package in OUR_PACKAGES for source in _sources(f"{_ROOT}{os.sep}{package}"))
     return _hash(repr((MAGIC_NUMBER, sys.version, files)).encode()) if files else b""
 
 
@@ -272,7 +271,7 @@ class _CachePickler(pickle.Pickler):
             return (Schema, (part.columns, part.row)) if reader_has_row_class else (schema_of, (list(part.columns),))
         if isinstance(part, type):
             # A cached value must not refer to a user-defined class, because the cache key does not change when that class changes.
-            if part.__module__.partition(".")[0] not in ("bloompy", *sys.stdlib_module_names):
+            if part.__module__.partition(".")[0] != "bloompy" and owner_of(part) is not Owner.PYTHON:
                 raise pickle.PicklingError(f"{part} may change, and nobody would see it")
             return NotImplemented
         return self._classes[cls](part) if attrs.has(cls) else NotImplemented

@@ -19,8 +19,7 @@ from typing import Any, TypeAlias
 
 from attrs import evolve
 
-from bloompy.engine.names.change_detection import SCALARS
-from bloompy.engine.names.references import NameReferences, named_by_query
+from bloompy.engine.names.references import classes_in_columns, named_by_query
 from bloompy.engine.planning.query_planner import Layouts, Sizes
 from bloompy.engine.planning.recomputed_views import with_recomputed_views
 from bloompy.engine.planning.rule_lowering import Component, LoweredProgram, LoweredRule, lower
@@ -34,6 +33,8 @@ from bloompy.engine.rule_codegen.shared_closure_factories import FunctionTemplat
 from bloompy.engine.rule_codegen.tick_function import TickFunctionWriter
 from bloompy.ir.nodes import Program
 from bloompy.schema import Schema
+from bloompy.user_code.names import Names, Use
+from bloompy.user_code.objects import SCALARS
 
 _SizesUsed: TypeAlias = dict[tuple[str, tuple[int, ...]], float]
 """The table sizes that the planner looked up while it made one plan. Each key is a pair `(relation, columns)`."""
@@ -168,7 +169,8 @@ def _prepare(program: Program, staged: frozenset[str], debug: bool, parameters: 
     for optimiser in OPTIMISERS:
         lowered = optimiser(lowered, parameters)
     constants = frozenset(name for name, value in parameters.items() if type(value) in SCALARS)
-    names = {i: names for i, component in enumerate(lowered.components) if (names := _watched_names(component, constants))}
+    has_classes = bool(classes_in_columns(program))
+    names = {i: names for i, component in enumerate(lowered.components) if (names := _watched_names(component, constants, has_classes))}
     return lowered, column_types(lowered, parameters), names, [], None
 
 
@@ -203,20 +205,25 @@ def _save_at_exit(reference: weakref.ref[PreparedProgram]) -> None:
         program.save_if_changed()
 
 
-def _watched_names(component: Component, constants: frozenset[str]) -> tuple[tuple[str, NameReferences], ...]:
+def _watched_names(component: Component, constants: frozenset[str], has_classes: bool) -> tuple[tuple[str, Names], ...]:
     """Return the Python names that the rules of a component use, so that they can be watched for changes.
 
     The result has pairs of a `Rule.scope` and the names used from that scope.
 
-    The params in `constants` are left out, because their values cannot change.
+    The params in `constants` are left out, because their values cannot change. If `has_classes`, columns hold objects of the user.
+    An attribute of a row's value may then be a method.
     """
     uses = [(rule.rule.scope, named_by_query(rule.query)) for rule in component.derivations if rule.standing]
     # A transient rule keeps no rows between ticks, so a change to one of its names rarely leaves a stale result.
     # But the tick function caches the results of tests such as `r.op in ON_FILES`, so we watch the names in these tests.
     tests = (test for rule in component.derivations if not rule.standing for _, test in selections(rule))
-    uses += [(test.scope, NameReferences(((test.values,),), ())) for test in tests if test.scope]
-    uses = [(scope, evolve(named, own=tuple(path for path in named.own if path[0] not in constants))) for scope, named in uses]
-    return tuple((scope, named) for scope, named in uses if named.outside or named.own)
+    uses += [(test.scope, Names((Use("global", (test.values,)),))) for test in tests if test.scope]
+    watched = []
+    for scope, names in uses:
+        variable = tuple(use for use in names.uses if use.origin != "self" or use.path[1] not in constants)
+        if variable or (has_classes and names.attributes):
+            watched.append((scope, names._replace(uses=variable)))
+    return tuple(watched)
 
 
 _PREPARED: dict[int, dict[Any, PreparedProgram]] = {}

@@ -3,36 +3,32 @@
 Such a change would be lost if the run happened in a forked process. `SharedState` collects the objects that a test can reach, and remembers
 what each of them refers to. Nearly every change in Python replaces, adds or removes a reference, so comparing the references finds it.
 
-The search follows the arguments, closures and used globals of the user's functions, and the attributes of objects. It also begins at the
-mocks and the user's functions that replace a part of a library. It does not follow the globals of libraries: those are mostly caches.
+The walk of `bloompy.user_code` finds these objects. It also begins at the mocks and the user's functions that replace a part of a library.
+It does not follow the globals of libraries: those are mostly caches.
 """
 
 from __future__ import annotations
 
-import gc
 import logging
-import os
 import random
-import site
 import sys
-import sysconfig
 import weakref
 from collections import deque
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
 from functools import cache, partial
 from itertools import chain
 from operator import is_
-from types import BuiltinFunctionType, CodeType, FunctionType, MethodType, ModuleType
+from types import BuiltinFunctionType, FunctionType, MethodType, ModuleType
 from typing import Any
 
 from bloompy.ir.program import Program
 from bloompy.schema import Schema
+from bloompy.user_code.objects import referents
+from bloompy.user_code.ownership import HEAP_TYPE, Owner, home_of, is_users, owner_of_module
+from bloompy.user_code.walk import Walk
 
 _MAX_REFERENCES = 50_000
 """With more references than this, the comparison after each run would take about as long as a short run."""
-
-_OUR_PACKAGES = frozenset({"bloompy", "bloompy_fs", "bloompy_mr", "bloompy_paxos"})
 
 _CONSTANT_TYPES = frozenset({
     "NoneType", "bool", "int", "float", "complex", "str", "bytes", "range", "ellipsis", "NotImplementedType", "code", "Pattern", "Decimal",
@@ -49,9 +45,7 @@ _TRANSPARENT_TYPES = frozenset({
 })  # fmt: skip
 """The names of types written in C whose whole state consists of references that the garbage collector sees."""
 
-# These are bits of `type.__flags__`.
-_IMMUTABLE_TYPE = 1 << 8
-_HEAP_TYPE = 1 << 9
+_IMMUTABLE_TYPE = 1 << 8  # a bit of `type.__flags__`
 
 
 class CannotWatch(Exception):
@@ -67,17 +61,15 @@ class SharedState:
 
     Raises:
         CannotWatch: the test can reach too many objects, or one with hidden state, such as an open file or an iterator.
+            Or it looks up names that only a run can tell.
     """
 
     def __init__(self, test: object, arguments: Iterable[object]) -> None:
-        self._user_package = str(getattr(test, "__module__", "")).partition(".")[0]
-        self._is_library_by_name: dict[str, bool] = {}
-        self._watched: list[Any] = []
-        self._namespaces: dict[int, dict[str, Any]] = {}  # The globals of the user's functions, by id.
-        self._collect([test, *arguments, *self._patches()])
-        self._watched += self._namespaces.values()
+        self._homes = {home_of(str(getattr(test, "__module__", "")))}
+        self._is_users_module = cache(self._belongs_to_user)
+        self._watched = self._collect([test, *arguments, *self._patches()])
         # The snapshot keeps the old objects alive, so no new object can get the address of an old one.
-        self._references = gc.get_referents(*self._watched)
+        self._references = referents(*self._watched)
         # The garbage collector does not list the keys of a dict if they are all texts. It also does not say where one container ends, so
         # it would miss an item that moves to the next container.
         self._dicts = [value for value in self._watched if type(value) is dict]
@@ -92,7 +84,7 @@ class SharedState:
 
     def has_changed(self) -> bool:
         """Return whether an object has changed since the snapshot, or the module `random` has drawn a number."""
-        references = gc.get_referents(*self._watched)
+        references = referents(*self._watched)
         return not (
             len(references) == len(self._references)
             and all(map(is_, references, self._references))
@@ -101,72 +93,31 @@ class SharedState:
             and random.getstate() == self._random_state
         )
 
-    def _collect(self, pending: list[object]) -> None:
-        """Watch these objects, and all that they lead to."""
-        seen: dict[int, object] = {}
-        reference_count = 0
-        while pending:
-            value = pending.pop()
-            if id(value) in seen:
-                continue
-            seen[id(value)] = value
-            successors = self._watch(value)
-            reference_count += len(successors)
-            if reference_count > _MAX_REFERENCES:
-                raise CannotWatch("the test can reach too many objects to watch them for changes")
-            pending += successors
-
-    def _watch(self, value: Any) -> list[object]:
-        """Watch one object if a run can change it. Return the objects to which it leads."""
-        # `isinstance` would ask the object for its `__class__`, which mocks and lazy proxies compute.
-        value_type = type(value)
-        if value_type is FunctionType:
-            return self._parts_of_function(value)
-        if issubclass(value_type, ModuleType):
-            return [] if self._is_library(value.__name__) else self._parts_of_namespace(vars(value))
-        if issubclass(value_type, type):
-            if self._is_library(value.__module__):
-                return []
-            self._watched += [referent for referent in gc.get_referents(value) if type(referent) is dict]
-            return [*value.__bases__, *vars(value).values()]
-        # Compiled programs and schemas never change, but they fill caches. A worker watches the loggers in another way.
-        if issubclass(value_type, Program | Schema | logging.Logger):
-            return []
-        if value_type is weakref.ref:
-            return [value()]
-        native_name = _native_base(value_type).__name__
-        if native_name in _CONSTANT_TYPES:
-            return []
-        if native_name not in _TRANSPARENT_TYPES:
-            raise CannotWatch(f"the test can reach an object of the type {value_type.__qualname__}, whose changes cannot be seen")
-        if value_type not in (tuple, frozenset):
-            # Python creates the dict of an instance on first use. That must not look like a change later.
-            with suppress(AttributeError, TypeError):
-                object.__getattribute__(value, "__dict__")
-            self._watched.append(value)
-        return gc.get_referents(value)
-
-    def _parts_of_function(self, function: FunctionType) -> list[object]:
-        """Return the objects that a function can use. For a function of a library, leave out the globals."""
-        parts: list[object] = [*(function.__closure__ or ())]
-        if self._is_library(function.__globals__.get("__name__")):
-            return [*parts, *vars(function).values()]
-        parts += [vars(function), function.__defaults__, function.__kwdefaults__]
-        self._namespaces[id(function.__globals__)] = function.__globals__
-        for name in _names_in(function.__code__):
-            # A function can also import a module itself.
-            parts += [namespace[name] for namespace in (function.__globals__, sys.modules) if name in namespace]
-        return parts
-
-    def _parts_of_namespace(self, namespace: dict[str, Any]) -> list[object]:
-        """Watch the globals of a user's module, and return their values, except those that Python and pytest have put there."""
-        self._namespaces[id(namespace)] = namespace
-        return [value for name, value in namespace.items() if not name.startswith(("__", "@"))]
+    def _collect(self, starts: Iterable[object]) -> list[Any]:
+        """Return the objects that these lead to, and that a run can change."""
+        walk = Walk(_MAX_REFERENCES, stop=lambda reached: _is_constant(reached.value), is_exhaustive=True)
+        walk.homes |= {home for home in self._homes if self._is_users_module(home)}
+        for start in starts:
+            walk.add(start)
+        walk.run()
+        if walk.blind_spots:
+            raise CannotWatch(f"the test can reach {walk.blind_spots[0]}")
+        watched: list[Any] = [function.value.__globals__ for function, _ in walk.code]
+        # These are the globals of the modules on a path such as `settings.limit`.
+        namespaces = (lookup.namespace for lookup in walk.lookups.values() if type(lookup.namespace) is dict)
+        watched += [namespace for namespace in namespaces if "__name__" in namespace and self._is_users_module(namespace["__name__"])]
+        for value in {id(reached.value): reached.value for reached in walk.reached}.values():
+            if issubclass(type(value), ModuleType | type):
+                if is_users(value, walk.homes):
+                    watched += [referent for referent in referents(value) if type(referent) is dict]
+            elif type(value) not in (FunctionType, weakref.ref, tuple, frozenset) and not _is_constant(value):
+                watched.append(value)
+        return list({id(value): value for value in watched}.values())
 
     def _patches(self) -> Iterator[object]:
         """Yield the mocks and the user's objects that have been put into the modules and classes of libraries."""
         for name, module in list(sys.modules.items()):
-            if type(module) is ModuleType and self._is_library(name):
+            if type(module) is ModuleType and not self._is_users_module(name):
                 values = list(vars(module).values())
                 classes = [value for value in values if issubclass(type(value), type) and value.__module__ == name]
                 for library_class in classes:
@@ -180,7 +131,7 @@ class SharedState:
             module_name = value.__globals__.get("__name__")
             if module_name is None:
                 return "mock" in vars(value)  # `create_autospec` makes such functions.
-            return module_name in sys.modules and not self._is_library(module_name)
+            return module_name in sys.modules and self._is_users_module(module_name)
         if value_type in (MethodType, staticmethod, classmethod):
             return self._is_patch(value.__func__)
         if value_type is partial:
@@ -190,41 +141,27 @@ class SharedState:
         module_name = value_type.__module__
         if module_name == "unittest.mock":
             return hasattr(value_type, "assert_called")
-        return module_name in sys.modules and not self._is_library(module_name)
+        return module_name in sys.modules and self._is_users_module(module_name)
 
-    def _is_library(self, module_name: object) -> bool:
-        """Return whether a module belongs to Python, to bloompy, or to an installed package other than that of the test."""
-        if not isinstance(module_name, str):
-            return False
-        is_library = self._is_library_by_name.get(module_name)
-        if is_library is None:
-            package = module_name.partition(".")[0]
-            if package in _OUR_PACKAGES:
-                is_library = True
-            elif package in sys.stdlib_module_names or package != self._user_package:
-                is_library = package != "__main__" and _is_installed(module_name, package)
-            else:
-                is_library = False
-            self._is_library_by_name[module_name] = is_library
-        return is_library
+    def _belongs_to_user(self, module_name: str) -> bool:
+        """Return whether a module is the user's. The package of the test is, even if it is installed."""
+        owner = owner_of_module(module_name)
+        return owner is Owner.USER or (owner is Owner.INSTALLED and home_of(module_name) in self._homes)
 
 
-def _is_installed(module_name: str, package: str) -> bool:
-    """Return whether a module is built into Python, or lies in one of the folders for the standard library and installed packages."""
-    # An extension can create submodules that have no file. They belong to its package.
-    for name in (module_name, package):
-        file = getattr(sys.modules.get(name), "__dict__", {}).get("__file__")
-        if isinstance(file, str):
-            return file.startswith(_library_folders())
-    # Cython keeps the types that its extensions share in a module without a file, such as `_cython_3_1_0`.
-    return package in sys.stdlib_module_names or package.startswith("_cython_")
-
-
-@cache
-def _library_folders() -> tuple[str, ...]:
-    """Return the folders of the standard library and of installed packages, each with a final slash."""
-    folders = [sysconfig.get_path("stdlib"), sysconfig.get_path("platstdlib"), *site.getsitepackages(), site.getusersitepackages()]
-    return tuple(os.path.join(folder, "") for folder in folders)
+def _is_constant(value: Any) -> bool:
+    """Return whether an object holds nothing that a run can change. Raise CannotWatch if its changes cannot be seen."""
+    # `isinstance` would ask the object for its `__class__`, which mocks and lazy proxies compute.
+    value_type = type(value)
+    if value_type in (FunctionType, weakref.ref) or issubclass(value_type, ModuleType | type):
+        return False
+    # Compiled programs and schemas never change, but they fill caches. A worker watches the loggers in another way.
+    if issubclass(value_type, Program | Schema | logging.Logger):
+        return True
+    native_name = _native_base(value_type).__name__
+    if native_name not in _CONSTANT_TYPES and native_name not in _TRANSPARENT_TYPES:
+        raise CannotWatch(f"the test can reach an object of the type {value_type.__qualname__}, whose changes cannot be seen")
+    return native_name in _CONSTANT_TYPES
 
 
 def _native_base(value_type: type) -> type:
@@ -233,13 +170,5 @@ def _native_base(value_type: type) -> type:
         base
         for base in value_type.__mro__
         if base.__name__ != "Generic"  # Since Python 3.12 this class is written in C, but it adds nothing to an instance.
-        and (base.__flags__ & (_HEAP_TYPE | _IMMUTABLE_TYPE) != _HEAP_TYPE or type(vars(base).get("__new__")) is BuiltinFunctionType)
+        and (base.__flags__ & (HEAP_TYPE | _IMMUTABLE_TYPE) != HEAP_TYPE or type(vars(base).get("__new__")) is BuiltinFunctionType)
     )
-
-
-def _names_in(code: CodeType) -> Iterator[str]:
-    """Yield the names of the globals, attributes and modules that a function or one of its inner functions uses."""
-    yield from code.co_names
-    for constant in code.co_consts:
-        if isinstance(constant, CodeType):
-            yield from _names_in(constant)

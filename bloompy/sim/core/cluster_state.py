@@ -39,7 +39,7 @@ from bloompy.sim.trace import Trace
 from bloompy.sim.trace_writer import TraceWriter
 from bloompy.sim.vacuity.audit import VacuityAudit
 from bloompy.sim.vacuity.predicate_validation import violation
-from bloompy.sim.vacuity.weak_tests import is_code_of_test, is_our_code
+from bloompy.user_code.ownership import is_core_file, is_users_file
 
 Where: TypeAlias = str | SimNode
 """A node, or its address. A node that was resumed from an incident (a recording of real nodes) can also be given by its name."""
@@ -313,7 +313,7 @@ class VirtualCluster:
             task = Task(coroutine, loop, loop.fail)
         task.progress.role = role
         code = task.progress.code
-        if is_code_of_test(code) if role == "the callback" else not is_our_code(code):
+        if is_users_file(code.co_filename) if role == "the callback" else not is_core_file(code.co_filename):
             self.audit.code_started(task.progress)
         return task
 

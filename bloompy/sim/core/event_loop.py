@@ -23,7 +23,7 @@ from bloompy.sim.tasks import Answer, Task
 from bloompy.sim.vacuity.check_finder import function_of
 from bloompy.sim.vacuity.predicate_validation import check_has_run, check_returns_condition, is_true
 from bloompy.sim.vacuity.unreached_code import CodeProgress
-from bloompy.sim.vacuity.weak_tests import is_our_frame
+from bloompy.user_code.ownership import is_core_frame
 
 _MAX_EVENTS_AT_ONE_TIME = 50_000
 """After this many events at the same virtual time, the run fails as an endless loop."""
@@ -108,7 +108,7 @@ class EventLoop(VirtualCluster):
             raise UsageError(f"sim.at({when!r:.80}) is in the past: it is {time_text(self.now)}", hint="give a future time")
         function = function_of(callback)
         # The audit of the test warns about callbacks that never ran. It tracks only Python functions that the test itself has scheduled.
-        if function is None or is_our_frame(sys._getframe(1)):
+        if function is None or is_core_frame(sys._getframe(1)):
             return self._plan(when, lambda: _call_back(callback, None))
         progress = CodeProgress(function.__code__, due_s=when)
         self.audit.code_started(progress)

@@ -32,7 +32,7 @@ from bloompy.sim.coroutines.stdlib.escape_warnings import EscapeWatch
 from bloompy.sim.coroutines.stdlib.replacements import REPLACEMENTS
 from bloompy.sim.coroutines.stdlib.sources import TaskSources
 from bloompy.sim.coroutines.unsimulated_io import LoopWithoutIO
-from bloompy.sim.vacuity.weak_tests import is_code_of_test
+from bloompy.user_code.ownership import is_users_file
 
 Ts = TypeVarTuple("Ts")
 
@@ -237,7 +237,7 @@ class SimulatedLoop(LoopWithoutIO):
         """Start the task of a client or of a node's `main`. The caller reports its errors, and calls `forget` when it ends."""
         keep_order_of_cancel_scopes()
         # The cell of a notebook may have imported a clock since the last task.
-        if (frame := getattr(coroutine, "cr_frame", None)) is not None and is_code_of_test(frame.f_code):
+        if (frame := getattr(coroutine, "cr_frame", None)) is not None and is_users_file(frame.f_code.co_filename):
             REPLACEMENTS.add_namespace(frame.f_globals)
         task = _NumberedTask(coroutine, self, next(self._numbers), name=name)
         self._tasks[task] = None

@@ -14,7 +14,8 @@ from bloompy.engine.provenance.answers import Fact, Message
 from bloompy.errors import RowError
 from bloompy.schema import PlainRow, Schema
 from bloompy.sim.coroutines.asyncio_loop import SimulatedLoop
-from bloompy.sim.vacuity.weak_tests import is_asyncio_frame, is_our_frame
+from bloompy.sim.vacuity.weak_tests import is_asyncio_frame
+from bloompy.user_code.ownership import is_core_frame
 
 
 class _Insert(NamedTuple):
@@ -45,10 +46,10 @@ class InsertSites:
         if not isinstance(asyncio._get_running_loop(), SimulatedLoop) or asyncio.current_task() is None:
             return
         frame: FrameType | None = sys._getframe(1)
-        while frame is not None and is_our_frame(frame) and frame.f_code is not SimulatedLoop.run_inside.__code__:
+        while frame is not None and is_core_frame(frame) and frame.f_code is not SimulatedLoop.run_inside.__code__:
             frame = frame.f_back
         # If only our own frames lie between here and the loop, one of our clients has inserted the rows.
-        if frame is not None and not is_our_frame(frame) and not is_asyncio_frame(frame):
+        if frame is not None and not is_core_frame(frame) and not is_asyncio_frame(frame):
             insert = _Insert(rows, frame.f_code.co_name, frame.f_code.co_filename, frame.f_lineno)
             self._inserts.setdefault((incarnation, step + 1, collection), []).append(insert)
 

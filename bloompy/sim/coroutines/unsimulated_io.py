@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import os
 import sys
-import sysconfig
 import threading
 from collections.abc import Callable
 from functools import cache
@@ -19,7 +18,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from bloompy.base.human_readable_text import short_place
 from bloompy.errors import UsageError
 from bloompy.sim.coroutines.function_wrapping import wrap_method
-from bloompy.sim.vacuity.weak_tests import is_code_of_test, is_our_frame
+from bloompy.user_code.ownership import is_core_frame, is_standard_file, is_users_file
 
 ALLOW = "real I/O"
 """The name with which a test turns the warnings off: `allow="real I/O"`."""
@@ -132,7 +131,7 @@ def _start_thread(start: Callable[[threading.Thread], None], thread: threading.T
     loop = asyncio._get_running_loop()
     if isinstance(loop, LoopWithoutIO) and loop.on_real_io is not None:
         caller = _first_frame_outside_standard_library(sys._getframe(2))  # The frame between is that of `wrap_method`.
-        if caller is not None and not is_our_frame(caller):
+        if caller is not None and not is_core_frame(caller):
             _warn(loop.on_real_io, frame_to_blame(caller), "threads")
     start(thread)
 
@@ -140,8 +139,8 @@ def _start_thread(start: Callable[[threading.Thread], None], thread: threading.T
 def frame_to_blame(caller: FrameType) -> FrameType:
     """Return the user's frame that has led to a call in a library. Return the caller itself if the task has no such frame."""
     frame: FrameType | None = caller
-    while frame is not None and not is_our_frame(frame):
-        if is_code_of_test(frame.f_code) and frame.f_code.co_filename != "<string>":  # That is generated code, as of a dataclass.
+    while frame is not None and not is_core_frame(frame):
+        if is_users_file(frame.f_code.co_filename) and frame.f_code.co_filename != "<string>":  # That is generated code, as of a dataclass.
             return frame
         frame = frame.f_back
     return caller
@@ -159,7 +158,7 @@ def _on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
     if event == "sqlite3.connect" and arguments[0] == ":memory:":
         return
     caller = _first_frame_outside_standard_library(sys._getframe(1))
-    if caller is not None and not is_our_frame(caller):  # Otherwise an import or bloompy itself has written a cache.
+    if caller is not None and not is_core_frame(caller):  # Otherwise an import or bloompy itself has written a cache.
         _warn(loop.on_real_io, caller, _AUDIT_EVENTS[event])
 
 
@@ -168,7 +167,7 @@ def warn_of_real_loop(loop: LoopWithoutIO, frame: FrameType) -> None:
     if loop.on_real_io is None:
         return
     caller = _first_frame_outside_standard_library(frame)
-    while caller is not None and is_our_frame(caller):
+    while caller is not None and is_core_frame(caller):
         caller = _first_frame_outside_standard_library(caller.f_back)
     if caller is not None:
         _warn(loop.on_real_io, caller, "event loops")
@@ -181,10 +180,7 @@ def _warn(on_real_io: Callable[[str, str], None], caller: FrameType, used: str) 
 
 
 def _first_frame_outside_standard_library(frame: FrameType | None) -> FrameType | None:
-    library = sysconfig.get_path("stdlib") + os.sep
-    while frame is not None:
-        file = frame.f_code.co_filename
-        if not file.startswith(library) or "-packages" in file:
-            return frame
+    """Return the innermost frame outside the standard library. One of the import system counts as outside, because it writes caches."""
+    while frame is not None and is_standard_file(frame.f_code.co_filename) and not is_core_frame(frame):
         frame = frame.f_back
-    return None
+    return frame

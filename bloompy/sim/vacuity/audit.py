@@ -28,7 +28,7 @@ from bloompy.sim.vacuity import unreached_code
 from bloompy.sim.vacuity.evidence import Ledger, gathering, is_gathering, note_check, note_doubt
 from bloompy.sim.vacuity.failure_comparison import failure_of
 from bloompy.sim.vacuity.unreached_code import CodeProgress
-from bloompy.sim.vacuity.weak_tests import is_code_of_test, is_our_frame
+from bloompy.user_code.ownership import is_core_frame, is_users_file
 
 if TYPE_CHECKING:
     import asyncio
@@ -97,7 +97,7 @@ class VacuityAudit:
     def task_created(self, task: asyncio.Task[Any]) -> None:
         """Record that a coroutine of the test has started an asyncio task."""
         coroutine = task.get_coro()
-        if not isinstance(coroutine, CoroutineType) or not is_code_of_test(coroutine.cr_code):
+        if not isinstance(coroutine, CoroutineType) or not is_users_file(coroutine.cr_code.co_filename):
             return
         progress = CodeProgress(coroutine.cr_code, role="the task")
         self.code_started(progress)
@@ -289,7 +289,7 @@ def _frames_of_test(frame: FrameType | None) -> list[FrameType]:
     """
     frames: list[FrameType] = []
     while frame is not None and frame.f_code is not failure_of.__code__:
-        if not is_our_frame(frame):
+        if not is_core_frame(frame):
             frames.append(frame)
         frame = frame.f_back
     return frames if frame is not None else []

@@ -11,6 +11,7 @@ from types import CodeType, FunctionType
 from typing import Any, TypeAlias
 
 from bloompy.base.thread_safe_parse import syntax_tree
+from bloompy.user_code.variables import closure_of
 
 Function: TypeAlias = ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda
 
@@ -28,13 +29,8 @@ def function_of(target: Callable[..., object]) -> FunctionType | None:
 
 def names_of(function: FunctionType) -> dict[str, Any]:
     """Return the values of the global variables and closure variables of a function, by name."""
-    names = dict(function.__globals__)
-    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
-        try:
-            names[name] = cell.cell_contents
-        except ValueError:  # the enclosing function has not assigned the variable yet
-            names.pop(name, None)
-    return names
+    visible = {name: value for name, value in function.__globals__.items() if name not in function.__code__.co_freevars}
+    return visible | closure_of(function)
 
 
 def syntax_of(code: CodeType) -> Function | None:

@@ -14,7 +14,8 @@ from bloompy.base.notebook_cells import without_cell_numbers
 from bloompy.errors import ClusterViolation, DeadLetter, InvariantViolation, KeyConflict, NoProgress
 from bloompy.sim.vacuity.evidence import note_doubt
 from bloompy.sim.vacuity.predicate_validation import check_has_run
-from bloompy.sim.vacuity.weak_tests import is_asyncio_frame, is_our_frame
+from bloompy.sim.vacuity.weak_tests import is_asyncio_frame
+from bloompy.user_code.ownership import is_core_frame
 
 Kind: TypeAlias = tuple[str, ...]
 """The identity of a failure: the class name of its error, followed by texts that say where the error arose."""
@@ -93,7 +94,7 @@ def failing_line(error: BaseException) -> tuple[FrameType, int] | None:
     innermost = None
     traceback = error.__traceback__
     while traceback is not None:
-        if not is_our_frame(traceback.tb_frame) and not is_asyncio_frame(traceback.tb_frame):
+        if not is_core_frame(traceback.tb_frame) and not is_asyncio_frame(traceback.tb_frame):
             innermost = traceback.tb_frame, traceback.tb_lineno
         traceback = traceback.tb_next
     return innermost

@@ -3,19 +3,16 @@
 from __future__ import annotations
 
 import sys
-import sysconfig
 import warnings
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from functools import cache
 from types import CodeType, FrameType
 
 from bloompy.base.notebook_cells import cell_name, file_for_warnings
 from bloompy.errors import DoubtfulTest
+from bloompy.user_code.ownership import is_core_frame
 
-_PACKAGE = sys._getframe().f_code.co_filename[: -len("sim/vacuity/weak_tests.py")]  # The separator may also be a backslash.
-"""How the file names in bloompy's code objects begin. In a compiled application, `__file__` ends in ".pyc" and may name another folder."""
 _DECORATED: ContextVar[tuple[FrameType, CodeType] | None] = ContextVar("bloompy decorated test", default=None)
 """While a decorator such as `random_faults` runs a test: (the stack frame of the decorator, the code of the test)."""
 
@@ -31,7 +28,7 @@ def warn_doubtful(message: str, *, hint: str) -> None:
     decorated = _DECORATED.get()
     frame: FrameType | None = sys._getframe()
     level = 1
-    while frame is not None and is_our_frame(frame):
+    while frame is not None and is_core_frame(frame):
         if decorated is not None:
             decorator_frame, test_code = decorated
             if frame is decorator_frame:
@@ -63,31 +60,6 @@ def is_decorator_running() -> bool:
     return _DECORATED.get() is not None
 
 
-def is_our_frame(frame: FrameType) -> bool:
-    """Return whether a frame runs code of bloompy or of Python's import system, and not code of a test or program."""
-    return is_our_code(frame.f_code)
-
-
 def is_asyncio_frame(frame: FrameType) -> bool:
     """Return whether a frame runs code of asyncio."""
     return str(frame.f_globals.get("__name__")).startswith("asyncio.")
-
-
-def is_our_code(code: CodeType) -> bool:
-    """Return whether a code object belongs to bloompy or to Python's import system."""
-    return code.co_filename.startswith((_PACKAGE, "<frozen"))
-
-
-def is_code_of_test(code: CodeType) -> bool:
-    """Return whether a code object belongs neither to bloompy, nor to the standard library, nor to an installed package."""
-    return is_file_of_test(code.co_filename)
-
-
-def is_file_of_test(file: str) -> bool:
-    """Return whether a source file belongs neither to bloompy, nor to the standard library, nor to an installed package."""
-    return not file.startswith((_PACKAGE, "<frozen", *_library_folders()))
-
-
-@cache
-def _library_folders() -> tuple[str, ...]:
-    return tuple(sysconfig.get_path(name) + "/" for name in ("stdlib", "purelib", "platlib"))

@@ -105,6 +105,8 @@ class ColumnarCompiler:
                 return constant(self.scope(name))
             case Python(_, (Method(name), Global() as time)) if name == _AS_INSTANT:
                 return constant(as_instant(*self.value(time).known))
+            case Python(_, (Method(name), result)) if name == _AS_INSTANT and (plain := self.value(result)).kind in (int, float, str, bool):
+                return plain
             case Python() if (value := constant_value(node, self.scope, self.parameters)) is not None:
                 return constant(value)
             case Python(template, parts):

@@ -1,6 +1,6 @@
 """Reads the declared return type of a user's function.
 
-That type decides whether a rule that calls the function can be evaluated by columns.
+That type decides whether a rule that calls the function can be evaluated by columns, and whether its result may be a time.
 
 This module does not import pyarrow, so the planner can use it before deciding whether to load pyarrow at all.
 """
@@ -9,6 +9,8 @@ from __future__ import annotations
 
 import typing
 from contextlib import suppress
+from datetime import timedelta
+from decimal import Decimal
 from functools import cache
 from types import FunctionType
 from typing import Any
@@ -30,3 +32,16 @@ def declared_return_type(function: Any) -> type | None:
         return_type, _ = without_none(typing.get_type_hints(function).get("return"))
         return return_type if return_type in (int, float, str, bool) else None
     return None
+
+
+def rules_out_times(function: Any) -> bool:
+    """Return whether a function is declared to return a type that cannot hold a `datetime`, such as `str` or `list[tuple[str, int]]`."""
+    with suppress(Exception):  # An annotation may use a name that is imported only for type checkers.
+        return is_python_function(function) and _is_timeless(typing.get_type_hints(function).get("return", Any))
+    return False
+
+
+def _is_timeless(annotation: Any) -> bool:
+    if arguments := typing.get_args(annotation):
+        return all(map(_is_timeless, arguments))
+    return annotation in (int, float, str, bool, bytes, Decimal, timedelta, type(None), None, ...)

@@ -16,9 +16,9 @@ from typing import Any
 
 from bloompy.base.human_readable_text import short_place
 from bloompy.sim.coroutines.stdlib.replacements import REPLACEMENTS
-from bloompy.sim.coroutines.stdlib.sources import is_standard_library, running_sources
+from bloompy.sim.coroutines.stdlib.sources import running_sources
 from bloompy.sim.coroutines.unsimulated_io import frame_to_blame
-from bloompy.sim.vacuity.weak_tests import is_our_frame
+from bloompy.user_code.ownership import is_core_frame, is_standard_file
 
 _WATCHED_CALLBACKS = 200
 _SEEDS_FOR_ONE_WATCHED_RUN = 20
@@ -74,7 +74,7 @@ class EscapeWatch:
             used = "reads the real clock"
         else:
             return
-        if not is_our_frame(caller) and not is_standard_library(caller.f_code):
+        if not is_core_frame(caller) and not is_standard_file(caller.f_code.co_filename):
             blamed = frame_to_blame(caller)
             place = short_place(f"{blamed.f_code.co_filename}:{blamed.f_lineno}")
             self._warn(f"{place} {used} through a function that was kept before the task began, so the run may not repeat", _HINT)

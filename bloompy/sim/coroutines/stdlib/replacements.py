@@ -17,7 +17,7 @@ from types import ModuleType
 from typing import Any
 
 from bloompy.sim.coroutines.stdlib.sources import TaskSources, sources_for, watch_garbage_collector
-from bloompy.sim.vacuity.weak_tests import is_file_of_test
+from bloompy.user_code.ownership import is_users_file
 
 Namespace = dict[str, Any]
 
@@ -139,7 +139,7 @@ class Replacements:
             self._seen_modules.add(name)
             module = sys.modules.get(name)
             # A module of another type may be lazy, and would load if we looked into it.
-            if type(module) is ModuleType and isinstance(file := vars(module).get("__file__"), str) and is_file_of_test(file):
+            if type(module) is ModuleType and isinstance(file := vars(module).get("__file__"), str) and is_users_file(file):
                 self.add_namespace(vars(module))
 
     def add_namespace(self, namespace: Namespace) -> None:

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import gc
-import sysconfig
 import threading
 from collections.abc import Callable
-from functools import cache, cached_property
+from functools import cached_property
 from random import Random
-from types import CodeType, FrameType
+from types import FrameType
 
-from bloompy.sim.vacuity.weak_tests import is_our_code
+from bloompy.user_code.ownership import is_core_file, is_standard_file
 
 _FREE_READINGS = 10_000
 """After this many readings of the clock at one virtual time, a task counts as busy waiting."""
@@ -108,16 +107,6 @@ def sources_for(caller: FrameType) -> TaskSources | None:
     bloompy and the standard library use the clock to limit real waits, such as that for a lock or a process.
     """
     sources = running_sources()
-    if sources is None or is_our_code(caller.f_code) or is_standard_library(caller.f_code):
+    if sources is None or is_core_file(caller.f_code.co_filename) or is_standard_file(caller.f_code.co_filename):
         return None
     return sources
-
-
-def is_standard_library(code: CodeType) -> bool:
-    """Return whether a code object belongs to Python's standard library."""
-    return code.co_filename.startswith(_standard_library_folder()) and "-packages" not in code.co_filename
-
-
-@cache
-def _standard_library_folder() -> str:
-    return sysconfig.get_path("stdlib") + "/"

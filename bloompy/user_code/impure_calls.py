@@ -1,0 +1,139 @@
+"""Finds the impure functions that some code can reach, each with the calls that lead to it."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Collection, Iterator
+from types import FunctionType
+from typing import Any, NamedTuple
+
+from bloompy.user_code.impure_functions import ADDRESS, DRAWS, FILE_METHODS, HASH, MACHINE, ImpureFunctions, Impurity, full_name, look_up
+from bloompy.user_code.objects import CONTAINERS, MISSING, SCALARS, is_plain_data
+from bloompy.user_code.ownership import Owner, home_of, owner_of
+from bloompy.user_code.variables import looks_up_computed_names
+from bloompy.user_code.walk import QUICK_ITEMS, THOROUGH_ITEMS, BlindSpot, Reached, Walk
+
+
+class ImpureCall(NamedTuple):
+    """A way from the user's code to an impure function.
+
+    Attributes:
+        chain: the names on the way. The last one is that of the impure function.
+        impurity: what the function does.
+        is_certain: whether plain functions call it by its name. Otherwise the code only may call it.
+    """
+
+    chain: list[str]
+    impurity: Impurity
+    is_certain: bool
+
+    def __str__(self) -> str:
+        if self.is_certain:
+            return f"calls {', which calls '.join(self.chain)}, which {self.impurity.fault}"
+        return f"can reach {' → '.join(self.chain)}, which {self.impurity.fault}"
+
+
+class ImpurityWalk(Walk):
+    """A walk that ends at impure functions.
+
+    Args:
+        allowed: the names of functions that it neither searches nor reports.
+        max_items, enters_installed: as for `Walk`.
+    """
+
+    def __init__(self, allowed: Collection[str] = (), max_items: int = THOROUGH_ITEMS, enters_installed: bool = False) -> None:
+        super().__init__(max_items, self._ends_at, enters_installed=enters_installed)
+        self._allowed = frozenset(allowed)
+        self._judged_values = 0
+        self._judged_functions = 0
+
+    def new_calls(self, impurities: Collection[Impurity]) -> list[ImpureCall]:
+        """Run the walk, and return the calls with one of these impurities that it has found since the last time."""
+        self.run()
+        calls = [call for call in (*self._calls_of_functions(), *self._calls_of_file_methods()) if call.impurity in impurities]
+        self._judged_values = len(self.reached)
+        self._judged_functions = len(self.code)
+        return calls
+
+    def new_hiding_places(self) -> list[BlindSpot]:
+        """Return the blind spots since the last time that may hide a function of the user."""
+        spots = [spot for spot in self.blind_spots if not (spot.place.is_internal or _is_in_library(spot.place))]
+        self.blind_spots.clear()
+        return [spot for spot in spots if not self._is_allowed(spot.place) and not is_plain_data(spot.place.value)]
+
+    def _ends_at(self, reached: Reached) -> bool:
+        if self._is_allowed(reached):
+            return True
+        row = _row_of(reached)
+        return row is not None and reached.value is not eval and reached.value is not exec
+
+    def _is_allowed(self, reached: Reached) -> bool:
+        if not self._allowed:
+            return False
+        own_name = reached.value.__name__ if type(reached.value) is FunctionType else ""
+        return not self._allowed.isdisjoint([reached.name, own_name, *reached.name.split(".")])
+
+    def _calls_of_functions(self) -> Iterator[ImpureCall]:
+        for reached in self.reached[self._judged_values :]:
+            row = _row_of(reached)
+            if row is None or self._is_allowed(reached):
+                continue
+            is_certain = "replicas" in row.rejected_by and _is_named(reached)
+            if not is_certain and not _is_impure_use(reached, row):
+                continue
+            *callers, name = reached.chain() if reached.name else [*reached.chain(), full_name(reached.value) or "a generator"]
+            # A hash that only places an object in a set or dict changes no result.
+            if row.impurity not in (HASH, ADDRESS) or not {"__hash__", "__repr__"}.intersection(callers):
+                yield ImpureCall([*map(_last_name, callers), name], row.impurity, is_certain)
+
+    def _calls_of_file_methods(self) -> Iterator[ImpureCall]:
+        for function, names in self.code[self._judged_functions :]:
+            for method in sorted(FILE_METHODS.intersection([*names.attributes, *(use.path[-1] for use in names.uses)]) - self._allowed):
+                is_certain = function.is_direct and "__wrapped__" not in vars(function.value)
+                yield ImpureCall([*map(_last_name, function.chain()), method], MACHINE, is_certain)
+
+
+def may_draw(function: Any) -> bool:
+    """Return whether a function may draw random numbers. Any generator counts, because its seed may be None, and so does `eval`."""
+    walk = ImpurityWalk(max_items=QUICK_ITEMS)
+    walk.homes.add(home_of(str(function.__module__)))
+    walk.add(function)
+    walk.run()
+    draws = any(row is not None and row.impurity in DRAWS for row in map(_row_of, walk.reached))
+    return draws or any(looks_up_computed_names(spot.place.value) or spot.place.value is MISSING for spot in walk.new_hiding_places())
+
+
+def _row_of(reached: Reached) -> ImpureFunctions | None:
+    kind = type(reached.value)
+    return None if kind in SCALARS or kind in CONTAINERS else look_up(reached.value, reached.library_name)
+
+
+def _is_impure_use(reached: Reached, row: ImpureFunctions) -> bool:
+    """Return False if the code gives the function a seed or a time, or only tests for a class."""
+    use = reached.use
+    if use is not None and use.is_type_test:
+        return False
+    if row.pure_from is None:
+        return True
+    return use is not None and use.arguments is not None and sum(argument is not None for argument in use.arguments) < row.pure_from
+
+
+def _is_named(reached: Reached) -> bool:
+    """Return whether a direct chain of calls ends with the function's own name, and not with an attribute that happens to hold it."""
+    if not reached.is_direct or reached.use is None or reached.value is MISSING:
+        return False
+    if reached.library_name:
+        return True
+    # `draw = Random(1).random` is not the function of that name in the module `random`.
+    module, _, name = full_name(reached.value).partition(".")
+    is_own_generator = module == "random" and getattr(sys.modules[module], name, None) is not reached.value
+    return reached.use.origin != "self" and len(reached.use.path) == 1 and not is_own_generator
+
+
+def _is_in_library(reached: Reached) -> bool:
+    function = reached.parent and reached.parent.value
+    return type(function) is FunctionType and owner_of(function) is not Owner.USER
+
+
+def _last_name(path: str) -> str:
+    return path.rpartition(".")[2]

@@ -1,0 +1,91 @@
+"""Reads the attributes and items of objects without running the user's code, such as a property or `__getattr__`.
+
+This package tests `type(value)`, because `isinstance` asks the value for its `__class__`, which mocks and lazy proxies compute.
+"""
+
+from __future__ import annotations
+
+import gc
+from collections import deque
+from collections.abc import Mapping
+from types import CellType, MemberDescriptorType
+from typing import Any
+
+MISSING: Any = object()
+"""Stands for the value of a name that is not bound."""
+
+SCALARS = frozenset({int, str, bytes, float, bool, complex, type(None)})
+"""Types whose values are immutable, and refer to no other objects."""
+
+MUTABLE_CONTAINERS = (dict, list, set, deque)
+CONTAINERS = (*MUTABLE_CONTAINERS, tuple, frozenset)
+
+referents = gc.get_referents
+"""Returns the objects to which some objects refer directly, as far as the garbage collector knows them."""
+
+
+def container_type(container: Any) -> Any:
+    """Return the class in `CONTAINERS` that a container is an instance of."""
+    kind = type(container)
+    return kind if kind in CONTAINERS else next(base for base in CONTAINERS if issubclass(kind, base))
+
+
+def items_of(container: Any) -> tuple[Any, ...]:
+    """Return the items of a container. For a dict, return its keys followed by its values."""
+    if issubclass(type(container), dict):
+        return (*dict.keys(container), *dict.values(container))
+    return tuple(container_type(container).__iter__(container))
+
+
+def is_plain_data(value: Any, max_depth: int = 4) -> bool:
+    """Return whether a value consists only of scalars in built-in containers. All loops run in C, so this suits large tables."""
+    level = [value]
+    for _ in range(max_depth):
+        kinds = set(map(type, level)) - SCALARS
+        if not kinds or not kinds.issubset(CONTAINERS):
+            return not kinds
+        level = referents(*dict(zip(map(id, level), level, strict=True)).values())
+    return False
+
+
+def dictionary_of(value: Any) -> dict[str, Any] | None:
+    """Return the `__dict__` of an instance or module, or None if it has none."""
+    try:
+        attributes = object.__getattribute__(value, "__dict__")
+    except Exception:  # A proxy may raise any error.
+        return None
+    return attributes if issubclass(type(attributes), dict) else None
+
+
+def members_of(cls: Any) -> Mapping[str, Any]:
+    """Return what the body of a class defines. msgspec keeps the defaults of a `Struct` elsewhere, so they are added."""
+    members: Mapping[str, Any] = vars(cls)
+    if "__struct_fields__" not in members:
+        return members
+    return {**members, "__struct_defaults__": tuple(getattr(default, "factory", default) for default in cls.__struct_defaults__)}
+
+
+def value_in(namespace: Any, name: str) -> Any:
+    """Return `namespace[name]`, or `MISSING` if the name is not bound."""
+    return namespace.get(name, MISSING)
+
+
+class Slot:
+    """Presents a slot of an object, or the content of a closure cell, as a namespace. The name in a lookup is ignored."""
+
+    def __init__(self, owner: Any, descriptor: MemberDescriptorType = vars(CellType)["cell_contents"]) -> None:
+        self._owner = owner
+        self._descriptor = descriptor
+
+    def get(self, name: str, default: Any) -> Any:
+        """Return the value, or `default` if the slot or cell is empty."""
+        try:
+            return self._descriptor.__get__(self._owner)
+        except (AttributeError, TypeError, ValueError):
+            return default
+
+    def __getitem__(self, name: str) -> Any:
+        return self.get(name, MISSING)
+
+    def __contains__(self, name: str) -> bool:
+        return self[name] is not MISSING
