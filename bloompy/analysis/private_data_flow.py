@@ -440,7 +440,7 @@ def _params_of(cls: type | None, method: str) -> tuple[list[str], list[str]]:
     walk.homes.update(home_of(base.__module__) for base in owner.__mro__ if vars(base).get("_declared"))
     walk.add_method(stand_in, method_name)
     walk.run()
-    named = [module + dot + name for name in names if (id(vars(stand_in)), name) in walk.lookups]
+    named = [module + dot + name for name in names if (id(vars(stand_in)), name) in walk.paths.lookups]
     is_passed_on = any(reached.value is stand_in for reached in walk.reached)
     looks_anywhere = any(looks_up_computed_names(spot.place.value) for spot in walk.blind_spots)
     return named, [module + dot + name for name in names if is_passed_on or looks_anywhere]

@@ -22,7 +22,8 @@ from bloompy.user_code.impure_calls import ImpureCall, ImpurityWalk
 from bloompy.user_code.impure_functions import UNREPEATABLE, Impurity
 from bloompy.user_code.objects import SCALARS
 from bloompy.user_code.ownership import Owner, owner_of
-from bloompy.user_code.walk import QUICK_ITEMS, BlindSpot
+from bloompy.user_code.reached import BlindSpot
+from bloompy.user_code.walk import QUICK_ITEMS
 
 if TYPE_CHECKING:
     from bloompy.program.class_protocol import ProgramClass
@@ -54,10 +55,10 @@ class ImpureRule(NamedTuple):
         if isinstance(self.finding, BlindSpot):
             return f"if it does neither, {excuse.format(self.finding.place.chain()[0])}"
         remedy = self.finding.impurity.remedy
-        if len(self.finding.chain) == 1:
+        callers = [name for name in self.finding.chain[:-1] if not name.startswith("__")]
+        if not callers:
             return remedy
-        caller = self.finding.chain[-2]
-        return f"{remedy}; if the result of {caller} does not depend on it, {excuse.format(caller)}"
+        return f"{remedy}; if the result of {callers[-1]} does not depend on it, {excuse.format(callers[-1])}"
 
     def warn(self, consequence: str, hint: str) -> None:
         """Give a RuntimeWarning that points at the rule."""

@@ -76,8 +76,14 @@ def names_in(code: CodeType) -> Names:
                 attributes += path[1:]
     assigned = {argument for kind, argument in operations if kind == "store global"} | stored.intersection(code.co_freevars)
     constants = [argument for kind, argument in operations if kind == "constant" and type(argument) is not CodeType]
-    updated = () if code.co_name.endswith("init__") else _updated_attributes(operations)
-    return Names(tuple(dict.fromkeys(uses)), tuple(dict.fromkeys(attributes)), tuple(constants), tuple(sorted(assigned)), updated)
+    return Names(
+        uses=tuple(dict.fromkeys(uses)),
+        attributes=tuple(dict.fromkeys(attributes)),
+        constants=tuple(constants),
+        assigned=tuple(sorted(assigned)),
+        updated=() if code.co_name.endswith("init__") else _updated_attributes(operations),  # A constructor only fills a new object.
+        calls_type=_calls_type(operations),
+    )
 
 
 def behaviour_of(code: CodeType) -> tuple[Any, ...]:
@@ -186,10 +192,14 @@ def _constant_attribute(following: Sequence[_Operation]) -> str | None:
 
 
 def _type_tests_in(operations: Sequence[_Operation]) -> Iterator[int]:
-    """Yield the positions of the classes in `case A():`, `isinstance(x, A)`, `isinstance(x, (A, B))` and `isinstance(x, A | B)`."""
+    """Yield the positions of the classes in `case A():`, `super(A, self)`, `type(x) is A` and `isinstance(x, A | B)`, also in a tuple."""
     for position, operation in enumerate(operations):
         if operation.kind == "MATCH_CLASS":
             yield position - 2
+        elif operation == ("global", ("super",)):
+            yield position + 1
+        elif operation.kind == "IS_OP":
+            yield position - 1
         elif operation == ("global", ("isinstance",)):
             stack_size = 0
             for offset, (kind, argument) in enumerate(operations[position + 1 : position + _LOOKAHEAD], 1):
@@ -201,6 +211,17 @@ def _type_tests_in(operations: Sequence[_Operation]) -> Iterator[int]:
                     if (kind, argument, stack_size) == ("CALL", 2, 2):
                         yield from range(position + 2, position + offset)
                     break
+
+
+def _calls_type(operations: Sequence[_Operation]) -> bool:
+    """Return whether the code does more with `type(x)` or `x.__class__` than to compare it, or to read an attribute."""
+    for position in range(len(operations)):
+        match operations[position : position + 5]:
+            case [("global", ("type",)), _, ("CALL", 1), *following] | [("variable", (*_, "__class__")), *following]:
+                kinds = [operation.kind for operation in following[:2]]
+                if kinds[:1] != ["attribute"] and {"IS_OP", "COMPARE_OP", "CONTAINS_OP"}.isdisjoint(kinds):
+                    return True
+    return False
 
 
 def _updated_attributes(operations: Sequence[_Operation]) -> tuple[str, ...]:

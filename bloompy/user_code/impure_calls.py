@@ -10,8 +10,9 @@ from typing import Any, NamedTuple
 from bloompy.user_code.impure_functions import ADDRESS, DRAWS, FILE_METHODS, HASH, MACHINE, ImpureFunctions, Impurity, full_name, look_up
 from bloompy.user_code.objects import CONTAINERS, MISSING, SCALARS, is_plain_data
 from bloompy.user_code.ownership import Owner, home_of, owner_of
+from bloompy.user_code.reached import BlindSpot, Reached
 from bloompy.user_code.variables import looks_up_computed_names
-from bloompy.user_code.walk import QUICK_ITEMS, THOROUGH_ITEMS, BlindSpot, Reached, Walk
+from bloompy.user_code.walk import QUICK_ITEMS, THOROUGH_ITEMS, Walk
 
 
 class ImpureCall(NamedTuple):
@@ -81,14 +82,17 @@ class ImpurityWalk(Walk):
             is_certain = "replicas" in row.rejected_by and _is_named(reached)
             if not is_certain and not _is_impure_use(reached, row):
                 continue
-            *callers, name = reached.chain() if reached.name else [*reached.chain(), full_name(reached.value) or "a generator"]
+            callers = [] if reached.parent is None else reached.parent.chain()
+            name = reached.name
+            if not name or name.startswith("_"):  # It is an item, or generated code has given it a name that the user does not know.
+                name = full_name(reached.value) or name or "a generator"
             # A hash that only places an object in a set or dict changes no result.
             if row.impurity not in (HASH, ADDRESS) or not {"__hash__", "__repr__"}.intersection(callers):
                 yield ImpureCall([*map(_last_name, callers), name], row.impurity, is_certain)
 
     def _calls_of_file_methods(self) -> Iterator[ImpureCall]:
         for function, names in self.code[self._judged_functions :]:
-            for method in sorted(FILE_METHODS.intersection([*names.attributes, *(use.path[-1] for use in names.uses)]) - self._allowed):
+            for method in filter(names.mentions, sorted(FILE_METHODS - self._allowed)):
                 is_certain = function.is_direct and "__wrapped__" not in vars(function.value)
                 yield ImpureCall([*map(_last_name, function.chain()), method], MACHINE, is_certain)
 
@@ -111,7 +115,7 @@ def _row_of(reached: Reached) -> ImpureFunctions | None:
 def _is_impure_use(reached: Reached, row: ImpureFunctions) -> bool:
     """Return False if the code gives the function a seed or a time, or only tests for a class."""
     use = reached.use
-    if use is not None and use.is_type_test:
+    if use is not None and use.is_type_test and issubclass(type(reached.value), type):
         return False
     if row.pure_from is None:
         return True

@@ -33,7 +33,7 @@ class Use(NamedTuple):
         origin: where the name comes from.
         path: the name and its attributes.
         arguments: the arguments or the index, if the code calls or indexes the value with nothing but constants.
-        is_type_test: whether the code only tests for this class, with `isinstance` or `match`.
+        is_type_test: whether the code only tests for this class, as with `isinstance` or `match`. It means nothing for other values.
         imported: the import, if that is the origin.
     """
 
@@ -53,6 +53,7 @@ class Names(NamedTuple):
         constants: its literals.
         assigned: the global and nonlocal variables that it assigns.
         updated: the attributes that it updates, as in `stats.calls += 1` and `stats.seen.add(x)`.
+        calls_type: whether it may call the class of a value, as in `type(self)(…)`.
     """
 
     uses: tuple[Use, ...]
@@ -60,3 +61,8 @@ class Names(NamedTuple):
     constants: tuple[Any, ...] = ()
     assigned: tuple[str, ...] = ()
     updated: tuple[str, ...] = ()
+    calls_type: bool = False
+
+    def mentions(self, name: str) -> bool:
+        """Return whether the code has this name or attribute anywhere."""
+        return name in self.attributes or any(name in use.path for use in self.uses)

@@ -6,8 +6,10 @@ This package tests `type(value)`, because `isinstance` asks the value for its `_
 from __future__ import annotations
 
 import gc
+import weakref
 from collections import deque
 from collections.abc import Mapping
+from contextvars import ContextVar
 from types import CellType, MemberDescriptorType
 from typing import Any
 
@@ -19,6 +21,8 @@ SCALARS = frozenset({int, str, bytes, float, bool, complex, type(None)})
 
 MUTABLE_CONTAINERS = (dict, list, set, deque)
 CONTAINERS = (*MUTABLE_CONTAINERS, tuple, frozenset)
+
+_CELL_CONTENTS = vars(CellType)["cell_contents"]
 
 referents = gc.get_referents
 """Returns the objects to which some objects refer directly, as far as the garbage collector knows them."""
@@ -60,7 +64,7 @@ def dictionary_of(value: Any) -> dict[str, Any] | None:
 def members_of(cls: Any) -> Mapping[str, Any]:
     """Return what the body of a class defines. msgspec keeps the defaults of a `Struct` elsewhere, so they are added."""
     members: Mapping[str, Any] = vars(cls)
-    if "__struct_fields__" not in members:
+    if not any(base.__name__ == "StructMeta" for base in type.mro(type(cls))):
         return members
     return {**members, "__struct_defaults__": tuple(getattr(default, "factory", default) for default in cls.__struct_defaults__)}
 
@@ -73,7 +77,7 @@ def value_in(namespace: Any, name: str) -> Any:
 class Slot:
     """Presents a slot of an object, or the content of a closure cell, as a namespace. The name in a lookup is ignored."""
 
-    def __init__(self, owner: Any, descriptor: MemberDescriptorType = vars(CellType)["cell_contents"]) -> None:
+    def __init__(self, owner: Any, descriptor: MemberDescriptorType = _CELL_CONTENTS) -> None:
         self._owner = owner
         self._descriptor = descriptor
 
@@ -89,3 +93,20 @@ class Slot:
 
     def __contains__(self, name: str) -> bool:
         return self[name] is not MISSING
+
+
+def is_users_variable(name: str) -> bool:
+    """Return whether a name in a module or object is not one of those that Python and pytest put there."""
+    return name == "__getattr__" or not name.startswith(("__", "@"))
+
+
+def contents_of(value: Any) -> list[Any]:
+    """Return the objects that a library's object holds. The garbage collector does not know all of them."""
+    kind = type(value)
+    if kind is ContextVar:
+        return [value.get(None), *referents(value)]
+    if issubclass(kind, weakref.ref):
+        return [weakref.ref.__call__(value)]
+    if (kind.__module__, kind.__name__) == ("numpy", "ndarray") and value.dtype.hasobject:
+        return [value.tolist()]
+    return referents(value)

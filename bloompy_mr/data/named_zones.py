@@ -97,7 +97,7 @@ def as_instant(value: Any) -> Any:
 
     This also converts the items of tuples, lists, sets and generators, and the fields of frozen data classes.
     """
-    kind = type(value)
+    kind: Any = type(value)
     if kind in SCALARS:
         return value
     convert = _converter_for(kind)

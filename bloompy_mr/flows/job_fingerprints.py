@@ -60,13 +60,13 @@ def fingerprint(work: RuleWork, environment: Environment, placed: Sequence[Place
 
 def _references(rule: Rule, environment: Environment, homes: set[str]) -> Iterator[Any]:
     """Yield a description of each function, method, param and global that a rule refers to."""
-    uses = named_by_query(rule.query).uses
-    for name in dict.fromkeys(use.path[1] for use in uses if use.origin == "self"):
+    names = named_by_query(rule.query)
+    for name in dict.fromkeys(use.path[1] for use in names.uses if use.origin == "self"):
         yield name, environment.methods[name] if name in environment.methods else environment.parameters[name]
     if any(isinstance(node, TickValue) for node in expressions(rule.query)):
         yield "me", environment.me
     if scope := environment.scopes.get(rule.scope):
-        yield from variables_read(uses, scope.globals, scope.closure, homes)
+        yield from variables_read(names, scope.globals, scope.closure, homes)
 
 
 def warn_of_unseen_inputs(work: RuleWork, environment: Environment, output: str) -> None:

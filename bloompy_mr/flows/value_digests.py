@@ -27,11 +27,11 @@ from bloompy.ir.nodes import Collection, Rule
 from bloompy.program import Bloom
 from bloompy.user_code.bytecode import behaviour_of, names_in
 from bloompy.user_code.impure_functions import ENVIRONMENT, look_up
-from bloompy.user_code.names import Use
-from bloompy.user_code.objects import MISSING, SCALARS, dictionary_of, members_of
+from bloompy.user_code.names import Names, Use
+from bloompy.user_code.objects import MISSING, SCALARS, dictionary_of, is_users_variable, members_of
 from bloompy.user_code.ownership import Owner, home_of, is_users, module_of, owner_of
 from bloompy.user_code.variables import Variable, cells_of, closure_of, looks_up_computed_names, variable_of
-from bloompy.user_code.walk import Walk, is_users_variable
+from bloompy.user_code.walk import Walk
 
 _IGNORED_ATTRIBUTES = frozenset({
     "__dict__", "__weakref__", "__module__", "__doc__", "__firstlineno__", "__static_attributes__", "_abc_impl", "__annotations_cache__",
@@ -52,10 +52,12 @@ def digest(value: Any, homes: Iterable[str] = ()) -> bytes:
     return _DigestPickler(set(homes), {}).digest(value)
 
 
-def variables_read(uses: Iterable[Use], module_globals: dict[str, Any], closure: Mapping[str, Any], homes: set[str]) -> Iterator[Any]:
+def variables_read(names: Names, module_globals: dict[str, Any], closure: Mapping[str, Any], homes: set[str]) -> Iterator[Any]:
     """Yield a description of each variable that a function or rule reads. This imports the user's modules that it would import."""
+    if names.mentions("__subclasses__"):
+        raise pickle.PicklingError("__subclasses__ finds classes that no code names")
     described = set()
-    for use in uses:
+    for use in names.uses:
         if use.origin == "self":
             continue
         variable = variable_of(use, module_globals, closure)
@@ -176,11 +178,12 @@ class _DigestPickler(pickle.Pickler):
         walk.add(method)
         walk.run()
         classes = [base for base in type(flow).__mro__ if is_users(base, self._homes)]
+        members: list[tuple[Any, str, Any]]
         members = [(owner, name, value) for owner in classes for name, value in _written_members(owner).items()]
         members += [(vars(flow), name, value) for name, value in vars(flow).items()]
         # A function that gets the whole flow may use any of it.
         uses_all = any(reached.value is flow or reached.value is type(flow) for reached in walk.reached)
-        used = [(name, value) for owner, name, value in members if uses_all or (id(owner), name) in walk.lookups]
+        used = [(name, value) for owner, name, value in members if uses_all or (id(owner), name) in walk.paths.lookups]
         return "helper", method.__func__, sorted(used, key=itemgetter(0))
 
     def _describe_definition(self, obj: Any) -> Any:
@@ -203,7 +206,7 @@ class _DigestPickler(pickle.Pickler):
             return "dispatcher", dict(obj.registry)
         attributes = {name: value for name, value in vars(obj).items() if name not in _IGNORED_ATTRIBUTES}
         if is_own:
-            variables = list(variables_read(names_in(obj.__code__).uses, obj.__globals__, cells_of(obj), self._homes))
+            variables = list(variables_read(names_in(obj.__code__), obj.__globals__, cells_of(obj), self._homes))
         else:
             variables = [_version_of(module_of(obj)), closure_of(obj)]
         return "function", obj.__code__, obj.__defaults__, obj.__kwdefaults__, variables, attributes, _annotations(obj)

@@ -20,7 +20,8 @@ from bloompy.engine.names.references import add_rule, named_by_query
 from bloompy.ir.nodes import Const, Rule
 from bloompy.user_code.objects import CONTAINERS, is_plain_data
 from bloompy.user_code.ownership import home_of, is_core_file, module_of
-from bloompy.user_code.walk import BlindSpot, Reached, Walk
+from bloompy.user_code.reached import BlindSpot, Reached
+from bloompy.user_code.walk import Walk
 
 
 def sign_in_nodes(space: StateSpace, renamings: Sequence[NodePermutation]) -> str | None:

@@ -153,7 +153,7 @@ class NameWatch:
         # Reloading a module may put new code into the same function object.
         self._codes = list(map(_code_of, self._functions))
         large = {id(spot.place.value) for spot in walk.blind_spots}
-        private = {id(lookup.value) for place, lookup in walk.lookups.items() if place not in self._bindings}
+        private = {id(lookup.value) for place, lookup in walk.paths.lookups.items() if place not in self._bindings}
         private -= {id(lookup.value) for lookup in self._bindings.values()}
         containers = [
             reached
@@ -184,11 +184,11 @@ def _watched_lookups(walk: Walk) -> dict[Place, Lookup]:
     updated = {name for _, names in walk.code for name in names.updated}
     return {
         place: lookup
-        for place, lookup in walk.lookups.items()
-        if place in walk.inputs or not (place in walk.assigned or lookup.name in updated)
+        for place, lookup in walk.paths.lookups.items()
+        if place in walk.paths.inputs or not (place in walk.paths.assigned or lookup.name in updated)
     }
 
 
 def _places_in(walk: Walk) -> Iterable[Place]:
     """Return the identifiers of all names, functions and containers that a walk has reached."""
-    return (*walk.lookups, *((id(reached.value), "") for reached in walk.reached))
+    return (*walk.paths.lookups, *((id(reached.value), "") for reached in walk.reached))

@@ -125,6 +125,8 @@ class _NameCollector:
         children = [child for child in ast.iter_child_nodes(node) if not isinstance(child, ast.expr_context)]
         # The classes in `(A, B)` and `A | B` are only tested for if the whole is.
         uses = [_PLAIN_USE._replace(is_type_test=use.is_type_test and isinstance(node, ast.Tuple | ast.BinOp))] * len(children)
+        if isinstance(node, ast.Compare):
+            uses = [_PLAIN_USE._replace(is_type_test=True)] * len(children)
         if isinstance(node, ast.Call | ast.Subscript):
             callee, *arguments = (None if (number := hole(child)) is None else template_parts[number] for child in children)
             constants = tuple(argument.value for argument in arguments if isinstance(argument, Const) and type(argument.value) in SCALARS)

@@ -104,7 +104,7 @@ class SharedState:
             raise CannotWatch(f"the test can reach {walk.blind_spots[0]}")
         watched: list[Any] = [function.value.__globals__ for function, _ in walk.code]
         # These are the globals of the modules on a path such as `settings.limit`.
-        namespaces = (lookup.namespace for lookup in walk.lookups.values() if type(lookup.namespace) is dict)
+        namespaces = (lookup.namespace for lookup in walk.paths.lookups.values() if type(lookup.namespace) is dict)
         watched += [namespace for namespace in namespaces if "__name__" in namespace and self._is_users_module(namespace["__name__"])]
         for value in {id(reached.value): reached.value for reached in walk.reached}.values():
             if issubclass(type(value), ModuleType | type):

@@ -9,7 +9,7 @@ from types import CodeType
 
 import pytest
 
-from bloompy.engine.names.references import named_by_code
+from bloompy.user_code.bytecode import names_in
 
 CORPUS = sorted((Path(__file__).parents[2] / "bloompy_fs" / "client").rglob("*.py"))
 Function = ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda
@@ -94,6 +94,11 @@ def used(node: ast.AST, known: frozenset[str], first: str | None) -> Iterator[tu
         yield below.id, *attributes
 
 
+def without_special(paths: set[tuple[str, ...]]) -> set[tuple[str, ...]]:
+    """Leave out the names that the compiler adds, and `getattr`, which with a constant counts as an attribute."""
+    return {path for path in paths if path[0] not in ("__class__", "__name__", "getattr", "hasattr")}
+
+
 @pytest.mark.slow
 def test_the_names_that_are_read_from_bytecode_are_those_of_the_source() -> None:
     count = 0
@@ -101,13 +106,10 @@ def test_the_names_that_are_read_from_bytecode_are_those_of_the_source() -> None
         for node, code in functions(path):
             arguments = [*node.args.posonlyargs, *node.args.args]
             first = arguments[0].arg if arguments else None
-            stored = {name for one in ast.walk(node) if isinstance(one, ast.Global) for name in one.names}
             expected = set[tuple[str, ...]]()
             for statement in node.body:
                 expected |= set(used(statement, frozenset(bound(node) - {first}), first))
-            named = named_by_code(code)
-            found = {*named.outside, *((str(first), *one) for one in named.own)}
-            expected = {one for one in expected if one != (first,) and one[0] not in stored}
-            assert {one for one in found if one[0] not in ("__class__", "__name__")} == expected, f"{path}:{node.lineno}"
+            paths = {use.path for use in names_in(code).uses if use.origin != "import"}
+            assert without_special(paths) == without_special(expected), f"{path}:{node.lineno}"
             count += 1
     assert count > 150
