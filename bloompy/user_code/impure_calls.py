@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from bloompy.user_code.impure_functions import ADDRESS, DRAWS, FILE_METHODS, HASH, MACHINE, ImpureFunctions, Impurity, full_name, look_up
 from bloompy.user_code.objects import CONTAINERS, MISSING, SCALARS, is_plain_data
-from bloompy.user_code.ownership import Owner, home_of, owner_of
+from bloompy.user_code.ownership import home_of
 from bloompy.user_code.reached import BlindSpot, Reached
 from bloompy.user_code.variables import looks_up_computed_names
 from bloompy.user_code.walk import QUICK_ITEMS, THOROUGH_ITEMS, Walk
@@ -58,7 +58,7 @@ class ImpurityWalk(Walk):
 
     def new_hiding_places(self) -> list[BlindSpot]:
         """Return the blind spots since the last time that may hide a function of the user."""
-        spots = [spot for spot in self.blind_spots if not (spot.place.is_internal or _is_in_library(spot.place))]
+        spots = [spot for spot in self.blind_spots if not spot.place.is_internal]
         self.blind_spots.clear()
         return [spot for spot in spots if not self._is_allowed(spot.place) and not is_plain_data(spot.place.value)]
 
@@ -94,7 +94,8 @@ class ImpurityWalk(Walk):
         for function, names in self.code[self._judged_functions :]:
             for method in filter(names.mentions, sorted(FILE_METHODS - self._allowed)):
                 is_certain = function.is_direct and "__wrapped__" not in vars(function.value)
-                yield ImpureCall([*map(_last_name, function.chain()), method], MACHINE, is_certain)
+                if is_certain or not function.is_internal:
+                    yield ImpureCall([*map(_last_name, function.chain()), method], MACHINE, is_certain)
 
 
 def may_draw(function: Any) -> bool:
@@ -117,6 +118,8 @@ def _is_impure_use(reached: Reached, row: ImpureFunctions) -> bool:
     use = reached.use
     if use is not None and use.is_type_test and issubclass(type(reached.value), type):
         return False
+    if reached.is_internal and (use is not None or not reached.library_name) and row.impurity not in DRAWS:
+        return False  # Libraries keep clocks for their timeouts and caches.
     if row.pure_from is None:
         return True
     return use is not None and use.arguments is not None and sum(argument is not None for argument in use.arguments) < row.pure_from
@@ -132,11 +135,6 @@ def _is_named(reached: Reached) -> bool:
     module, _, name = full_name(reached.value).partition(".")
     is_own_generator = module == "random" and getattr(sys.modules[module], name, None) is not reached.value
     return reached.use.origin != "self" and len(reached.use.path) == 1 and not is_own_generator
-
-
-def _is_in_library(reached: Reached) -> bool:
-    function = reached.parent and reached.parent.value
-    return type(function) is FunctionType and owner_of(function) is not Owner.USER
 
 
 def _last_name(path: str) -> str:

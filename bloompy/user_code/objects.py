@@ -22,6 +22,8 @@ SCALARS = frozenset({int, str, bytes, float, bool, complex, type(None)})
 MUTABLE_CONTAINERS = (dict, list, set, deque)
 CONTAINERS = (*MUTABLE_CONTAINERS, tuple, frozenset)
 
+_LARGEST_ARRAY = 10_000
+"""An array with more objects is taken for data, such as a column of texts."""
 _CELL_CONTENTS = vars(CellType)["cell_contents"]
 
 referents = gc.get_referents
@@ -107,6 +109,6 @@ def contents_of(value: Any) -> list[Any]:
         return [value.get(None), *referents(value)]
     if issubclass(kind, weakref.ref):
         return [weakref.ref.__call__(value)]
-    if (kind.__module__, kind.__name__) == ("numpy", "ndarray") and value.dtype.hasobject:
+    if (kind.__module__, kind.__name__) == ("numpy", "ndarray") and value.dtype.hasobject and value.size <= _LARGEST_ARRAY:
         return [value.tolist()]
     return referents(value)

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import weakref
 from collections.abc import Callable, Iterable, Mapping
-from functools import partial
+from functools import cache, partial
 from types import (
     BuiltinFunctionType,
     CodeType,
@@ -49,9 +49,14 @@ THOROUGH_ITEMS = 1_000_000
 """The default budget of a walk. Using it up takes some seconds."""
 QUICK_ITEMS = 10_000
 """The budget of a walk that nobody should notice."""
+_MANY_OBJECTS = 1_000
+"""Of a container with more objects than this, the walk reports the code, but not each value."""
+_TABLE_DEPTH = 4
+"""How many levels of such a container it takes apart at once."""
 _COST_PER_OBJECT = 10
 """An object or a mutable container uses as much of a walk's budget as this many items."""
 
+_CACHED_FUNCTION: Any = type(cache(len))
 _WRAPPER_MODULES = frozenset({"argparse", "builtins", "collections", "configparser", "functools", "operator", "string", "types"})
 """The objects and closures of these modules only hold what the user gave them. Those of others have an internal state."""
 _UNSEARCHED_MODULES = frozenset({"_asyncio", "asyncio", "logging"})
@@ -62,7 +67,7 @@ class Walk:
     """One search. Give it starting points with the methods `add…`, call `run`, and then read its attributes.
 
     Args:
-        max_items: the budget for the items of containers. Objects have a second budget of the same size.
+        max_items: the budget for the items of containers. Objects have a second budget.
         stop: returns True for a value that the walk must report, but not look into.
         is_exhaustive: follow all that each object refers to, whether or not any code uses it.
         enters_installed: also read the functions of installed packages that the user's code calls directly.
@@ -91,7 +96,7 @@ class Walk:
         self._is_exhaustive = is_exhaustive
         self._enters_installed = enters_installed
         self._item_budget = max_items
-        self._object_budget = max_items
+        self._object_budget = min(max_items, 10 * QUICK_ITEMS)
         self._escapes = EscapedObjects(self.paths)
         self._rule_globals: dict[int, dict[str, Any]] = {}
         self._seen: set[tuple[Any, ...]] = set()  # `reached` keeps the objects alive, so none of their ids is reused
@@ -149,6 +154,8 @@ class Walk:
             self._escapes.note_text(value)
         if kind in SCALARS or value is MISSING or (self._stop is not None and self._stop(reached)):
             return
+        if reached.is_internal and reached.use is not None and kind not in (FunctionType, MethodType, _CACHED_FUNCTION):
+            return  # In the code of an installed package, only calls of plain functions count.
         if looks_up_computed_names(value):
             self._follow_computed_lookup(reached)
             return
@@ -197,10 +204,35 @@ class Walk:
 
     def _follow_items(self, reached: Reached) -> None:
         container = reached.value
-        if self._can_afford(reached, container_type(container).__len__(container), reached.is_internal):
-            items = items_of(container)
-            if not SCALARS.issuperset(map(type, items)):
-                self.paths.add_parts(reached, items)
+        if not self._can_afford(reached, container_type(container).__len__(container), reached.is_internal):
+            return
+        items = items_of(container)
+        if SCALARS.issuperset(map(type, items)):
+            return
+        objects = [item for item in items if type(item) not in SCALARS and not _is_plain_row(item)]
+        if len(objects) > _MANY_OBJECTS:
+            # Views compare nested containers for as long as their budget lasts, so these are reported, too.
+            nested = [item for item in objects[:_MANY_OBJECTS] if issubclass(type(item), MUTABLE_CONTAINERS)]
+            objects = [*nested, *self._code_in(objects)]
+        self.paths.add_parts(reached, objects)
+
+    def _code_in(self, level: list[Any]) -> list[Any]:
+        """Return what can lead to code in a large table: one instance of each class, and all functions and objects of libraries.
+
+        This takes the table apart level by level, which is many times faster than a visit of each object.
+        """
+        kept = []
+        for _ in range(_TABLE_DEPTH):
+            samples = dict(zip(map(type, level), level, strict=True))
+            records = {kind for kind in samples if _is_record(kind, self.homes)}
+            kept += [sample for kind, sample in samples.items() if kind in records and kind not in CONTAINERS]
+            distinct = {id(value): value for value in level if type(value) not in SCALARS}.values()
+            kept += [value for value in distinct if type(value) not in records]
+            parts = referents(*(value for value in distinct if type(value) in records))
+            # Each instance refers to its class, but that does not mean that any code calls the class.
+            classes = set(map(id, records))
+            level = [part for part in parts if type(part) not in SCALARS and id(part) not in classes]
+        return [*kept, *level]
 
     def _follow_everything(self, reached: Reached) -> None:
         """Follow all that an object, or a module or class of the user, refers to."""
@@ -249,7 +281,7 @@ class Walk:
         if is_wrapper or (not is_library and self._escapes.has_active_base(kind)):
             escaped.implicit |= {name for name in escaped.unread if not name.startswith("__")}
         self._follow_wrapped(reached, value.func if kind is partial else value_in(attributes or {}, "__wrapped__"))
-        if is_library and not issubclass(kind, CONTAINERS) and kind.__name__ != "_lru_cache_wrapper":  # The rest of that is its cache.
+        if is_library and not issubclass(kind, CONTAINERS) and kind is not _CACHED_FUNCTION:  # The rest of that is its cache.
             parts = [part for part in contents_of(value) if part is not kind and not (is_wrapper and part is attributes)]
             if kind is partial:
                 parts = [*value.args, *value.keywords.values()]
@@ -269,8 +301,9 @@ class Walk:
         self._follow_wrapped(reached, value_in(attributes, "__wrapped__"))
         if self._is_exhaustive:
             self.paths.add_parts(reached, cells_of(function).values())
-        is_entered = self._enters_installed and reached.is_direct and owner_of(function) in (Owner.INSTALLED, Owner.BLOOMPY)
-        if not is_users(function, self.homes) and not (is_entered and not module_of(function).startswith("bloompy.")):
+        if not is_users(function, self.homes):
+            if self._enters_installed and reached.is_direct and owner_of(function) is Owner.INSTALLED:
+                self._follow_code(reached._replace(is_internal=True))
             is_internal = module_of(function) not in _WRAPPER_MODULES and not self._is_exhaustive
             self.paths.add_parts(reached, [*closure_of(function).values(), *attributes.values()], is_internal)
             self._let_receiver_escape(reached)
@@ -287,7 +320,8 @@ class Walk:
         function = reached.value
         names = names_in(function.__code__)
         self.code.append((reached, names))
-        self._escapes.note_names(names)
+        if not reached.is_internal:
+            self._escapes.note_names(names)
         if self._is_exhaustive and names.mentions("__subclasses__"):
             self.blind_spots.append(BlindSpot(reached, "uses classes that only a run can tell"))
         cells = cells_of(function)
@@ -346,16 +380,26 @@ class Walk:
     def _follow_variable(self, variable: Variable, use: Use, function: Reached | None, is_direct: bool) -> None:
         """Follow a path that begins with a variable of a function, or of a rule if `function` is None."""
         self.paths.record(variable.lookups, () if function is None else names_in(function.value.__code__).assigned)
-        is_behind_function = function is not None and function.is_behind_function
-        reached = Reached(
-            variable.value, ".".join(use.path), function, use, variable.library_name, MISSING, is_direct, False, is_behind_function
-        )
+        name = ".".join(use.path)
+        reached = Reached(variable.value, name) if function is None else function.part(variable.value, name)
+        reached = reached._replace(use=use, library_name=variable.library_name, is_direct=is_direct)
         if variable.unloaded:
             self.blind_spots.append(BlindSpot(reached, f"is in the module {variable.unloaded}, and that is not imported yet"))
         if not self._is_exhaustive:
             self.paths.follow(reached, variable.attributes)
         elif not variable.library_name or looks_up_computed_names(variable.value):  # The globals of libraries are mostly caches.
             self.paths.waiting.append(reached)
+
+
+def _is_plain_row(value: Any) -> bool:
+    return type(value) is tuple and len(value) <= _MANY_OBJECTS and SCALARS.issuperset(map(type, value))
+
+
+def _is_record(kind: type, homes: set[str]) -> bool:
+    """Return whether the instances of a class differ only in data, and in the objects that they refer to."""
+    if kind in CONTAINERS or module_of(kind) in ("datetime", "decimal", "uuid"):
+        return True
+    return not issubclass(kind, ModuleType | type) and is_users(kind, homes)
 
 
 def _may_hold_functions(kind: type) -> bool:

@@ -13,12 +13,14 @@ import pytest
 from bloompy import Bloom, std
 from bloompy.errors import DoubtfulTest, UsageError
 from bloompy.sim.exploring import Model
+from bloompy.user_code.impure_calls import may_draw
 from bloompy.user_code.ownership import Owner, owner_of, owner_of_file
 from bloompy.user_code.walk import QUICK_ITEMS, Walk
 from bloompy_paxos import replicated
+from bloompy_paxos.replication.errors import NotReplicable
 from tests.flows.test_reuse import Committing
 from tests.user_code.promises import FLOW, PROGRAM, loaded, warnings_of
-from tests.user_code.ways import WAYS
+from tests.user_code.ways import FROM_FUNCTIONS, WAYS
 
 CALL = [WAYS["a call"]]
 AROUND = """
@@ -83,12 +85,12 @@ def test_harmless_code_gives_no_warning(leaf):
 def test_our_own_rules_give_no_warning():
     from bloompy_fs.rules.datanode import DataNode
     from bloompy_fs.rules.namenode import NameNode
-    from bloompy_mr.policies import POLICIES, jobtracker_class
+    from bloompy_mr.policies import jobtracker_class
     from bloompy_paxos import MultiPaxos
     from bloompy_paxos.replication.determinism import check_deterministic
 
     programs = [value for name in std.__all__ if isinstance(value := getattr(std, name), type) and issubclass(value, Bloom)]
-    for program in [*programs, NameNode, DataNode, MultiPaxos, *map(jobtracker_class, POLICIES)]:
+    for program in [*programs, NameNode, DataNode, MultiPaxos, jobtracker_class()]:
         assert warnings_of(lambda program=program: check_deterministic(program)) == ""
 
 
@@ -246,6 +248,27 @@ def test_a_walk_keeps_its_budget_and_says_where_it_has_stopped(table):
 def test_a_large_table_of_plain_values_hides_no_function():
     program = loaded(CALL, "TABLE[x]", around="TABLE = [(1, 'a')] * 1_100_000").Program
     assert warnings_of(lambda: replicated(program)) == ""
+
+
+def test_a_function_in_a_large_table_of_objects_is_found():
+    around = "Entry = attrs.make_class('Entry', ['value'])\nTABLE = [Entry([number]) for number in range(20_000)]"
+    module = loaded(CALL, "TABLE[x].value[0]", around=around)
+    assert warnings_of(lambda: replicated(module.Program)) == ""
+    module.TABLE[12_345].value[0] = lambda: module.time.time()
+    assert "reads the clock" in warnings_of(lambda: replicated(module.Program))
+
+
+def test_a_function_that_an_installed_package_calls_is_found():
+    around = "exec(compile('def stamp(): return time.time()', '/site-packages/library.py', 'exec'), library := {'time': time})"
+    program = loaded(CALL, "stamp()", around=f"{around}\nstamp = library['stamp']").Program
+    with pytest.raises(NotReplicable, match="calls stamp, which calls time.time"):
+        replicated(program)
+
+
+@pytest.mark.parametrize("way", [way.name for way in FROM_FUNCTIONS])
+def test_a_function_that_draws_is_called_for_each_row(way):
+    assert may_draw(loaded([WAYS[way]], "random.random()").step0)
+    assert "blind" in WAYS[way].tags or not may_draw(loaded([WAYS[way]], "x").step0)
 
 
 def test_whose_code_is_this():

@@ -7,16 +7,27 @@ from random import Random
 import pytest
 
 from tests.search.test_parallel import forks_at_once  # noqa: F401 - the fixture lets even a short campaign fork
-from tests.user_code.promises import PROMISES
+from tests.user_code.promises import PROMISES, a_campaign_loses_no_side_effect, a_recording_hides_a_private_param
 from tests.user_code.ways import FROM_FUNCTIONS, WAYS
 
 pytestmark = pytest.mark.slow
 
+EXPENSIVE = [a_campaign_loses_no_side_effect, a_recording_hides_a_private_param]
+"""These fork, or start a node. CI tries them on the last ways, which go through `self`, and on chains."""
+
 
 @pytest.mark.parametrize("way", WAYS)
-@pytest.mark.parametrize("promise", PROMISES)
-def test_a_promise_holds_on_a_way(promise, way, tmp_path):
-    promise([WAYS[way]], tmp_path)
+def test_the_promises_hold_on_a_way(way, tmp_path):
+    for promise in PROMISES:
+        if promise not in EXPENSIVE:
+            promise([WAYS[way]], tmp_path)
+
+
+@pytest.mark.campaign(size=14)
+@pytest.mark.parametrize("promise", EXPENSIVE)
+def test_an_expensive_promise_holds_on_each_way(promise, seeds, tmp_path_factory):
+    for way in seeds.cases(list(reversed(WAYS.values()))):
+        promise([way], tmp_path_factory.mktemp("way"))
 
 
 @pytest.mark.campaign(size=6)
