@@ -261,7 +261,7 @@ def campaign(
       instead.
     - A run writes a file, opens a connection, or starts a thread or a process.
     - The test can reach an object whose changes bloompy cannot see, such as an open file, an iterator or a numpy array. Or it can reach
-      more than 50,000 references.
+      more than 50,000 references, or it looks up names with `eval`, `globals` or `import_module`.
     - The process has other threads, as in Jupyter. Or a debugger, a profiler or a coverage tool is active.
     - The system is macOS, where some libraries crash after a fork. Or the process is a worker of `multiprocessing`. In both cases, setting
       `BLOOMPY_CAMPAIGN_PROCESSES` allows workers.

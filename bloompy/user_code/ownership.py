@@ -45,7 +45,7 @@ def owner_of_file(file: str) -> Owner:
 
 
 def owner_of_module(name: str) -> Owner:
-    """Return the owner of a loaded module. Its file decides, so a user's `queue.py` is the user's."""
+    """Return the owner of a loaded module. Its file decides, so the user's module may have a name such as `queue`."""
     package = name.partition(".")[0]
     if package in OUR_PACKAGES:
         return Owner.BLOOMPY

@@ -97,6 +97,17 @@ def as_instant(value: Any) -> Any:
 
     This also converts the items of tuples, lists, sets and generators, and the fields of frozen data classes.
     """
+    # Rules call this for each result of a function, so the common cases come first.
+    kind = type(value)
+    if kind in SCALARS or (kind in (tuple, list) and len(value) <= _MANY_ITEMS and SCALARS.issuperset(map(type, value))):
+        return value
+    try:
+        return _converted(value)
+    except RecursionError:  # The value contains itself, or is hundreds of levels deep.
+        return value
+
+
+def _converted(value: Any) -> Any:
     kind: Any = type(value)
     if kind in SCALARS:
         return value
@@ -145,7 +156,7 @@ def _converted_view(view: Any) -> Any:
 
 
 def _rebuilt(build: Callable[[Any], Any], items: Any) -> Any:
-    converted = list(map(as_instant, items))
+    converted = list(map(_converted, items))
     return items if all(map(is_, converted, items)) else build(converted)
 
 
@@ -154,7 +165,7 @@ def _converted_fields(names: list[str], value: Any) -> Any:
     converted = value
     for name in names:
         old = getattr(value, name, None)
-        if (new := as_instant(old)) is not old:
+        if (new := _converted(old)) is not old:
             converted = copy(value) if converted is value else converted
             object.__setattr__(converted, name, new)
     return converted

@@ -35,7 +35,7 @@ from bloompy.user_code.walk import Walk
 
 _IGNORED_ATTRIBUTES = frozenset({
     "__dict__", "__weakref__", "__module__", "__doc__", "__firstlineno__", "__static_attributes__", "_abc_impl", "__annotations_cache__",
-    "__slotnames__", "__annotate_func__",
+    "__slotnames__", "__annotate_func__", "__classdictcell__",
 })  # fmt: skip
 """These attributes of classes and functions do not affect behaviour."""
 _ADDRESS = re.compile(r" at 0x\w+")
@@ -215,6 +215,8 @@ class _DigestPickler(pickle.Pickler):
 def _written_members(cls: type) -> dict[str, Any]:
     """Return the members of a class. Of a flow, leave out the declarations, and what bloompy has computed from them."""
     ignored = set(_IGNORED_ATTRIBUTES)
+    if isinstance(hashing := vars(cls).get("__hash__"), FunctionType) and hashing.__code__.co_filename.startswith("<attrs"):
+        ignored.add("__hash__")  # attrs writes a constant into it that differs between processes.
     if issubclass(cls, Bloom):
         ours = [base for base in cls.__mro__ if owner_of(base) is Owner.BLOOMPY]
         ignored.update(cls._declared, Bloom.__annotations__, *map(vars, ours))

@@ -57,7 +57,7 @@ def replicated(
         **log_parameters: `pulse_s`, `election_s`, `keep`, `keep_bytes`, `keep_s` and `piece_bytes`, as for `MultiPaxos`.
 
     Raises:
-        NotReplicable: a rule calls a function that reads the clock, a file or random numbers.
+        NotReplicable: a rule calls a function that reads the clock, a file or random numbers. If it only may, you get a warning.
         UsageError: `program` is not a class or is replicated already, or another argument is wrong.
         ParameterError: the log cannot work with one of `log_parameters`.
     """

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 import os
+import subprocess
+import sys
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -194,6 +196,21 @@ def test_a_step_runs_again_with_another_environment(leaf, is_spelled_out, tmp_pa
         monkeypatch.setenv(name, value)
         results.append(run_with_work(tmp_path, leaf, "import os\nfrom os import getenv"))
     assert results == [("1", False), ("2", False), ("2", is_spelled_out)]
+
+
+@pytest.mark.slow
+def test_each_way_has_the_same_digest_in_every_process():
+    script = """
+from bloompy_mr.flows.value_digests import digest
+from tests.user_code.promises import loaded
+from tests.user_code.ways import FROM_FUNCTIONS
+for way in FROM_FUNCTIONS:
+    print(way.name, "blind" in way.tags or digest(loaded([way], "x").step0).hex())
+"""
+    command = [sys.executable, "-c", script]
+    root = Path(__file__).parents[2]
+    first, second = (subprocess.check_output(command, cwd=root, env={**os.environ, "PYTHONHASHSEED": seed}, text=True) for seed in "12")
+    assert first == second
 
 
 def test_a_reused_step_that_reads_a_file_says_so(tmp_path, caplog):
