@@ -88,6 +88,7 @@ def clock() -> float:
     return time.time()
 
 
+@pytest.mark.filterwarnings("ignore:Cheat.rules calls clock")
 def test_a_door_that_is_used_would_be_found() -> None:
     with pytest.MonkeyPatch.context() as doors:
         close_all(doors)
