@@ -16,6 +16,7 @@ from attrs import field, frozen
 from bloompy.base.source_span import UNKNOWN, Span
 from bloompy.collections.durability import TableHistory
 from bloompy.schema import Schema
+from bloompy.schema.type_checks import freezes_dicts
 
 if TYPE_CHECKING:
     from bloompy.ir.catalog import Relations
@@ -106,6 +107,11 @@ class Collection:
     form: str = ""
     records: bool = False
     counts: bool = field(default=False, repr=False)
+
+    @property
+    def checks_derived_rows(self) -> bool:
+        """Whether the rows that rules derive for this table or scratch go through `Schema.check`: to be stored, or to freeze a dict."""
+        return self.durable or (self.schema.has_class_columns and any(freezes_dicts(column.type) for column in self.schema.columns))
 
     @property
     def place(self) -> int | None:

@@ -10,6 +10,8 @@ from collections.abc import Mapping
 from functools import lru_cache
 from typing import Any
 
+import attrs
+
 from bloompy.lattices import is_lattice
 from bloompy.schema.row_class_columns import annotations_of
 from bloompy.values.records import record_class
@@ -77,6 +79,8 @@ def field_annotations(cls: Any) -> dict[str, Any]:
     if record is None and hasattr(getattr(cls, "schema", None), "columns"):  # a `Row` class
         return {column.name: type_of_values(column.type) for column in cls.schema.columns}
     annotations = dict.fromkeys(names, Any)
+    if attrs.has(cls):  # A field can have its type without an annotation: `attr.ib(type=int)`.
+        annotations |= {field.name: field.type for field in attrs.fields(cls) if field.type is not None}
     for base in reversed(cls.__mro__):
         written = {name: annotation for name, annotation in annotations_of(base).items() if name in annotations}
         # A class that a function defines is not in its module. It can still name itself and its bases.

@@ -11,7 +11,7 @@ from itertools import repeat
 from operator import itemgetter
 from typing import Any, ClassVar, TypeAlias, dataclass_transform
 
-from attrs import evolve, field, frozen
+from attrs import evolve, field, fields, frozen
 
 from bloompy.base.gc_pause import gc_paused
 from bloompy.base.human_readable_text import counted
@@ -99,6 +99,15 @@ class Schema:
         set_field(self, "has_class_columns", bool(class_columns))
         for column in class_columns:
             note_column_type(column.type)
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {attribute.name: getattr(self, attribute.name) for attribute in fields(Schema)}
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        for name, value in state.items():
+            object.__setattr__(self, name, value)
+        if "has_class_columns" not in state:  # The stored jobs of earlier releases lack it.
+            object.__setattr__(self, "has_class_columns", any(map(has_classes, self.columns)))
 
     def __str__(self) -> str:
         keys = ", ".join(str(column) for column in self.columns if column.key)

@@ -9,21 +9,23 @@ from __future__ import annotations
 import types
 import typing
 from collections.abc import Callable, Mapping
+from functools import partial
 from operator import ne
 from typing import Any, TypeAlias
 
 from bloompy.lattices import is_lattice
-from bloompy.values.frozen_mappings import is_frozen_mapping
+from bloompy.values.frozen_mappings import frozendict, is_frozen_mapping
 
 Check: TypeAlias = Callable[[Any], Any]
 """A function that checks one value. It returns the value, converted if necessary (an int to a float, say), or raises TypeError."""
 
 
-def check_of(annotation: Any) -> Check:
+def check_of(annotation: Any, *, in_all_mappings: bool = False) -> Check:
     """Return the function that checks values of a type.
 
-    It supports classes, lattices, unions, `Literal`, `tuple[…]`, `frozenset[…]` and frozen mappings. For any other generic type, it checks
-    only the class of the container, and not the items.
+    It supports classes, lattices, unions, `Literal`, `tuple[…]`, `frozenset[…]` and `frozendict[…]`. For any other generic type, it checks
+    only the class of the container, and not the items. The codecs set `in_all_mappings`, which also checks the items of other
+    frozen mappings. A column does not, because earlier releases have taken any items there.
 
     Raises:
         TypeError: the annotation is not a type.
@@ -36,18 +38,20 @@ def check_of(annotation: Any) -> Check:
         return annotation.lift  # type: ignore[no-any-return]  # The annotation has the type Any.
     origin = typing.get_origin(annotation)
     arguments = typing.get_args(annotation)
+    check_of_part = partial(check_of, in_all_mappings=in_all_mappings)
     if origin is typing.Union or origin is types.UnionType:
-        return _check_union([check_of(argument) for argument in arguments], arguments)
+        return _check_union([check_of_part(argument) for argument in arguments], arguments)
     if origin is typing.Literal:
         return _check_literal(arguments)
     if origin is tuple:
-        return _check_tuple(arguments)
+        return _check_tuple(arguments, check_of_part)
     if origin is frozenset and arguments:
-        return _check_frozenset(check_of(arguments[0]))
+        return _check_frozenset(check_of_part(arguments[0]))
     if origin is not None:
         annotation = origin
     if is_frozen_mapping(annotation):
-        return _check_mapping(annotation, *map(check_of, arguments if len(arguments) == 2 else (Any, Any)))
+        checks_items = len(arguments) == 2 and (in_all_mappings or annotation is frozendict)
+        return _check_mapping(annotation, *map(check_of_part, arguments if checks_items else (Any, Any)))
     if not isinstance(annotation, type):
         raise TypeError(f"{annotation!r} is not a type")
     return _check_class(annotation)
@@ -109,15 +113,15 @@ def _check_literal(allowed: tuple[Any, ...]) -> Check:
     return check
 
 
-def _check_tuple(arguments: tuple[Any, ...]) -> Check:
+def _check_tuple(arguments: tuple[Any, ...], check_of_part: Callable[[Any], Check]) -> Check:
     """Return a check for `tuple[A, ...]`, which allows any length, or for `tuple[A, B]`, which has a type for each position."""
     check_is_tuple = _check_class(tuple)
     if not arguments:
         return check_is_tuple
     if len(arguments) == 2 and arguments[1] is Ellipsis:
-        check_item = check_of(arguments[0])
+        check_item = check_of_part(arguments[0])
         return lambda value: tuple(check_item(item) for item in check_is_tuple(value))
-    item_checks = [check_of(argument) for argument in arguments]
+    item_checks = [check_of_part(argument) for argument in arguments]
 
     def check(value: Any) -> Any:
         if len(check_is_tuple(value)) != len(item_checks):
@@ -143,6 +147,11 @@ def _check_mapping(expected: type, check_key: Check, check_item: Check) -> Check
         return value if isinstance(value, expected) and hashable(value) and items == dict(value) else expected(items)
 
     return check
+
+
+def freezes_dicts(annotation: Any) -> bool:
+    """Return whether a type has `frozendict` in it, so that its check converts a dict."""
+    return (typing.get_origin(annotation) or annotation) is frozendict or any(map(freezes_dicts, typing.get_args(annotation)))
 
 
 def is_union_with(annotation: Any, member: type) -> bool:

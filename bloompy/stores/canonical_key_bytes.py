@@ -26,7 +26,7 @@ from bloompy.lattices import Bag, Map
 from bloompy.schema import Schema
 from bloompy.schema.annotations import class_of, field_types, item_types, members
 from bloompy.schema.sendable_types import SCALARS, stored_name
-from bloompy.transports.value_codec import ENCODER, pack
+from bloompy.transports.value_codec import ENCODER, equals_plain_tuple, pack
 from bloompy.values.frozen_mappings import is_frozen_mapping
 from bloompy.values.records import RecordClass, record_class
 from bloompy.values.zoned_times import zone_name_if_ambiguous
@@ -128,7 +128,9 @@ def _canonical(value: Any, annotation: Any) -> Any:
     sole = None if annotation is None else _sole_types(annotation)
     if isinstance(value, tuple) or kind is frozenset:
         items = list(map(_canonical, value, repeat(None) if sole is None else item_types(sole.container, len(value))))
-        return _unordered(_SET, items) if kind is frozenset else items
+        if kind is frozenset:
+            return _unordered(_SET, items)
+        return items if sole is None or kind is sole.container or equals_plain_tuple(value) else _named(stored_name(kind), items)
     if isinstance(value, Enum):
         form = Ext(_ENUM_MEMBER, ENCODER.encode(pack(value.value) if type(value.value) in (int, str) else [value.name]))
         return form if sole is None or kind is sole.enum else _named(stored_name(kind), form)

@@ -95,8 +95,11 @@ def pack(value: Any, depth: int = NESTING_LIMIT, keeps_names: bool = False) -> A
         raise WireError(f"a value is nested deeper than {NESTING_LIMIT}", hint="flatten it into columns or rows")
     if isinstance(value, tuple):
         values = tuple([item if type(item) in _UNPACKED_SCALARS else pack(item, depth - 1, keeps_names) for item in value])
-        if keeps_names and kind is not tuple and (description := description_of(kind)) is not None:
+        if kind is tuple:
+            return values
+        if keeps_names and (description := description_of(kind)) is not None:
             return Ext(_NAMED_TUPLE, ENCODER.encode((description, values)))
+        check_equals_plain_tuple(value)
         return values
     if kind is frozenset:
         # Sorting the encoded members gives equal sets the same bytes in every process.
@@ -112,6 +115,18 @@ def pack(value: Any, depth: int = NESTING_LIMIT, keeps_names: bool = False) -> A
         f"a value of type {kind.__qualname__} cannot be sent or stored: {value!r:.200}",
         hint="use None, bool, int, float, str, bytes, tuple or frozenset, or declare the column's type; lattices may be Map or Bag",
     )
+
+
+def equals_plain_tuple(value: tuple[Any, ...]) -> bool:
+    """Return whether a tuple stays equal without its class. A subclass with its own `__eq__` may not."""
+    return type(value).__eq__ is tuple.__eq__ or value == tuple(value)
+
+
+def check_equals_plain_tuple(value: tuple[Any, ...]) -> None:
+    """Raise WireError unless `equals_plain_tuple` holds."""
+    if not equals_plain_tuple(value):
+        message = f"a value of type {type(value).__qualname__} would come back as a plain tuple, which does not equal it"
+        raise WireError(message, hint="use a named tuple or a frozen data class, and name it in the column's type")
 
 
 def unpack(value: Any, depth: int = NESTING_LIMIT, guarded: bool = False) -> Any:

@@ -1,4 +1,4 @@
-"""Hypothesis draws a module with classes, the type of a column, and values for that column. All three are source text, so a failure is readable."""
+"""Hypothesis draws a module with classes, a column's type, and its values. All three are source text, so a failure is readable."""
 
 from __future__ import annotations
 
@@ -60,6 +60,13 @@ ENUMS = [
     ("enum.StrEnum", "'x'", "'y'"),
     ("enum.Flag", "1", "2"),
 ]
+OTHER_TEXT = """
+    def __new__(cls, value):
+        member = str.__new__(cls, value.upper())
+        member._value_ = value
+        return member"""
+"""With this method, a member of a StrEnum is another text than its value."""
+EQUAL_ONLY_IN_CLASS = ["def __eq__(self, other): return type(other) is type(self) and self[:] == other[:]", "__hash__ = tuple.__hash__"]
 DECORATORS = [
     "@dataclass(frozen=True, kw_only=True)",
     "@dataclass(frozen=True, kw_only=True, slots=True)",
@@ -89,6 +96,10 @@ class DrawnColumn:
     def __repr__(self):
         values = "\n".join(f"{value.expression}{'' if value.fits else '  # may not fit'}" for value in self.values)
         return f"{self.source.removeprefix(HEADER)}\n# The column has the type {self.type_text}, and these values:\n{values}"
+
+    def _repr_pretty_(self, printer, cycle):
+        """Hypothesis prints a failing example with this method."""
+        printer.text(repr(self))
 
     @contextmanager
     def loaded(self):
@@ -156,6 +167,8 @@ class _Drawer:
     def __init__(self, draw):
         self._draw = draw
         self._numbers = itertools.count()
+        # All named tuples of a module compare alike. Otherwise `a == b` could differ from `b == a`.
+        self._tuple_methods = self.pick([[], [], EQUAL_ONLY_IN_CLASS])
         self.classes = []
         self.may_misfit = False
         self.has_misfit = False
@@ -209,6 +222,8 @@ class _Drawer:
         name = self._name("Kind")
         base, first, second = self.pick(ENUMS)
         self.classes.append(f"class {name}({base}):\n    A = {first}\n    B = {second}")
+        if base == "enum.StrEnum" and self.pick([False, True]):
+            self.classes[-1] += OTHER_TEXT
         combined = [f"({name}.A | {name}.B)", f"{name}(0)"] if base == "enum.Flag" else []
         return _Type(name, lambda: self.pick([f"{name}.A", f"{name}.B", *combined]))
 
@@ -217,6 +232,7 @@ class _Drawer:
         first = self.type(depth)
         second = self.type(depth)
         fields = [_Field([f"a: {first.text}"], "a", first), _Field([f"b: {second.text} = None"], "b", second, is_optional=True)]
+        fields[-1].lines.extend(self._tuple_methods)
         return self._define(name, f"class {name}(NamedTuple):", [], fields)
 
     def _records(self, depth):

@@ -187,6 +187,26 @@ def test_a_column_freezes_a_dict_and_checks_its_items():
         shards.config.insert((2, {"one": {}}))
 
 
+@pytest.mark.parametrize("evaluator", ["codegen", "naive"])
+def test_a_rule_may_put_a_dict_into_a_frozendict_column(evaluator):
+    class Shards(Bloom):
+        join = interface.input("shard, owner")
+        config = table("-> owners: frozendict[int, str]", default={})
+        inverse = scratch("shards: frozendict[str, int]")
+
+        @rule
+        def joining(self):
+            self.config <+- (({**self.config.owners, j.shard: j.owner},) for j in self.join)
+            self.inverse <= (({owner: shard for shard, owner in c.owners.items()},) for c in self.config)
+
+    shards = Shards(evaluator=evaluator)
+    for shard in range(100):
+        shards.join.insert((shard % 2, str(shard)))
+        shards.tick()
+    shards.tick()
+    assert set(shards.inverse) == {(frozendict({"98": 0, "99": 1}),)}
+
+
 @given(st.dictionaries(st.text() | st.integers(), st.integers()))
 def test_a_frozendict_keeps_its_order_but_does_not_compare_it(items):
     forwards = frozendict(items)
@@ -236,6 +256,31 @@ def test_data_outside_the_fields_is_not_dropped():
 
     with pytest.raises(WireError, match="would lose its attribute 'amount'"):
         sent(base, Undecorated(5))
+
+
+def test_a_class_that_needs_its_constructor_is_refused_each_time():
+    failure = make_dataclass("Failure", [("code", int)], bases=(Exception,), frozen=True)
+    codec = codec_of(failure | Get)
+    for _ in range(2):
+        with pytest.raises(WireError, match="Failure"):
+            codec.encode([(failure(1),)])
+
+
+def test_a_tuple_that_equals_no_plain_one_needs_its_type():
+    class Strict(Point):
+        __hash__ = tuple.__hash__
+
+        def __eq__(self, other):
+            return type(other) is Strict and self[:] == other[:]
+
+    assert sent(Point, Strict(1, 2)) == Strict(1, 2)
+    with pytest.raises(WireError, match="Strict would come back as a plain tuple"):
+        sent(Any, Strict(1, 2))
+
+
+def test_the_items_of_any_mapping_must_fit_to_be_sent():
+    with pytest.raises(WireError, match="is not of type"):
+        sent(Settings[str, int], Settings({"a": "one"}))
 
 
 def test_a_lattice_has_the_values_that_it_declares():
@@ -359,12 +404,12 @@ def versions(change):
         added = [("added", int, 7)] if is_later and change == "field" else []
         base = make_dataclass("Base", [("key", str)], frozen=True)
         first = make_dataclass("First", added, bases=(base,), frozen=True)
-        second = make_dataclass("Second", [("day", date | Decimal if is_later else date)], bases=(base,), frozen=True)
-        yield base if is_later or change == "field" else first | second, first("x"), second("x", date.min)
+        second = make_dataclass("Second", [("day", date | str if is_later else date)], bases=(base,), frozen=True)
+        yield base if is_later or change != "base class" else first | second, first("x"), second("x", date.min)
 
 
 @pytest.mark.parametrize("place", ["node", "simulation", "group"])
-@pytest.mark.parametrize("change", ["field", "base class"])
+@pytest.mark.parametrize("change", ["field", "annotation", "base class"])
 def test_a_deleted_key_stays_deleted_after_its_class_has_changed(change, place, tmp_path):
     (old_type, *old_keys), (new_type, first, second) = versions(change)
     earlier = keeper(old_type)

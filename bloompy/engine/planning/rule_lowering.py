@@ -229,10 +229,10 @@ class _ProgramLowerer:
             return self._sink(f"·invariant {number}", self.program.rules[number], None)
         collection = self.program.by_name[rule.head]
         if rule.operator in ("<=", "="):
-            return _relation_of(collection, self.debug or collection.durable)
+            return _relation_of(collection, self.debug or collection.checks_derived_rows)
         if rule.operator == "<~":
             return self._sink(f"·send {number}", rule, collection)
-        if collection.durable or self.debug:
+        if collection.checks_derived_rows or self.debug:
             return self._sink(f"·pending {number}", rule, collection)
         head = self._sink(f"·pending {number}", rule, None)
         return self._with_lattice_values(head, collection) if collection.schema.lattices and not rule.by_key else head

@@ -405,10 +405,10 @@ class Naive:
     def _checked(self, collection: Collection, row: PlainRow) -> PlainRow:
         """Check a derived row, and return it in the form in which its collection holds it.
 
-        Types are checked only for rows that are stored or sent. With `debug`, they are checked for all rows.
+        Types are checked only for rows that are stored or sent, or may need a dict frozen. With `debug`, they are checked for all rows.
         A NaN in a key is always an error.
         """
-        if self.environment.debug or collection.durable or collection.kind in EVENTS:
+        if self.environment.debug or collection.checks_derived_rows or collection.kind in EVENTS:
             row = collection.schema.check(collection.name, row)
             if collection.name in self.environment.message_checks:
                 self.environment.message_checks[collection.name](row)

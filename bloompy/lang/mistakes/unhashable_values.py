@@ -3,6 +3,7 @@
 The head is the part before the first `for`.
 
 A lattice column accepts such a value if its lattice converts the value. For example, `lset` turns `{x.a}` into a frozenset.
+A `frozendict` column accepts a dict.
 We check only the syntax, so we notice `[x.a]` and `sorted(…)`, but not a list that a user's function returns.
 """
 
@@ -20,6 +21,8 @@ from bloompy.ir.walk import has_aggregate, walk
 from bloompy.lang.query_compiler_base import QueryBindings
 from bloompy.lattices import Lattice, is_lattice
 from bloompy.schema import Column
+from bloompy.schema.annotations import class_of, members
+from bloompy.values.frozen_mappings import frozendict
 
 
 @frozen
@@ -68,7 +71,7 @@ _KINDS_BY_FUNCTION: tuple[tuple[Any, _MutableValue], ...] = (
 
 
 def check_head(query: QueryBindings, head: list[tuple[nodes.Expression, ast.expr]], columns: list[Column] | None) -> None:
-    """Reject a head that puts a mutable value into a column, unless the column is a lattice that converts the value.
+    """Reject a head that puts a mutable value into a column, unless the column converts the value.
 
     Args:
         query: the query being compiled.
@@ -84,7 +87,7 @@ def check_head(query: QueryBindings, head: list[tuple[nodes.Expression, ast.expr
         mutable = None if isinstance(expression, nodes.Field) else _mutable_kind(query, node)
         if mutable is None:
             continue
-        if columns is None or not _lattice_accepts(columns[i].type, mutable):
+        if columns is None or not _converts(columns[i].type, mutable):
             raise _error(query, node, mutable, "cannot be in a row, since rows are hashed")
         if grouping and not any(isinstance(part, nodes.Aggregate) for part in walk(expression)):
             raise _error(query, node, mutable, "cannot be next to an aggregate, which would have to group by it")
@@ -98,6 +101,11 @@ def is_value(query: QueryBindings, node: ast.expr, column: Column) -> bool:
     """Return whether the node is a list, set or dict that the column's lattice accepts as one value, rather than as a query."""
     mutable = _mutable_kind(query, node)
     return mutable is not None and _lattice_accepts(column.type, mutable)
+
+
+def _converts(column_type: Any, mutable: _MutableValue) -> bool:
+    """Return whether a column makes this kind of value hashable."""
+    return (mutable is _DICT and frozendict in map(class_of, members(column_type))) or _lattice_accepts(column_type, mutable)
 
 
 def _lattice_accepts(column_type: type[Lattice] | Any, mutable: _MutableValue) -> bool:

@@ -106,7 +106,7 @@ class FieldChecks:
         self._cls = cls
         self.record = record = record_class(cls)
         self._types = field_types(cls)
-        self._checks: dict[str, Check] = {name: check_of(field_type) for name, field_type in self._types.items()}
+        self._checks: dict[str, Check] = {name: check_of(field_type, in_all_mappings=True) for name, field_type in self._types.items()}
         self._constrained = {name: written for name, written in field_annotations(cls).items() if _has_constraints(written)}
         self.fitting_scalars = {name: self._fitting_scalars(name) for name in self._types}
         self._has_own_methods = record is not None and (record.post_init is not None or any(map(record.has_own, ("__init__", "__eq__"))))

@@ -19,7 +19,7 @@ from bloompy.transports.classes.class_table import ClassTable
 from bloompy.transports.classes.tagged_form import TaggedReader, TaggedWriter
 from bloompy.transports.classes.untagged_check import untagged_check
 from bloompy.transports.classes.untagged_reader import UntaggedReader, added_fields
-from bloompy.transports.value_codec import ENCODER, TAGGED, pack
+from bloompy.transports.value_codec import ENCODER, TAGGED, equals_plain_tuple, pack
 from bloompy.values.records import record_class
 from bloompy.values.zoned_times import zone_name_if_ambiguous
 
@@ -48,15 +48,15 @@ class ClassColumnCodec:
         self._type = annotation = type_of_values(column.type)
         try:
             problem = type_problem(annotation)
+            self._check_type = check_of(annotation, in_all_mappings=True)
         except (NameError, TypeError) as error:
-            problem = f"the annotation of a field cannot be evaluated in the module of its class: {error}"
+            problem = f"an annotation in it cannot be evaluated in its module: {error}"
         if problem:
             message = f"column {column.name!r} of {collection!r} has type {column.text}, whose values cannot be sent or stored: {problem}"
             raise UsageError(message, hint=SENDABLE_TYPES_HINT)
         self._place = f"{collection}.{column.name}"
         self._position = position
         self._is_committed = is_committed
-        self._check_type = check_of(annotation)
         quick_packer = untagged_check(annotation, position, self._pack_each)
         self.packed = quick_packer or self._pack_each
         self.untagged_type = None if quick_packer is None else annotation
@@ -64,6 +64,7 @@ class ClassColumnCodec:
         self._named_records = [cls for cls in declared_classes(annotation, with_subclasses=False) if record_class(cls) is not None]
         self._classes = classes = ClassTable(annotation)
         self.subclass_fields = added_fields(self._named_records, classes.current())
+        self._tried_classes: set[type] = set()  # the classes of which a tagged value has been decoded again
         self._always_tagged: set[type] = set()  # the classes of records that have passed `pack`, and have no untagged form here
         self._tagged_writer = TaggedWriter(classes, is_committed)
         self._tagged_reader = TaggedReader(classes, guarded, is_committed)
@@ -100,8 +101,11 @@ class ClassColumnCodec:
         tagged = self._tagged_writer.pack(value)
         if self._is_committed:
             return tagged
-        if self._classes.runs_user_code:
-            self._tagged_reader.unpack(tagged)  # A validator may reject a part that comes back plainer.
+        # Only a trial shows that a class can be made without its constructor, or that a validator takes a part that comes back plainer.
+        written_classes = self._tagged_writer.written_classes
+        if self._classes.runs_user_code or not written_classes <= self._tried_classes:
+            hash(self._tagged_reader.unpack(tagged))
+            self._tried_classes |= written_classes
         if record_class(kind) is not None and (self._decode_untagged is None or kind not in self._named_records):
             self._always_tagged.add(kind)
         return tagged
@@ -182,6 +186,8 @@ def _is_unchanged(value: Any, decoded: Any) -> bool:
             return has_same_fields and (not record.has_own("__eq__") or bool(value == decoded))
         return False
     if isinstance(value, tuple):
+        if type(decoded) is not type(value) and not equals_plain_tuple(value):
+            return False
         return isinstance(decoded, tuple) and len(value) == len(decoded) and all(map(_is_unchanged, value, decoded))
     if isinstance(value, frozenset) and value == decoded:
         twins = {member: member for member in decoded}

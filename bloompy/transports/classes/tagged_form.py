@@ -30,7 +30,7 @@ from bloompy.schema.annotations import tuple_field_names
 from bloompy.schema.sendable_types import SCALARS, SENDABLE_TYPES_HINT
 from bloompy.transports.classes.class_table import ClassTable, FieldChecks
 from bloompy.transports.decode_limits import check_hashes
-from bloompy.transports.value_codec import ENCODER, NESTING_LIMIT, TAGGED, pack, unpack
+from bloompy.transports.value_codec import ENCODER, NESTING_LIMIT, TAGGED, check_equals_plain_tuple, pack, unpack
 from bloompy.values.frozen_mappings import frozendict, is_frozen_mapping
 from bloompy.values.records import record_class
 from bloompy.values.zoned_times import zone_name_if_ambiguous, zone_named
@@ -59,15 +59,20 @@ class TaggedWriter:
     Args:
         classes: the classes that the column declares.
         is_committed: whether the values are in a store already. It is too late to refuse them then, so they are not checked.
+
+    Attributes:
+        written_classes: the classes that the last `pack` has named.
     """
 
     def __init__(self, classes: ClassTable, is_committed: bool) -> None:
         self._classes = classes
         self._is_committed = is_committed
+        self.written_classes: set[type] = set()
         self._flat: dict[type, tuple[str, FieldChecks]] = {}  # the tag and the fields of each class that `pack_flat` has met
 
     def pack(self, value: Any) -> Ext:
         """Return the tagged form of a value. Raise WireError if the value would not come back."""
+        self.written_classes = set()
         return Ext(TAGGED, ENCODER.encode(self._tree(value, NESTING_LIMIT)))
 
     def pack_flat(self, record: Any) -> Ext | None:
@@ -102,6 +107,7 @@ class TaggedWriter:
             names = tuple_field_names(kind)
             if names is not None and self._classes.declares(kind):
                 return self._with_fields(value, dict(zip(names, value, strict=True)), depth)
+            check_equals_plain_tuple(value)
             return _TUPLE, self._trees(value, depth)
         if kind is frozenset:
             # Sorting gives equal sets the same bytes in every process.
@@ -120,6 +126,7 @@ class TaggedWriter:
     def _name(self, cls: type) -> str:
         if not self._is_committed:
             self._classes.check_declared(cls)
+        self.written_classes.add(cls)
         return self._classes.tag_of(cls)
 
     def _with_fields(self, value: Any, values: dict[str, Any], depth: int) -> tuple[str, dict[str, Any]]:

@@ -62,7 +62,7 @@ def untagged_check(annotation: Any, position: int, otherwise: Packer) -> Packer 
     generator = _CheckGenerator()
     try:
         return generator.packer(inspect.type_info(annotation), position, otherwise)
-    except (TypeError, NameError):
+    except (TypeError, NameError, OverflowError, RuntimeError):  # msgspec raises the last two for some enums.
         return None
 
 
@@ -139,7 +139,9 @@ class _CheckGenerator:
             case inspect.TimeType():
                 return f"{self._is(time, value)} and {value}.tzinfo in {self._name_for((None, UTC))}"
             case inspect.EnumType():
-                return self._is(info.cls, value)
+                # msgspec writes the text or number that a member is, and reads by `value`. An enum's own `__new__` can make them differ.
+                is_written_by_value = all(ENCODER.encode(member) == ENCODER.encode(member.value) for member in info.cls)
+                return self._is(info.cls, value) if is_written_by_value else "False"
             case inspect.LiteralType():
                 return f"(type({value}), {value}) in {self._name_for([(type(literal), literal) for literal in info.values])}"
             case inspect.UnionType():

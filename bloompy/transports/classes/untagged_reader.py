@@ -87,6 +87,7 @@ class UntaggedReader:
         records = [record for record in map(record_class, self._classes.current()) if record is not None and _has_tag(record, written)]
         expected = [record for record in records if record.cls in named]
         matching = [record for record in records if written.keys() - {_tag_field(record)} == _written_names(record).keys()]
+        matching = list(filter(self._can_be_made, matching))
         subclasses = [record for record in matching if not set(record.cls.__mro__).isdisjoint(named)]
         candidates = [record for record in matching if record in expected] or subclasses
         if len(candidates) == 1:
@@ -101,6 +102,13 @@ class UntaggedReader:
         # Otherwise, a field holds a record of a class that its annotation does not name.
         similar = [record for record in expected if not written.keys().isdisjoint(_written_names(record))]
         return next(iter(fitting or (matching if len(matching) == 1 else similar)), None)
+
+    def _can_be_made(self, record: RecordClass) -> bool:
+        try:
+            self._classes.fields_of(record.cls)
+        except (WireError, NameError):
+            return False
+        return True
 
     def _instance(self, annotation: Any, parts: dict[str, Any], depth: int) -> Any:
         types = field_types(annotation)
