@@ -1,7 +1,7 @@
-"""Defines `Withheld`, the bytes that replace a private param in a recording.
+"""Defines the classes of the hashes that replace private values in a recording.
 
-A recording is a log of a node's ticks that can be replayed. The class has its own module, so that clients can import it without loading the
-Bloom language. Recordings refer to the class by this import path, so do not move it.
+A recording is a log of a node's ticks that can be replayed. The classes have their own module, so that clients can import them without
+loading the Bloom language. Recordings refer to the classes by this import path, so do not move them.
 """
 
 
@@ -10,3 +10,12 @@ class Withheld(bytes):
 
     A function that needs the real value can check for this class, and so notice that it has only the hash.
     """
+
+
+class WithheldObject(str):
+    """The hash that replaces a private record, enum, date or other object. It hides the class, too.
+
+    It fits a column of any class, so a replay can copy and join it as the node did with the real value.
+    """
+
+    __slots__ = ()

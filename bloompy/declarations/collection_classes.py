@@ -16,12 +16,14 @@ from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, TypeVarTuple,
 
 from bloompy.base.human_readable_text import counted
 from bloompy.base.source_span import Span
+from bloompy.base.stable_repr import stable_repr
 from bloompy.collections.default_rows import NONE, default_row
 from bloompy.declarations.argument_checks import storage_options
 from bloompy.errors import UsageError
 from bloompy.ir.nodes import Kind
 from bloompy.lattices import Lattice
 from bloompy.schema import Column, Key, Row, Schema, schema_of
+from bloompy.values.stable_order import content_text
 
 if TYPE_CHECKING:
     from typing import Self
@@ -111,7 +113,8 @@ class Collection(Generic[R, *Ts]):
 
         def comparable(declaration: Collection[Any, *tuple[Any, ...]]) -> tuple[Any, ...]:
             # Defaults are compared as text, because `==` cannot tell 0, 0.0 and False apart.
-            options = {**declaration.said, "default": repr(declaration.said.get("default"))}
+            default = declaration.said.get("default")
+            options = {**declaration.said, "default": (stable_repr(default), content_text(default))}
             return declaration.kind, declaration.schema, declaration.lattice, options
 
         return comparable(self) == comparable(other)

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from bloompy.base.human_readable_text import float_text
+from bloompy.base.stable_repr import stable_repr
 from bloompy.errors.base import BloomError
 
 
@@ -198,6 +199,6 @@ def _row_text(value: Any) -> str:
         return float_text(value)
     schema = getattr(type(value), "schema", None)
     if not isinstance(value, tuple) or schema is None:
-        return repr(value)
+        return stable_repr(value)
     columns = ", ".join(f"{name}={_row_text(column_value)}" for name, column_value in zip(schema.names, value, strict=True))
     return f"{type(value).__name__}({columns})"

@@ -18,6 +18,7 @@ from typing import Any, Literal, TypeAlias
 from attrs import field, frozen
 
 from bloompy.base.human_readable_text import printable, time_text
+from bloompy.base.stable_repr import stable_repr
 
 Status: TypeAlias = Literal["ok", "fail", "info"]
 Kind: TypeAlias = Literal["invoke", "ok", "fail", "info"]
@@ -142,7 +143,7 @@ def literal(value: Any) -> str:
         return f"({inner},)" if len(value) == 1 else f"({inner})"
     if isinstance(value, frozenset):
         return "{" + ", ".join(sorted(map(literal, value))) + "}" if value else "set()"
-    return repr(value)
+    return stable_repr(value)
 
 
 def seconds(time_s: float | None) -> str:

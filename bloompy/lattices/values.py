@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, ClassVar
 
 from bloompy.lattices.base import Lattice
+from bloompy.values.stable_order import in_stable_order
 
 
 class _End(float):
@@ -106,7 +107,7 @@ class Map(Mapping[Any, Any]):
         return key in self._items
 
     def __iter__(self) -> Iterator[Any]:
-        return iter(_in_order(self._items))
+        return iter(in_stable_order(self._items))
 
     def __len__(self) -> int:
         return len(self._items)
@@ -190,7 +191,7 @@ class Bag:
 
     def __iter__(self) -> Iterator[Any]:
         """Iterate over the distinct elements, in an order that is the same in every process."""
-        return iter(_in_order(self._counts))
+        return iter(in_stable_order(self._counts))
 
     def counts(self) -> dict[Any, int]:
         """Return a new dictionary that maps each element to its count."""
@@ -224,11 +225,3 @@ class Bag:
 
 _set_attribute = object.__setattr__
 """Sets an attribute of a `Map` or `Bag`, whose own `__setattr__` always raises."""
-
-
-def _in_order(items: Iterable[Any]) -> list[Any]:
-    """Sort distinct values into an order that depends neither on the hash seed nor on the order of insertion."""
-    values = list(items)
-    if {type(item) for item in values} in ({int}, {str}, {bytes}):
-        return sorted(values)
-    return sorted(values, key=lambda item: (type(item).__name__, repr(item)))

@@ -12,6 +12,7 @@ from attrs import define, field, frozen
 
 from bloompy.base.human_readable_text import printable
 from bloompy.engine.rows.tick_types import PlainRow, Tick, TickBatch
+from bloompy.values.stable_order import stable_text
 
 EventKind: TypeAlias = Literal[
     "start", "tick", "send", "deliver", "drop", "duplicate", "hold", "release", "refuse", "crash", "restart", "stop", "fault", "operation"
@@ -152,4 +153,4 @@ def shown(value: Any) -> str:
         return "(" + ", ".join(map(shown, value)) + ("," if len(value) == 1 else "") + ")"
     if isinstance(value, list):
         return "[" + ", ".join(map(shown, value)) + "]"
-    return repr(value)
+    return stable_text(value)

@@ -18,6 +18,7 @@ from operator import itemgetter
 from typing import Any
 
 from bloompy import Bloom, agg, aggregate, channel, interface, invariant, param, periodic, row, rule, scratch, table
+from bloompy.values.stable_order import in_stable_order
 
 MOST_PACES = 10
 """The longest pause, in multiples of `pace_s`.
@@ -35,8 +36,7 @@ GroupedChanges = tuple[tuple[str, bool, tuple[Any, ...]], ...]
 @aggregate
 def by_view(changes: list[Change]) -> GroupedChanges:
     """Group changes for a message, so that it does not repeat the name of the view for every row."""
-    # Sorting by `repr` gives a deterministic order even if the rows are not comparable.
-    ordered = sorted(changes, key=repr)
+    ordered = in_stable_order(changes)
     groups = groupby(ordered, itemgetter(0, 1))
     return tuple([(view, is_present, tuple([changed_row for *_, changed_row in group])) for (view, is_present), group in groups])
 

@@ -3,6 +3,7 @@
 from zlib import crc32
 
 from bloompy import Bloom, interface, param, periodic, row, rule, scratch, table
+from bloompy.values.stable_order import stable_text
 
 
 def backoff_s(attempt: int, first_s: float, factor: float, most_s: float) -> float:
@@ -23,7 +24,7 @@ def spread(draw: float, key: object) -> float:
 
     A tick has only one random number, `draw`. Adding a hash of the key gives the keys of one tick different jitter.
     """
-    return (draw + crc32(repr(key).encode()) / 2**32) % 1.0
+    return (draw + crc32(stable_text(key).encode()) / 2**32) % 1.0
 
 
 class Retry(Bloom):

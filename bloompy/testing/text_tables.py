@@ -26,6 +26,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any, TypeAlias
 
 from bloompy.base.markup.value_format import display_width, one_line
+from bloompy.base.stable_repr import stable_repr
 from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.declarations import Collection
 from bloompy.errors import RowError, UsageError
@@ -133,7 +134,7 @@ def assert_rows(rows: Iterable[Any], text: str) -> None:
 def _warn_of_repeated(name: str, row: tuple[Any, ...]) -> None:
     from bloompy.sim.vacuity.weak_tests import warn_doubtful  # Imported here, because a test of tables needs nothing else of the simulator.
 
-    message = f"{name} has the row {_stable_repr(row)} less often than the table says, but assert_rows counts equal rows once"
+    message = f"{name} has the row {_literal_text(row)} less often than the table says, but assert_rows counts equal rows once"
     warn_doubtful(message, hint="add a column in which they differ; if you intend one row, write it once")
 
 
@@ -248,16 +249,16 @@ def _format_cell(value: Any, column: Column) -> str:
             and not value.startswith("frozenset(")
         ):
             return value
-    return _stable_repr(value)
+    return _literal_text(value)
 
 
-def _stable_repr(value: Any) -> str:
+def _literal_text(value: Any) -> str:
     """Return the `repr` of a value on one line. Frozensets are sorted, so that the text does not depend on the hash seed."""
     if isinstance(value, frozenset) and type(value) is frozenset:
-        return f"frozenset({{{', '.join(sorted(map(_stable_repr, value)))}}})" if value else "frozenset()"
+        return f"frozenset({{{', '.join(sorted(map(_literal_text, value)))}}})" if value else "frozenset()"
     if type(value) is tuple:
-        return f"({', '.join(map(_stable_repr, value))}{',' if len(value) == 1 else ''})"
-    return one_line(repr(value))
+        return f"({', '.join(map(_literal_text, value))}{',' if len(value) == 1 else ''})"
+    return one_line(stable_repr(value))
 
 
 def _aligned(lines: Sequence[Sequence[str]]) -> list[str]:
@@ -283,7 +284,7 @@ def _sort_key(value: Any) -> tuple[int, Any, str]:
     """
     if isinstance(value, int | float) and value == value:  # NaN is not equal to itself, so it cannot be sorted with the numbers.
         return 0, value, repr(value)
-    return (1, value, "") if isinstance(value, str) else (2, "", _stable_repr(value))
+    return (1, value, "") if isinstance(value, str) else (2, "", _literal_text(value))
 
 
 def _difference_table(name: str, columns: Sequence[Column], expected_rows: Sequence[Any], actual_rows: Sequence[Any]) -> str:

@@ -16,13 +16,13 @@ import pytest
 from bloompy import Bloom, bootstrap, channel, interface, invariant, rule, table
 from bloompy.checker.reports.counterexample_explanation import ModelProvenance
 from bloompy.checker.reports.counterexample_trace import trace_run
-from bloompy.checker.reports.replay_token import _value_text
 from bloompy.errors import CounterexampleFound, UsageError
 from bloompy.search.pages.showing import site_of
 from bloompy.search.running import plan_of
 from bloompy.sim import Schedule
 from bloompy.sim.exploring import Model
 from bloompy.sim.schedule import decode_token, encode_token
+from bloompy.values.stable_order import content_text
 from tests.checker.models import failover
 from tests.checker.models.small_races import Divider
 from tests.checker.models.two_phase import Hasty, two_phase
@@ -313,8 +313,8 @@ def test_a_token_is_the_same_whatever_the_hash_seed():
 
 
 def test_equal_values_have_the_same_text():
-    assert _value_text(Quorum(frozenset("fedcba"))) == "Quorum({'a', 'b', 'c', 'd', 'e', 'f'},)"
-    assert _value_text((1.0, object())) == _value_text((1, object())) == "(1, object)"
+    assert content_text(Quorum(frozenset("fedcba"))) == "Quorum({'a', 'b', 'c', 'd', 'e', 'f'},)"
+    assert content_text((1.0, object())) == content_text((1, object())) == "(1, object)"
 
 
 GOOD = {"model": 1, "start": 0, "loop": None, "timers": False, "steps": [["tick", "a", ["put (1,)"], 0.5]]}

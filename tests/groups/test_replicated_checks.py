@@ -8,7 +8,7 @@ from datetime import timedelta
 import attrs
 import pytest
 
-from bloompy import Bloom, exec_source, param, std, table
+from bloompy import Bloom, exec_source, frozendict, param, std, table
 from bloompy.errors import ParameterError, ReservedName, UsageError
 from bloompy.groups.program_version import ProgramVersion
 from bloompy_paxos import replicated
@@ -174,6 +174,7 @@ class Configured(Bloom):
         lambda number: number,
         lambda number: {"limits": [number]},
         lambda number: {"wait": timedelta(number)},
+        lambda number: frozendict(limit=number),
         Quota,
         lambda number: Policy("default", Quota(number)),
     ],

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from bloompy.base.human_readable_text import counted, float_text, printable
+from bloompy.base.stable_repr import stable_repr
 
 number = counted
 
@@ -58,7 +59,7 @@ def value_text(value: object) -> str:
     if type(value) is dict:
         return f"{{{', '.join(f'{value_text(key)}: {value_text(item)}' for key, item in value.items())}}}"
     try:
-        return one_line(repr(value))
+        return one_line(stable_repr(value))
     except Exception as error:
         # A value with a broken `repr` must not prevent us from drawing a failed run.
         return f"<{type(value).__name__}: {type(error).__name__} in repr>"

@@ -14,13 +14,10 @@ names nodes by their addresses, and messages and inputs by their text. It holds 
 
 from __future__ import annotations
 
-import dataclasses
-from collections.abc import Iterator, Mapping
-from typing import Any, NamedTuple
+from collections.abc import Iterator
+from typing import NamedTuple
 
 import attrs
-from msgspec import Struct
-from msgspec.structs import astuple
 
 from bloompy.checker.description.model import REAL_TIMERS
 from bloompy.checker.description.stimuli import TimerFiring
@@ -29,6 +26,7 @@ from bloompy.checker.semantics.state import Action, Failure
 from bloompy.checker.semantics.state_space import StateSpace
 from bloompy.errors import UsageError
 from bloompy.sim.schedule import decode_token, encode_token
+from bloompy.values.stable_order import content_text
 
 _FORMAT = 2
 
@@ -178,30 +176,9 @@ def _details(space: StateSpace, action: Action) -> Iterator[str]:
 def _stimulus_text(space: StateSpace, node: int, no: int) -> str:
     """Return the text of a message, an input or a timer. Stored tokens hold these texts, so their wording must never change."""
     if no >= 0:
-        return f"{space.messages[no].channel} {_value_text(space.messages[no].row)}"
+        return f"{space.messages[no].channel} {content_text(space.messages[no].row)}"
     stimulus = space.automata[node].inputs[-1 - no]
     if isinstance(stimulus, TimerFiring):
         return f"timer {stimulus.collection}"
     operation = "" if stimulus.operation == "insert" else f"{stimulus.operation} "
-    return f"{operation}{stimulus.collection} {', '.join(map(_value_text, stimulus.rows))}"
-
-
-def _value_text(value: Any) -> str:
-    """Format a value like `repr`, but the same in every process: sets are sorted at any depth, and there are no memory addresses."""
-    if isinstance(value, frozenset | set):
-        return "{" + ", ".join(sorted(map(_value_text, value))) + "}"
-    if isinstance(value, Mapping):
-        return "{" + ", ".join(sorted(f"{_value_text(key)}: {_value_text(item)}" for key, item in value.items())) + "}"
-    if isinstance(value, tuple | list):
-        return "(" + ", ".join(map(_value_text, value)) + ("," if len(value) == 1 else "") + ")"
-    if isinstance(value, float) and value.is_integer():
-        return repr(int(value))  # 1.0 equals 1, so a search keeps whichever of the two messages it finds first.
-    value_class = type(value)
-    if dataclasses.is_dataclass(value_class):
-        return value_class.__name__ + _value_text([getattr(value, field.name) for field in dataclasses.fields(value) if field.compare])
-    if attrs.has(value_class):
-        return value_class.__name__ + _value_text([getattr(value, field.name) for field in attrs.fields(value_class) if field.eq])
-    if isinstance(value, Struct):
-        return value_class.__name__ + _value_text(astuple(value))
-    text = repr(value)
-    return value_class.__name__ if text == object.__repr__(value) else text
+    return f"{operation}{stimulus.collection} {', '.join(map(content_text, stimulus.rows))}"

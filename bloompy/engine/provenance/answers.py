@@ -36,6 +36,8 @@ from typing import Any, Literal, TypeAlias
 from attrs import field, frozen
 
 from bloompy.base.human_readable_text import float_text, printable, short_place, time_text
+from bloompy.base.stable_repr import stable_repr
+from bloompy.base.withheld import WithheldObject
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.ir.program import shown_name
 
@@ -460,7 +462,7 @@ def value_text(value: Any) -> str:
         text = float_text(value)
     else:
         try:
-            text = repr(value)
+            text = stable_repr(value)
         except Exception as error:  # A broken user-defined `__repr__` must not prevent the answer.
             text = f"<{type(value).__name__}: {type(error).__name__} in repr>"
     return printable(text if len(text) <= _MAX_VALUE_LENGTH else text[:_MAX_VALUE_LENGTH] + "…")
@@ -468,6 +470,6 @@ def value_text(value: Any) -> str:
 
 def cell_text(value: Any) -> str:
     """Return a value's text for a table cell. This is like `value_text`, but a string has no quotes unless it is empty."""
-    if type(value) is not str or not value:
+    if type(value) not in (str, WithheldObject) or not value:
         return value_text(value)
     return printable(value if len(value) <= _MAX_VALUE_LENGTH else value[:_MAX_VALUE_LENGTH] + "…")

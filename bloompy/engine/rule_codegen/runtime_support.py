@@ -13,6 +13,7 @@ from bloompy.engine.rows.relation import Relation
 from bloompy.engine.rows.tick_types import PlainRow, Scope
 from bloompy.errors import UnorderableValues
 from bloompy.values.aggregates import ranks
+from bloompy.values.stable_order import in_stable_order
 
 _ROUNDING_MARGIN = 2.0**-48
 """A bound on the rounding error of a sum of a few floats, relative to the sum of their absolute values."""
@@ -44,9 +45,7 @@ def find(rows: Mapping[Any, PlainRow], key: Any) -> PlainRow:
 def ordered(items: Any) -> Iterable[Any]:
     """Return the items of a set in an order that does not depend on hash seeds. Return any other value unchanged."""
     if isinstance(items, set | frozenset):
-        if {type(item) for item in items} in ({int}, {str}, {bytes}):
-            return sorted(items)
-        return sorted(items, key=lambda item: (type(item).__name__, repr(item)))
+        return in_stable_order(items)
     return items  # type: ignore[no-any-return]  # The user may loop over a value of any type.
 
 
