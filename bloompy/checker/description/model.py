@@ -199,9 +199,9 @@ class ModelDescription:
         Your params, rules and properties must treat them alike, too. After a pass, the search tests that on ticks and states with the
         nodes renamed. It rejects a param that makes a difference, and warns of a rule that chooses the node with the lowest address.
 
-        That test covers all ticks if a param, rule, `when` or property names one of the nodes, and otherwise only those near the start. If
-        a property tells the nodes apart, the search begins again without renaming. States that have such a name inside a map lattice or an
-        object are not merged.
+        That test covers all ticks if a param, input, rule, `when` or property names one of the nodes, and otherwise only those near the
+        start. If a property tells the nodes apart, the search begins again without renaming. States that have such a name inside a map
+        lattice, a frozendict or an object are not merged.
         """
         group = tuple(map(self.number, addresses))
         if len(set(group)) < 2 or len(set(group)) < len(group) or any(node in other for node in group for other in self.groups):

@@ -22,10 +22,12 @@ from bloompy.user_code.objects import CONTAINERS, is_plain_data
 from bloompy.user_code.ownership import home_of, is_core_file, module_of
 from bloompy.user_code.reached import BlindSpot, Reached
 from bloompy.user_code.walk import Walk
+from bloompy.values.frozen_mappings import is_frozen_mapping
+from bloompy.values.records import record_class
 
 
 def sign_in_nodes(space: StateSpace, renamings: Sequence[NodePermutation]) -> str | None:
-    """Describe a param, rule or `when=` that a renaming changes. Return None if there is none."""
+    """Describe a param, input, rule or `when=` that a renaming changes. Return None if there is none."""
     for automaton in space.automata:
         environment = automaton.instance.environment
         for renaming in renamings:
@@ -35,6 +37,10 @@ def sign_in_nodes(space: StateSpace, renamings: Sequence[NodePermutation]) -> st
                 if _content(value, renaming.new_addresses) != _content(other_value, {}):
                     own = f"{automaton.address} has {name}={value!r:.80}"
                     return own if other is automaton else f"{own}, and {other.address} has {name}={other_value!r:.80}"
+            for stimulus, mirrored in zip(automaton.inputs, other.inputs, strict=True):
+                match stimulus, mirrored:
+                    case ExternalInput(rows=rows), ExternalInput(rows=other_rows) if not renaming.turns_into(rows, other_rows):
+                        return f"the input {stimulus} of {automaton.address} names one of them"
         for rule in automaton.program.rules:
             if _changes(_values_in(rule, automaton), renamings):
                 return f"the rule {rule.place} names one of them"
@@ -110,6 +116,10 @@ def _content(value: Any, new_names: Mapping[str, str], depth: int = 6) -> Any:
         return repr(new_names.get(value, value))
     if isinstance(value, int | float | bytes):
         return repr(value)
+    if is_frozen_mapping(type(value)):
+        value = dict(value)
+    elif (record := record_class(type(value))) is not None and record.is_compared_by_fields:
+        value = (record.cls, *(getattr(value, name, None) for name in record.names))
     if not depth or not isinstance(value, tuple | list | set | frozenset | dict | deque):
         return f"<{id(value)}>"
     items = [_content(item, new_names, depth - 1) for item in (value.items() if isinstance(value, dict) else value)]

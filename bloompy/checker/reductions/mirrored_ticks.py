@@ -13,7 +13,7 @@ from typing import Any
 from bloompy.base.memo_dict import Memo
 from bloompy.checker.description.stimuli import Stimuli
 from bloompy.checker.reductions.node_permutations import NodePermutation
-from bloompy.checker.reductions.state_facts import SCALAR_TYPES
+from bloompy.checker.reductions.state_facts import SCALAR_TYPES, searchable_text
 from bloompy.checker.semantics.local_state import LocalState, TickTransition
 from bloompy.checker.semantics.message_delays import DelayedNetwork
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
@@ -68,7 +68,7 @@ class _Outlines:
             return value
         if isinstance(value, tuple | frozenset):
             return frozenset(map(self._of_value, value))
-        if isinstance(value, SCALAR_TYPES) or not any(address in repr(value) for address in self._new_addresses):
+        if isinstance(value, SCALAR_TYPES) or not any(address in searchable_text(value) for address in self._new_addresses):
             return value
         return type(value)
 

@@ -9,6 +9,8 @@ from typing import Any
 from bloompy.checker.description.model import ModelDescription, ModelNode
 from bloompy.checker.description.stimuli import ClientOperation, ExternalInput, TimerFiring
 from bloompy.errors import UsageError
+from bloompy.values.frozen_mappings import is_frozen_mapping
+from bloompy.values.records import record_class
 
 
 def renamed(value: Any, new_names: Mapping[str, Any]) -> Any:
@@ -19,6 +21,20 @@ def renamed(value: Any, new_names: Mapping[str, Any]) -> Any:
         return tuple([renamed(item, new_names) for item in value])
     if isinstance(value, frozenset):
         return frozenset([renamed(item, new_names) for item in value])
+    return value
+
+
+def _as_tuples(value: Any) -> Any:
+    """Replace the records and frozen mappings in a value by tuples of their class and their content, in which `renamed` finds names."""
+    if isinstance(value, tuple):
+        return tuple(map(_as_tuples, value))
+    if isinstance(value, frozenset):
+        return frozenset(map(_as_tuples, value))
+    if is_frozen_mapping(type(value)):
+        return type(value), frozenset(map(_as_tuples, value.items()))
+    record = record_class(type(value))
+    if record is not None and record.is_compared_by_fields:
+        return type(value), *map(_as_tuples, record.compared_values(value))
     return value
 
 
@@ -41,6 +57,10 @@ class NodePermutation:
     def rename_value(self, value: Any) -> Any:
         """Return a value with all addresses renamed."""
         return renamed(value, self.new_addresses)
+
+    def turns_into(self, value: Any, other: Any) -> bool:
+        """Return whether renaming all addresses in a value gives another value. This also looks into records and frozen mappings."""
+        return bool(self.rename_value(_as_tuples(value)) == _as_tuples(other))
 
 
 def check_preserves_model(model: ModelDescription, permutation: NodePermutation) -> None:
@@ -88,7 +108,7 @@ def _check_interchangeable(source: ModelNode, target: ModelNode, permutation: No
     if source.restarts != target.restarts:
         raise mismatch("only one of them may restart", "name both in one call of crash, or neither")
     for source_input, target_input in zip_longest(source.inputs, target.inputs):
-        if _comparable(source_input, permutation) == _comparable(target_input, None):
+        if _are_mirrored(source_input, target_input, permutation):
             continue
         source_text = _describe(source_input)
         target_text = _describe(target_input)
@@ -101,17 +121,18 @@ def _check_interchangeable(source: ModelNode, target: ModelNode, permutation: No
         raise mismatch(difference, "give both the same inputs and timers, in the same order, with their names exchanged in the rows")
 
 
-def _comparable(stimulus: ExternalInput | TimerFiring | None, permutation: NodePermutation | None) -> tuple[Any, ...]:
-    """Return the fields of an input or timer that must be equal at interchangeable nodes.
-
-    If a permutation is given, it renames the addresses in the rows.
-    """
-    if stimulus is None:
-        return ()
-    if isinstance(stimulus, TimerFiring):
-        return stimulus.collection, stimulus.times
-    rows = stimulus.rows if permutation is None else permutation.rename_value(stimulus.rows)
-    return stimulus.collection, stimulus.operation, rows, stimulus.times, stimulus.when
+def _are_mirrored(
+    source: ExternalInput | TimerFiring | None, target: ExternalInput | TimerFiring | None, permutation: NodePermutation
+) -> bool:
+    """Return whether two inputs or timers are the same, once the permutation has renamed the addresses in the rows of `source`."""
+    if source is None or target is None or (source.collection, source.times) != (target.collection, target.times):
+        return False
+    if isinstance(source, TimerFiring) or isinstance(target, TimerFiring):
+        return isinstance(source, TimerFiring) and isinstance(target, TimerFiring)
+    if (source.operation, source.when) != (target.operation, target.when):
+        return False
+    # A text inside a record may equal an address by chance, so it need not be exchanged. The search then tests whether it matters.
+    return permutation.rename_value(source.rows) == target.rows or permutation.turns_into(source.rows, target.rows)
 
 
 def _describe(stimulus: ExternalInput | TimerFiring | None) -> str:

@@ -16,6 +16,7 @@ from bloompy.base.memo_dict import Memo
 from bloompy.checker.reductions.node_permutations import renamed
 from bloompy.checker.semantics.state import State
 from bloompy.checker.semantics.state_space import StateSpace
+from bloompy.values.stable_order import content_text
 
 MAX_CACHED_PARTS = 200_000
 
@@ -83,7 +84,7 @@ class StateFacts:
     def _new_fact(self, content: Hashable) -> Fact:
         leaves = list(leaves_of(content))
         mentioned = {leaf for leaf in leaves if isinstance(leaf, str) and leaf in self._addresses}
-        opaque_texts = [repr(leaf) for leaf in leaves if not isinstance(leaf, SCALAR_TYPES)]
+        opaque_texts = [searchable_text(leaf) for leaf in leaves if not isinstance(leaf, SCALAR_TYPES)]
         hides_names = any(repr(address) in text for text in opaque_texts for address in self._addresses)
         return Fact(content, tuple(sorted(mentioned)), hides_names)
 
@@ -109,6 +110,11 @@ class StateFacts:
         """Return the channel and the row of a message. The channel is bytes, so that it is not renamed if a node has the same name."""
         message = self._space.messages[no]
         return message.channel.encode(), message.row
+
+
+def searchable_text(value: Any) -> str:
+    """Return a text in which to look for the addresses inside an object. Its `repr` alone may leave out a field."""
+    return f"{value!r} {content_text(value)}"
 
 
 def leaves_of(value: Any) -> Iterator[Any]:
