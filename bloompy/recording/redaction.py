@@ -21,7 +21,7 @@ from typing import Any
 from attrs import evolve
 
 from bloompy.analysis.private_data_flow import EACH, PrivacyAnalysis, ValueLocation, has_private
-from bloompy.base.withheld import Withheld
+from bloompy.base.withheld import Withheld, WithheldObject
 from bloompy.lattices import GREATEST, LEAST, Bag, Map
 from bloompy.program import Bloom
 from bloompy.recording.event_tuple_format import ENDED, FAILED, FRAME_RECEIVED, FRAME_SENT, TAG, TICK, Note
@@ -219,7 +219,7 @@ class Redactor:
             return Map.made({self._hash(key): self._hash(item) for key, item in value.items()}, value.of)
         if isinstance(value, Bag):
             return Bag({self._hash(item): count for item, count in value.counts().items()})
-        return f"private:{self._digest(b'o', canonical_text(value).encode()).hex()}"
+        return WithheldObject(f"private:{self._digest(b'o', canonical_text(value).encode()).hex()}")
 
     def _digest(self, kind: bytes, data: bytes) -> bytes:
         """Return 12 bytes of keyed hash. `kind` separates the types, so that a text and the same bytes get different hashes."""

@@ -13,6 +13,7 @@ from functools import partial
 from operator import ne
 from typing import Any, TypeAlias
 
+from bloompy.base.withheld import WithheldObject
 from bloompy.lattices import is_lattice
 from bloompy.values.frozen_mappings import frozendict, is_frozen_mapping
 
@@ -65,7 +66,7 @@ def _check_class(expected: type) -> Check:
             return value
         if isinstance(value, bool) and expected in (int, float):
             raise TypeError("a bool is not a number here; write int(…)")
-        if isinstance(value, expected):
+        if isinstance(value, expected) or (type(value) is WithheldObject and expected not in (tuple, frozenset)):
             return value
         if expected is float and isinstance(value, int):
             try:
@@ -141,6 +142,8 @@ def _check_mapping(expected: type, check_key: Check, check_item: Check) -> Check
     """Return a check for a class of frozen mappings. It converts any other mapping, such as a dict."""
 
     def check(value: Any) -> Any:
+        if type(value) is WithheldObject:
+            return value
         if not isinstance(value, Mapping):
             raise TypeError(f"give a {expected.__name__} or a dict")
         items = {check_key(key): check_item(item) for key, item in value.items()}

@@ -10,7 +10,7 @@ import pytest
 
 from bloompy_mr.data.earlier_pickles import JobUnpickler
 
-IN_RECORDINGS = ["bloompy.base.withheld:Withheld", "bloompy.recording.values:Foreign", "bloompy.stages.tracing:traced"]
+IN_RECORDINGS = ["bloompy.base.withheld:Withheld", "bloompy.base.withheld:WithheldObject", "bloompy.recording.values:Foreign", "bloompy.stages.tracing:traced"]
 IN_JOBS = [
     *(f"bloompy_mr.jobs.running:{name}" for name in ("alive", "count", "input_file")),
     *(f"bloompy_mr.ready.{name}:make" for name in ("grep", "inverted_index", "wordcount")),

@@ -20,6 +20,7 @@ from bloompy.recording.replay import instance_of
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.observing.introspection import Introspection
 from bloompy.tools.serving.launchers import wait_for
+from tests.random.user_classes import VALUE_TYPES, ValueType
 from tests.recording.recorded import Stepped, check_replays, first_difference
 
 SECRET = "hunter2-s3cr3t"
@@ -289,3 +290,33 @@ def test_a_jobtracker_records_neither_the_secret_nor_the_code_of_jobs(tmp_path: 
     assert secret not in bytes_in(tmp_path)
     (window,) = node.tape.windows()
     check_replays(window, instance_of(JobTracker, window.header), 0)
+
+
+VAULT = """
+from bloompy import *
+
+class Vault(Bloom):
+    given = interface.input("n: int, value: Value = private")
+    kept = table("value: Value -> n: int", durable=True)
+    match = channel("@to: str, n: int, value: Value = private")
+
+    @rule
+    def keeping(self):
+        self.kept <+- ((g.value, g.n) for g in self.given)
+        self.match <~ (("b", k.n, k.value) for g in self.given for k in self.kept if k.value == g.value)
+"""
+
+
+@pytest.mark.parametrize("value_type", VALUE_TYPES, ids=lambda value_type: value_type.annotation)
+def test_private_instances_of_classes_are_hidden_and_replayed(value_type: ValueType, tmp_path: Path) -> None:
+    vault = exec_source(value_type.header + VAULT)["Vault"]
+    node = Stepped(vault("a"), tmp_path)
+    for row in enumerate([*value_type.values_for(SECRET), *value_type.values_for(SECRET)]):
+        node.program.given.insert(row)
+        node.program.tick()
+    node.recorder.close()
+    assert SECRET.encode() not in bytes_in(tmp_path)
+    [window] = node.tape.windows()
+    assert sum(bool(tick.sent) for tick in window.ticks) == 5
+    assert first_difference(window, instance_of(vault, window.header)) is None
+    check_replays(window, instance_of(vault, window.header), 3)
