@@ -14,6 +14,7 @@ from bloompy.errors import KeyConflict
 from bloompy.program import machine_of
 from tests.engine.columnar_programs import CLOSURES, PROGRAMS, filled, look, pairs, program, tables
 from tests.random.compare import lowered
+from tests.random.user_classes import commands, enums, locks, mappings
 
 pytest.importorskip("numpy")
 
@@ -27,6 +28,8 @@ NODES = {
     "floats": lambda n: [i + 0.5 for i in range(n)],
     "mixed": lambda n: [i if i % 3 else str(i) if i % 2 else (i,) for i in range(n)] + [None],
     "frozensets": lambda n: [frozenset({i}) for i in range(n)],
+    "records": lambda n: [*commands("key"), *locks("key")][:n],
+    "enums and mappings": lambda n: [*enums("key"), *mappings("key")][-n:],
 }
 
 

@@ -21,7 +21,7 @@ from tests.random.compiling import compiled
 from tests.random.source import Source
 from tests.random.streams import Input
 
-SIZES = {"programs": 3, "views": 2, "growing": 4}
+SIZES = {"programs": 3, "views": 2, "growing": 4, "classes": 3}
 """How many programs of each family CI tries."""
 
 

@@ -142,7 +142,7 @@ def cramped(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.slow
 @pytest.mark.usefixtures("cramped")
 @pytest.mark.campaign(size=4, regressions=[56, 982945140, 962128723])
-@pytest.mark.parametrize("family", ["programs", "views", "growing"])
+@pytest.mark.parametrize("family", ["programs", "views", "growing", "classes"])
 def test_random_programs(family: str, seeds: Seeds, tmp_path: Path) -> None:
     counts = Counter[str]()
     for seed in seeds:

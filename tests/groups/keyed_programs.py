@@ -6,10 +6,12 @@ by something else. The generator knows nothing of the analysis, so it also write
 
 from __future__ import annotations
 
+from copy import deepcopy
 from random import Random
 from typing import NamedTuple
 
-from bloompy import exec_source
+from bloompy import exec_source, frozendict
+from tests.random.user_classes import VALUE_TYPES
 
 VALUES = 5
 SLIP = 0.03
@@ -25,9 +27,9 @@ class Declared(NamedTuple):
     level: int = 0  # A rule with `<=` reads only lower levels.
     unbounded: str = ""  # The column that holds a rank or a count, if there is one.
 
-    @property
-    def text(self):
-        names = ", ".join(self.columns[: self.keys]) + (f" -> {', '.join(self.columns[self.keys :])}" if self.keys < len(self.columns) else "")
+    def text(self, columns):
+        """Return the declaration, given the text of each column."""
+        names = ", ".join(columns[: self.keys]) + (f" -> {', '.join(columns[self.keys :])}" if self.keys < len(columns) else "")
         return {
             "input": f'interface.input("{names}")',
             "output": f'interface.output("{names}")',
@@ -80,8 +82,12 @@ class Generator:
             options += [f"self.step % {VALUES}", f"int(self.rand * {VALUES})", f"int(self.now) % {VALUES}"]
         return self.random.choice(options)
 
+    def as_home(self, number):
+        """Return the expression for the home that a number stands for."""
+        return number
+
     def home_value(self):
-        return self.value() if self.random.random() < SLIP else self.home
+        return self.as_home(self.value()) if self.random.random() < SLIP else self.home
 
     def row(self, declared, columns=None):
         def at(place):
@@ -120,6 +126,7 @@ class Generator:
             clauses = [random.choice(["for b in self.beat", "for b in self.beat", ""]), clause]
             if clauses[0] and random.random() < 0.1:
                 self.home = random.choice([f"b.no % {VALUES}", f"int(self.now) % {VALUES}", f"int(self.rand * {VALUES})"])
+            self.home = self.as_home(self.home)
         else:
             clause, self.values, self.home = self.scan(driver or self.pick(below=below), "x")
             clauses = [clause]
@@ -188,11 +195,14 @@ class Generator:
         else:
             self.add(head, "<~" if head.kind == "loopback" else "<+", self.row(head), body)
 
+    def column_texts(self, declared):
+        return declared.columns
+
     @property
     def text(self):
         lines = ["from bloompy import *", "from bloompy.lattices import lmax", "class P(Bloom):", "    limit = param(3)"]
         lines += ["    beat = periodic(1.0)", '    known = table("a")']
-        lines += [f"    {declared.name} = {declared.text}" for declared in self.collections]
+        lines += [f"    {declared.name} = {declared.text(self.column_texts(declared))}" for declared in self.collections]
         for number, (kind, statement) in enumerate([("bootstrap", "self.known <= [(0,), (1,), (4,)]"), *self.statements]):
             lines += [f"    @{kind}", f"    def r{number}(self):", f"        {statement}"]
         return "\n".join(lines) + "\n"
@@ -200,21 +210,57 @@ class Generator:
     def program(self):
         return exec_source(self.text, name="<random program>")["P"]
 
+    def given_row(self, declared):
+        def number():
+            value = self.random.randrange(VALUES)
+            return float(value) if self.random.random() < 0.1 else value  # Equal values must have the same owner.
+
+        return tuple((number(), number()) if column == "p" else number() for column in declared.columns)
+
     def operations(self, me):
         """Return what a caller does before one tick, as (operation, collection, rows)."""
         random = self.random
-
-        def number():
-            value = random.randrange(VALUES)
-            return float(value) if random.random() < 0.1 else value  # Equal values must have the same owner.
-
         operations = []
         for _ in range(random.choice([0, 1, 1, 2, 3])):
             declared = self.pick("input", "channel", "table", "soft")
-            rows = [tuple((number(), number()) if column == "p" else number() for column in declared.columns) for _ in range(random.randint(1, 3))]
+            rows = [self.given_row(declared) for _ in range(random.randint(1, 3))]
             rows = [(me, *row) for row in rows] if declared.kind == "channel" else rows
             operations.append(("delete" if declared.kind == "table" and random.random() < 0.3 else "insert", declared.name, tuple(rows)))
         return operations
+
+
+class ClassGenerator(Generator):
+    """Each home is an instance of one of the user's classes. All other places still hold numbers."""
+
+    def __init__(self, random: Random):
+        self.value_type = random.choice(VALUE_TYPES)
+        super().__init__(random)
+
+    def as_home(self, number):
+        return f"value_of({number})"
+
+    def scan(self, declared, name):
+        clause, numbers, home = super().scan(declared, name)
+        return clause, [f"number_of({home})" if number == home else number for number in numbers], home
+
+    def column_texts(self, declared):
+        annotation = {"p[0]": "tuple[Value, int]", "p[1]": "tuple[int, Value]"}.get(declared.home, "Value")
+        return [f"{column}: {annotation}" if column == declared.home[0] else column for column in declared.columns]
+
+    @property
+    def text(self):
+        return self.value_type.header + super().text
+
+    def given_row(self, declared):
+        def at(place):
+            number = self.random.randrange(VALUES)
+            if place != declared.home:
+                return number
+            value = self.value_type.values[number]
+            # Equal values must have the same owner, also if they are other objects, or have their items in another order.
+            return frozendict(reversed([*value.items()])) if isinstance(value, frozendict) else deepcopy(value)
+
+        return tuple((at("p[0]"), at("p[1]")) if column == "p" else at(column) for column in declared.columns)
 
 
 class WideGenerator(Generator):

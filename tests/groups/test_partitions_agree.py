@@ -22,7 +22,7 @@ from bloompy.program import machine_of
 from bloompy.stages import partitioned
 from bloompy.values import partition_hash
 from bloompy.values.partition_hash import PartitionKey
-from tests.groups.keyed_programs import Generator, WideGenerator
+from tests.groups.keyed_programs import ClassGenerator, Generator, WideGenerator
 from tests.random.campaign import case
 from tests.random.compare import _class_or_error
 
@@ -113,16 +113,16 @@ def split_classes(program, random):
     return [partitioned(program, by=[key for keys in way for key in keys], everywhere=choices.everywhere) for way in chosen]
 
 
-def random_case(seed):
+def random_case(seed, with_classes=False):
     """Return the text of a program, its class or None, and its input. One in four is from the generators that test the evaluator."""
     with warnings.catch_warnings():
         warnings.simplefilter("ignore", SyntaxWarning)
         if seed % 4 == 3:
-            source, stream = case(seed, ("programs", "views", "growing")[seed % 3])
+            source, stream = case(seed, "classes" if with_classes else ("programs", "views", "growing")[seed % 3])
             program = _class_or_error(source.text)
             ticks = [(given.now, given.operations) for given in stream]
             return source.text, program if isinstance(program, type) and "nan" not in repr(ticks) else None, ticks
-        generator = (WideGenerator if seed % 2 == 0 else Generator)(Random(seed))
+        generator = (ClassGenerator if with_classes else (WideGenerator, Generator)[seed % 2])(Random(seed))
         ticks = [(0.4 * step, generator.operations(ME)) for step in range(14)]
         try:
             return generator.text, generator.program(), ticks
@@ -130,11 +130,11 @@ def random_case(seed):
             return generator.text, None, ticks
 
 
-def compare(seeds):
+def compare(seeds, with_classes=False):
     """Compare the program of each seed with its partitions. Return counts of what the comparisons covered."""
     counts = Counter()
     for seed in seeds:
-        text, program, ticks = random_case(seed)
+        text, program, ticks = random_case(seed, with_classes)
         classes = split_classes(program, Random(seed)) if program else []
         counts["accepted" if classes else "refused"] += 1
         for split in classes:
@@ -155,6 +155,23 @@ def test_random_programs(seeds):
         assert min(counts["refused"], counts["guarded"], counts["in_tuples"]) >= 5
         assert min(counts["spanning"], counts["checked"]) >= 1
         assert counts["ticks"] > 8 * counts["ways"]
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=16)
+def test_random_programs_with_classes(seeds):
+    counts = compare(seeds, with_classes=True)
+    if seeds.are_fixed:
+        assert counts["accepted"] >= 6
+        assert min(counts["guarded"], counts["in_tuples"]) >= 1
+        assert counts["ticks"] > 8 * counts["ways"]
+
+
+@pytest.mark.slow
+def test_the_comparison_notices_equal_instances_with_different_owners(monkeypatch):
+    monkeypatch.setattr(partition_hash, "_stand_in", repr)
+    with pytest.raises(AssertionError, match=r"seed \d+, by"):
+        compare(range(200), with_classes=True)
 
 
 @pytest.mark.parametrize("mistake", ["no guards", "another key"])

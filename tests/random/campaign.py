@@ -8,6 +8,7 @@ from random import Random
 from attrs import field, frozen
 
 from tests.random.changing import with_changes
+from tests.random.classes import random_classes
 from tests.random.compare import THRESHOLDS, Outcome, compare, lowered
 from tests.random.growing import random_growing
 from tests.random.named import random_named, written_out
@@ -23,16 +24,19 @@ FAMILIES = {
     "growing": (random_growing, 3, 16),
     "shapes": (random_shapes, 15, 50),
     "named": (random_named, 3, 12),
+    "classes": (random_classes, 5, 16),
 }
 """Each with the least and the most ticks of its programs. Those of the family "changing" are of another one, in a module that changes."""
+
+IN_TURN = ("programs", "views", "growing", "shapes", "named", "changing")
+"""The families that make up the family "all". One more would give each known seed another program."""
 
 
 def case(seed: int, family: str = "programs") -> tuple[Source, tuple[Input, ...]]:
     """The program and the stream of a seed; of the family "all", by turns."""
     random = Random(f"{family} {seed}")
     if family == "all":
-        families = [*FAMILIES, "changing"]
-        return case(seed, families[seed % len(families)])
+        return case(seed, IN_TURN[seed % len(IN_TURN)])
     if family == "changing":
         return with_changes(random, *case(seed, random.choice(["programs", "programs", "views", "views", "views", "growing"])))
     write, least, most = FAMILIES[family]

@@ -165,7 +165,7 @@ class Side:
         for name, rows in tick.sent.items():
             address = self.machine.program.by_name[name].schema.address
             kind = self.machine.program.by_name[name].kind
-            for row in sorted(rows):
+            for row in sorted(rows, key=repr):
                 if kind == "loopback" or (address is not None and row[address] == "n1"):
                     self.machine.deliver(name, row)
 

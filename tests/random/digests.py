@@ -7,8 +7,9 @@ import re
 import sys
 from collections.abc import Iterator
 
-from bloompy import BloomError
+from bloompy import BloomError, frozendict
 from bloompy.program import machine_of
+from bloompy.values.records import record_class
 from tests.random.campaign import case
 from tests.random.compiling import compiled
 
@@ -38,13 +39,14 @@ def digests(first: int, count: int, family: str) -> Iterator[str]:
 def _text(value: object) -> str:
     """A text that shows orders wherever they can be seen, and sets sorted."""
     match value:
-        case dict():
+        case dict() | frozendict():
             return "{" + ", ".join(f"{_text(key)}: {_text(one)}" for key, one in value.items()) + "}"
         case list() | tuple():
             return "(" + ", ".join(map(_text, value)) + ")"
         case frozenset() | set():
             return "<" + ", ".join(sorted(map(_text, value))) + ">"
-    return repr(value)
+    record = record_class(type(value))
+    return repr(value) if record is None else type(value).__name__ + _text(record.compared_values(value))
 
 
 if __name__ == "__main__":

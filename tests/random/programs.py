@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from random import Random
 
-from tests.random.queries import Scope
+from tests.random.queries import KEY_TYPES, Scope
 from tests.random.recursions import Recursions
 from tests.random.source import Declared, Source, Statement
 from tests.random.streams import DOMAIN
@@ -80,7 +80,7 @@ class Writer(Recursions):
 
     def _keyed_view(self) -> None:
         """A view that is a function of its key, most of the time: sometimes two rules may conflict."""
-        source = self._pick([one for one in self._below() if one.keys and set(one.types[: one.keys]) <= {"i", "s"}])
+        source = self._pick([one for one in self._below() if one.keys and set(one.types[: one.keys]) <= KEY_TYPES])
         if source is None:
             self._set_view()
             return
@@ -176,7 +176,7 @@ class Writer(Recursions):
 
     def _sets(self) -> list[Declared]:
         """Collections into which any rule may put rows, since no two have one key."""
-        return [one for one in self.collections if one.kind in ("table", "scratch") and set(one.types) <= set("is") and one.keys == len(one.types)]
+        return [one for one in self.collections if one.kind in ("table", "scratch") and set(one.types) <= KEY_TYPES and one.keys == len(one.types)]
 
     def events(self) -> None:
         """Rows of one tick joined with views, into a scratch of its own or one that views fill too."""
@@ -216,7 +216,7 @@ class Writer(Recursions):
         self._add(head, query, self.random.choice(["<=", "<=", "<+"]), self.random.choice(["bootstrap", "bootstrap", "rule"]))
 
     def _upsert(self) -> None:
-        heads = [one for one in self.collections if one.kind == "table" and 0 < one.keys < len(one.types) and set(one.types) <= set("is")]
+        heads = [one for one in self.collections if one.kind == "table" and 0 < one.keys < len(one.types) and set(one.types) <= KEY_TYPES]
         if not heads:
             self._later()
             return

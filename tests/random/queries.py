@@ -13,12 +13,15 @@ from tests.random.streams import DOMAIN, PRIMES
 READ = ("table", "scratch", "input", "channel", "loopback", "periodic", "stdio", "inner output")
 """The kinds of collections that rules read."""
 
+KEY_TYPES = frozenset("isu")
+"""The types of the columns by which rules look rows up."""
+
 
 @define
 class Scope:
     """What a query has bound so far: expressions by type, and row variables with their collections."""
 
-    values: dict[str, list[str]] = field(factory=lambda: {type_: [] for type_ in "isfmno"})
+    values: dict[str, list[str]] = field(factory=lambda: {type_: [] for type_ in "isfmnou"})
     rows: list[tuple[str, Declared]] = field(factory=list)
 
     def copied(self, without: str | None = None) -> Scope:
@@ -191,7 +194,7 @@ class Queries:
 
     def _condition(self, scope: Scope, readable: Sequence[Declared], depth: int) -> str:
         pick = self.random.random()
-        keyed = [one for one in readable if one.keys and set(one.types[: one.keys]) <= {"i", "s"}]
+        keyed = [one for one in readable if one.keys and set(one.types[: one.keys]) <= KEY_TYPES]
         if pick < 0.24 or depth == 0 or not readable:
             return self._comparison(scope)
         if pick < 0.45 and keyed:
@@ -261,7 +264,7 @@ class Queries:
 
     def _lookup(self, scope: Scope, readable: Sequence[Declared]) -> str | None:
         """A value of the row of a key, strict or with a default."""
-        found = self._pick([one for one in readable if one.keys and "i" in one.types and set(one.types[: one.keys]) <= {"i", "s"}])
+        found = self._pick([one for one in readable if one.keys and "i" in one.types and set(one.types[: one.keys]) <= KEY_TYPES])
         if found is None:
             return None
         column = self.random.choice([name for name, type_ in zip(found.columns, found.types, strict=True) if type_ == "i"])
@@ -306,7 +309,7 @@ class Queries:
             forms += [f"len({self.random.choice(scope.values['o'])}) % {DOMAIN}"] * 6
         if depth > 1 and self._often(0.35):
             below = [one for one in self._below() if one.kind in ("table", "scratch")]
-            keyed = [one for one in below if one.keys and set(one.types[: one.keys]) <= {"i", "s"}]
+            keyed = [one for one in below if one.keys and set(one.types[: one.keys]) <= KEY_TYPES]
             if keyed and self._often(0.25):
                 return f"({a} if {self._member(scope, self._pick(keyed), self._often(0.5))} else {b})"
             if below and self._often(0.4):

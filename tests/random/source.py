@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from attrs import evolve, frozen
 
-TYPES = {"i": "int", "s": "str", "f": "float"}
+TYPES = {"i": "int", "s": "str", "f": "float", "u": "Value"}
 LATTICES = {"<": "lmin", ">": "lmax", "S": "lset", "B": "lbool", "G": "lbag", "P": "lmap[lmin]"}
 
 
 @frozen
 class Declared:
-    """A collection: column types ("i", "s", "f" or a lattice's sign, one a column), how many columns are the key, and its level."""
+    """A collection: column types ("i", "s", "f", "u" or a lattice's sign, one a column), how many columns are the key, and its level."""
 
     name: str
     kind: str
@@ -19,6 +21,7 @@ class Declared:
     level: int = 0
     durable: bool = False
     typed: bool = False
+    default: str = ""
 
     @property
     def columns(self) -> list[str]:
@@ -31,7 +34,9 @@ class Declared:
     @property
     def text(self) -> str:
         """The declaration as source."""
-        types = {**TYPES, **LATTICES} if self.typed else LATTICES
+        # A node sends and stores the user's classes only in columns that declare them.
+        is_typed = self.typed or ("u" in self.types and self.kind != "scratch")
+        types = {**TYPES, **LATTICES} if is_typed else LATTICES
         columns = [f"{name}: {types[type_]}" if type_ in types else name for name, type_ in zip(self.columns, self.types, strict=True)]
         if self.kind == "channel":
             columns[0] = "@" + columns[0]
@@ -45,7 +50,9 @@ class Declared:
             case "lattice":
                 found, durable = LATTICES[self.types], "durable=True" if self.durable else ""
                 return f"{self.name} = lattice.{found.replace('[', '(lattice.').replace(']', ', ')}{'' if '[' in found else '('}{durable})"
-        return f'{self.name} = {kind}("{schema.strip()}"{", durable=True" if self.durable else ""}{", packed=True" if self.kind == "table" else ""})'
+        options = {"durable": self.durable, "packed": self.kind == "table", "default": self.default}
+        arguments = [f'"{schema.strip()}"', *(f"{name}={value}" for name, value in options.items() if value)]
+        return f"{self.name} = {kind}({', '.join(arguments)})"
 
 
 @frozen
@@ -64,6 +71,7 @@ class Source:
     statements: tuple[Statement, ...]
     inner: Source | None = None
     header: str = ""
+    user_values: tuple[Any, ...] = ()  # what the columns of the type "u" hold
 
     @property
     def text(self) -> str:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from copy import deepcopy
 from random import Random
 from typing import Any, TypeAlias
 
@@ -133,7 +135,7 @@ class Writer:
     def _delete(self, table: Declared, keys: list[Row]) -> Operation:
         rows = tuple(self.held[table.name].pop(key) for key in keys)
         if table.keys and self.random.random() < 0.5:
-            rows = tuple(row[: table.keys] if table.keys > 1 else row[0] for row in rows)
+            rows = tuple(row[: table.keys] if table.keys > 1 or isinstance(row[0], tuple | Mapping) else row[0] for row in rows)
         return ("delete", table.name, rows)
 
     def row(self, declared: Declared) -> Row:
@@ -150,6 +152,8 @@ class Writer:
                 return random.choice(("a", "b", "b a b", "a a", "", "c b"))
             case "f":
                 return float(random.choice(PRIMES))
+            case "u":
+                return deepcopy(random.choice(self.source.user_values))  # equal, but not the same object
             case "S":
                 return random.choice([random.randrange(self.domain), frozenset(random.choices(range(5), k=2))])
             case "B":

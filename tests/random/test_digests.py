@@ -5,12 +5,33 @@ Many of them; one is in `tests/meaning/test_manual_ticks.py`.
 
 from __future__ import annotations
 
+import json
 import os
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
+
+ROOT = Path(__file__).parents[2]
+
+
+def outputs_under_two_hash_seeds(module, *arguments):
+    command = [sys.executable, "-m", module, *arguments]
+    running = [
+        subprocess.Popen(command, env={**os.environ, "PYTHONHASHSEED": seed}, cwd=ROOT, stdout=subprocess.PIPE, text=True)
+        for seed in ("1", "2")
+    ]
+    outputs = [process.communicate()[0] for process in running]
+    assert [process.returncode for process in running] == [0, 0]
+    return outputs
+
+
+@pytest.mark.slow
+def test_traces_tokens_checksums_and_reports_with_classes_do_not_depend_on_hash_seeds():
+    one, other = map(json.loads, outputs_under_two_hash_seeds("tests.random.class_reports"))
+    for annotation, texts in one.items():
+        assert texts == other[annotation], annotation
 
 
 @pytest.mark.slow
@@ -20,16 +41,11 @@ import pytest
         pytest.param("all", marks=pytest.mark.campaign(size=12)),
         pytest.param("views", marks=pytest.mark.campaign(size=6)),
         pytest.param("programs", marks=pytest.mark.campaign(size=6)),
+        pytest.param("classes", marks=pytest.mark.campaign(size=10)),
     ],
 )
 def test_a_run_does_not_depend_on_hash_seeds(family, seeds):
-    command = [sys.executable, "-m", "tests.random.digests", str(seeds.first), str(seeds.size), family]
-    running = [
-        subprocess.Popen(command, env={**os.environ, "PYTHONHASHSEED": seed}, cwd=Path(__file__).parents[2], stdout=subprocess.PIPE, text=True)
-        for seed in ("1", "2")
-    ]
-    one, other = (process.communicate()[0] for process in running)
-    assert [process.returncode for process in running] == [0, 0]
+    one, other = outputs_under_two_hash_seeds("tests.random.digests", str(seeds.first), str(seeds.size), family)
     assert one.splitlines() == other.splitlines()
     if seeds.are_fixed:
         assert len(one.splitlines()) > 0.7 * seeds.size

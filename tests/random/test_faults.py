@@ -14,6 +14,7 @@ from bloompy.engine.planning import rule_lowering
 from bloompy.engine.rows.deadlines import Deadlines
 from bloompy.engine.rows.relation import Relation, RowsBefore
 from bloompy.engine.rule_codegen import tick_function
+from bloompy.engine.rule_codegen.expressions import ExpressionWriter
 from bloompy.engine.views import rule_delta
 from bloompy.engine.views.aggregation import AggregateGroups
 from bloompy.engine.views.counting import CountedView
@@ -41,6 +42,7 @@ FAULTS: dict[str, tuple[str, Any, str, str, str]] = {
     "what is put off is forgotten": ("shapes", Deadlines, "pop", "elif time is not None:", "elif False:"),
     "rows of now are taken for those of before": ("views", RowsBefore, "get", "if key in self._changed:", "if False:"),
     "views of rows that last a tick stand": ("programs", rule_lowering._ProgramLowerer, "_can_derive_standing", "(reference.monotone and self.has_standing", "(self.has_standing"),
+    "a default that is an instance gets lost": ("classes", ExpressionWriter, "_special", "(constant, value)", "(constant, None)"),
     "names that mean something else are overlooked": ("changing", NameWatch, "is_unchanged", "not all(map(is_, map(getitem, *self._bound), self._values)) or ", ""),
 }
 """Each with the programs that find it, the function that has it, and what is written there in the place of what."""

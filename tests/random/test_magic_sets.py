@@ -44,8 +44,8 @@ def random_questions(full, lazy, random):
             yield lazy.question(view, {name: getattr(random.choice([row, row, *rows[:1]]), name) for name in way.schema.names})
 
 
-def check(seed, counts):
-    random, (source, stream) = Random(seed), case(seed, ["programs", "views", "growing", "shapes"][seed % 4])
+def check(seed, counts, families=("programs", "views", "growing", "shapes")):
+    random, (source, stream) = Random(seed), case(seed, families[seed % len(families)])
     try:
         program = compiled(source.text)
     except BloomError:
@@ -76,5 +76,16 @@ def test_random_programs_give_the_answers_of_their_full_views(seeds):
     counts = Counter()
     for seed in seeds:
         check(seed, counts)
+    if seeds.are_fixed:
+        assert counts["answers"]
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore::SyntaxWarning")
+@pytest.mark.campaign(size=3)
+def test_questions_may_hold_instances_of_classes(seeds):
+    counts = Counter()
+    for seed in seeds:
+        check(seed, counts, ["classes"])
     if seeds.are_fixed:
         assert counts["answers"]

@@ -16,14 +16,14 @@ from tests.random.campaign import case, run_block, shown, thresholds
 from tests.random.compare import Side, StoreFails, lowered
 from tests.random.compiling import compiled
 
-SIZES = {"programs": 10, "views": 6, "growing": 8, "changing": 5, "shapes": 6, "named": 8}
+SIZES = {"programs": 10, "views": 6, "growing": 8, "changing": 5, "shapes": 6, "named": 8, "classes": 8}
 """How many programs of each family CI compares."""
 REGRESSIONS = {"changing": [951033078], "growing": [251019812], "named": [271778156]}
 
 
 @pytest.mark.parametrize("family", [pytest.param(family, marks=pytest.mark.campaign(size=size, regressions=REGRESSIONS.get(family, []))) for family, size in SIZES.items()])
 def test_evaluators_agree(family: str, seeds: Seeds) -> None:
-    """On rules of every kind, views under small changes, lattices, names that change, conditions on time, ranks, and names for values."""
+    """On rules of every kind, views under small changes, lattices, names that change, conditions on time, ranks, named values, classes."""
     counts = Counter[str]()
     for seed in seeds:
         block = run_block(seed, family)

@@ -65,7 +65,7 @@ def random_run(seed: int, family: str, directory: Path, evaluator: str) -> Count
 
 @pytest.mark.slow
 @pytest.mark.campaign(size=10, regressions=[223, 723105790])
-@pytest.mark.parametrize("family", ["programs", "views", "growing"])
+@pytest.mark.parametrize("family", ["programs", "views", "growing", "classes"])
 def test_random_programs_go_on_from_any_tick(family: str, seeds: Seeds, tmp_path: Path) -> None:
     counts = Counter[str]()
     for seed in seeds:

@@ -257,10 +257,11 @@ def _right_sides(program: Program) -> list[tuple[str, int]]:
 @pytest.mark.slow
 @pytest.mark.campaign(size=2)
 @pytest.mark.parametrize("read_by_rules", [False, True], ids=["read by Python", "read by rules"])
-def test_random_programs_do_the_same_with_it(seeds: Seeds, read_by_rules: bool) -> None:
+@pytest.mark.parametrize("family", ["all", "classes"])
+def test_random_programs_do_the_same_with_it(seeds: Seeds, family: str, read_by_rules: bool) -> None:
     tried = counted = 0
     for seed in seeds:
-        source, stream = case(seed, "all")
+        source, stream = case(seed, family)
         try:
             plain: type[Bloom] = compiled(source.text)
         except BloomError:

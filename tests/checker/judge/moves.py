@@ -82,7 +82,7 @@ class Move:
             "a tick raised": self.raised,
             "fails": self.failure and repr(self.failure),
         }
-        tables = {name: sorted(rows) for name, rows in self.tables.items()}
+        tables = {name: sorted(rows, key=repr) for name, rows in self.tables.items()}
         texts = [f"{name} {value}" for name, value in details.items() if value]
         return f"{self.clocks} {self.address}: " + "; ".join([*texts, f"{'has' if self.up else 'is down with'} {tables}"])
 

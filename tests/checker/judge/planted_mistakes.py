@@ -13,7 +13,7 @@ from bloompy.checker.checks.cluster_invariants import ClusterInvariantChecker
 from bloompy.checker.checks.fairness import Fairness
 from bloompy.checker.checks.state_reader import ReadSet
 from bloompy.checker.description.network_models import FifoNetwork
-from bloompy.checker.reductions import commutativity
+from bloompy.checker.reductions import commutativity, state_facts
 from bloompy.checker.reductions.order_evidence import OrderEvidence
 from bloompy.checker.reports.replay_token import RecordedRun
 from bloompy.checker.search import liveness, move_tables, second_search
@@ -29,6 +29,7 @@ from tests.checker.judge.counterexamples import judge_counterexample
 from tests.checker.judge.fair_cycles import judge_liveness
 from tests.checker.judge.soundness import judge_soundness
 from tests.checker.judge.variants import judge_variants
+from tests.random.codec_mistakes import CODEC_MISTAKES
 
 
 class Mistake(NamedTuple):
@@ -37,6 +38,7 @@ class Mistake(NamedTuple):
     plant: AbstractContextManager
     judge: Callable
     seed: int
+    with_classes: bool = False
 
 
 class Both(ExitStack):
@@ -163,4 +165,11 @@ FURTHER_MISTAKES = {
     "a lasting effect need only come once": Mistake(
         patch.object(liveness, "_check_lasting_effect", liveness._check_effect_after_cause), judge_liveness, 1
     ),
+}
+
+MISTAKES_WITH_CLASSES = {
+    "symmetry misses a name that repr hides": Mistake(patch.object(state_facts, "searchable_text", repr), judge_variants, 626, True),
+    # These two damage the simulations, so the model differs from them.
+    "no value gets the tagged form": Mistake(CODEC_MISTAKES["no value gets the tagged form"], judge_soundness, 0, True),
+    "keys leave out the class": Mistake(CODEC_MISTAKES["keys leave out the class"], judge_soundness, 36, True),
 }

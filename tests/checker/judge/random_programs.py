@@ -9,6 +9,7 @@ from random import Random
 from attrs import frozen
 
 from bloompy import Bloom, exec_source
+from tests.random.user_classes import VALUE_TYPES
 
 HEAD = """
 from bloompy import Bloom, agg, bootstrap, channel, expired, interface, invariant, loopback, param, periodic, rule, scratch, table
@@ -40,6 +41,11 @@ COLLECTIONS = {
     "lease": 'table("-> a", ttl_s=2)',
     "grant": 'table("a", ttl_s=1, durable=True)',
     "gone": "expired(heard)",
+    "order": 'channel("@to, value: Value")',
+    "orders": 'table("value: Value")',
+    "journal": 'table("value: Value", durable=True)',
+    "current": 'table("-> value: Value", default=VALUES[2], durable=True)',
+    "tally": 'table("value: Value -> n: int", default=0)',
 }
 """A program declares only those collections that its rules name, and the first few."""
 
@@ -145,6 +151,36 @@ INVARIANTS = [
     ["cluster: ((s.a, o.a) for s in self.last for o in self.last if s.a < o.a)"],
 ]
 
+# These themes use the classes of `tests/random/user_classes.py`. `value_of` can put an address inside a value.
+
+SENDING_CLASSES = [
+    ["self.order <~ ((self.peer, value_of(p.a)) for p in self.put)"],
+    ["self.order <~ ((self.peer, value_of(p.a + 1, self.me)) for p in self.put)"],
+    ["self.order <~ ((name, value_of(p.a, self.me)) for p in self.put for name in self.others)"],
+    ["self.order <~ ((self.peer, value) for p in self.put for value in {value_of(p.a + 1, self.me), value_of(p.a + 2, self.me)})"],
+    ["self.journal <= ((value_of(n),) for p in self.put for n in (0, p.a))", "self.order <~ ((self.peer, j.value) for j in self.journal)"],
+    ["self.order <~ ((self.peer, self.current.value) for _ in self.put)"],
+    # The receiver gets one address inside a value, and one as a text. Whether these are equal must survive a renaming.
+    [
+        "self.order <~ ((self.peer, value_of(0, self.me)) for _ in self.put)",
+        "self.hello <~ ((self.peer, self.me) for _ in self.put)",
+        "self.names <+ (h.who for h in self.hello if not self.names)",
+        "self.orders <+ ((o.value,) for o in self.order if not self.orders)",
+    ],
+]
+
+RECEIVING_CLASSES = [
+    ["self.orders <= ((o.value,) for o in self.order)"],
+    ["self.journal <= ((o.value,) for o in self.order)"],
+    ["self.orders <+ ((o.value,) for o in self.order if not self.orders)"],
+    ["self.current <+- ((o.value,) for o in self.order)", "self.seen <= (3 for o in self.order if o.value == self.current.value)"],
+    ["self.tally <+- ((o.value, min(self.tally[o.value].n + 1, 2)) for o in self.order)"],
+    ["self.journal <+ ((o.value,) for o in self.order)", "self.seen <= (2 for o in self.order for j in self.journal if o.value == j.value)"],
+    ["self.seen <= (n for o in self.order for n in range(4) if o.value == value_of(n, self.peer))"],
+    # This treats one node differently, although the rule has its name only inside a value.
+    ["self.seen <= (1 for o in self.order if o.value in FAVOURITES)"],
+]
+
 SECTIONS = {"bootstrap": "@bootstrap", "rule": "@rule", "invariant": "@invariant", "cluster": '@invariant(scope="cluster")'}
 
 
@@ -177,6 +213,18 @@ def random_programs(number: int) -> Programs:
     return _compiled(*_random_statements(random))
 
 
+@lru_cache(maxsize=8)
+def random_programs_with_classes(number: int) -> Programs:
+    """Return programs that send and store instances of the user's classes."""
+    random = Random(f"programs with classes {number}")
+    themes = [random.choice(SENDING_CLASSES), *random.sample(RECEIVING_CLASSES, 2)]
+    if random.random() < 0.35:
+        themes.append(random.choice(INVARIANTS))
+    statements = [statement for theme in themes for statement in theme]
+    header = VALUE_TYPES[number % len(VALUE_TYPES)].header + '\nFAVOURITES = (value_of(1, "x"), value_of(2, "x"))\n'
+    return _compiled(statements, statements, header)
+
+
 def _random_statements(random: Random) -> tuple[list[str], list[str]]:
     """Return the statements of the common class, and those of the special class."""
     if random.random() < 0.2:
@@ -193,10 +241,10 @@ def _random_statements(random: Random) -> tuple[list[str], list[str]]:
     return common, common
 
 
-def _compiled(common: list[str], special: list[str]) -> Programs:
+def _compiled(common: list[str], special: list[str], header: str = "") -> Programs:
     named = {*ALWAYS_DECLARED, *re.findall(r"self\.(\w+)", " ".join([*common, *special]))}
     collections = tuple(name for name in COLLECTIONS if name in named)
-    source = _class_source("Common", collections, common)
+    source = header + _class_source("Common", collections, common)
     if special != common:
         source += _class_source("Special", collections, special)
     classes = exec_source(source, {"__name__": "random_programs"})

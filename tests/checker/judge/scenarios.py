@@ -10,7 +10,7 @@ from attrs import frozen
 
 from bloompy import Bloom
 from bloompy.sim.exploring import Model
-from tests.checker.judge.random_programs import Programs, random_programs
+from tests.checker.judge.random_programs import Programs, random_programs, random_programs_with_classes
 
 SCENARIOS_PER_PROGRAM = 4
 """Compiling a program takes a good part of the time for judging a model, so this many consecutive seeds share one."""
@@ -140,17 +140,17 @@ class Scenario:
         return "\n".join([*map(str, parts), self.programs.source])
 
 
-def random_scenario(seed: int) -> Scenario:
+def random_scenario(seed: int, with_classes: bool = False) -> Scenario:
     """Return the scenario of a seed. It draws all options together, but seldom so many that the model gets large."""
     random = Random(f"scenario {seed}")
-    programs = random_programs(seed // SCENARIOS_PER_PROGRAM)
+    programs = (random_programs_with_classes if with_classes else random_programs)(seed // SCENARIOS_PER_PROGRAM)
     is_timed = programs.reads_clock or (programs.depends_on_time and random.random() < 0.65)
     topology = random.choice(["pair", "pair", "pair", "star"] if is_timed else ["pair", "pair", "ring", "star", "star", "funnel"])
     if programs.special is not programs.common and not is_timed and random.random() < 0.4:
         topology = "funnel"  # Here a relay gets messages from two nodes.
     peers = TOPOLOGIES[topology]
     # In a symmetric scenario, the same can happen to "x" and "y". Their params may still differ.
-    is_symmetric = topology != "ring" and random.random() < 0.4
+    is_symmetric = topology != "ring" and random.random() < (0.8 if with_classes else 0.4)
     nodes = _random_nodes(random, programs, peers)
     inputs = _random_inputs(random, list(peers), is_symmetric, fewer=is_timed)
     if "beat" in programs.collections and not is_timed:

@@ -24,11 +24,11 @@ from tests.checker.judge.variants import judge_variants, summaries_of
 ROOT = Path(__file__).parents[3]
 
 
-def judged(judge, seeds) -> Counter[str]:
+def judged(judge, seeds, with_classes=False) -> Counter[str]:
     """Let a judge compare the scenario of each seed, and return its counts."""
     counts = Counter()
     for seed in seeds:
-        judge_seed(judge, seed, counts)
+        judge_seed(judge, seed, counts, with_classes)
     print(*(f"\n{count:9,} {name}" for name, count in sorted(counts.items())))
     return counts
 
@@ -88,12 +88,28 @@ def test_goals_have_the_verdict_of_a_fixpoint(seeds):
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=16)
-def test_processes_with_other_hash_seeds_have_the_same_results(seeds):
+@pytest.mark.campaign(size=6)
+@pytest.mark.parametrize("judge", [judge_soundness, judge_counterexample, judge_variants])
+def test_programs_with_classes(judge, seeds):
+    counts = judged(judge, seeds, with_classes=True)
+    assert not counts["models that are refused"]
+    if seeds.are_fixed:
+        assert counts["models that are too large"] <= seeds.size / 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "with_classes",
+    [
+        pytest.param(False, id="plain values", marks=pytest.mark.campaign(size=16)),
+        pytest.param(True, id="classes", marks=pytest.mark.campaign(size=4)),
+    ],
+)
+def test_processes_with_other_hash_seeds_have_the_same_results(with_classes, seeds):
     """The counts and the replay tokens must not depend on the order of sets."""
     chosen = list(seeds)
-    script = f"from tests.checker.judge.variants import summaries_of; print(summaries_of({chosen}))"
-    expected = str(summaries_of(chosen))
+    script = f"from tests.checker.judge.variants import summaries_of; print(summaries_of({chosen}, {with_classes}))"
+    expected = str(summaries_of(chosen, with_classes))
     for hash_seed in (2 * seeds.first + 1, 2 * seeds.first + 2):
         environment = os.environ | {"PYTHONHASHSEED": str(hash_seed % 2**32)}
         child = subprocess.run([sys.executable, "-c", script], cwd=ROOT, env=environment, capture_output=True, text=True, check=True)

@@ -9,9 +9,11 @@ from unittest.mock import patch
 
 from attrs import evolve
 
+from bloompy import frozendict
 from bloompy.checker.search import model_search
 from bloompy.errors import UsageError
 from bloompy.sim.exploring import Exploration
+from bloompy.values.records import record_class
 from tests.checker.judge.scenarios import Scenario, random_scenario
 from tests.checker.judge.soundness import Disagreement, passes, search_once
 
@@ -46,9 +48,10 @@ def summary_of(search: Exploration) -> tuple:
     return search.states, search.transitions, search.depth, search.ends, search.complete, token
 
 
-def summaries_of(seeds: Iterable[int]) -> list[tuple]:
+def summaries_of(seeds: Iterable[int], with_classes: bool) -> list[tuple]:
     """Return the summary of a search for the scenario of each seed. Every other search uses `reduce=True`."""
-    return [(seed, summary_of(search_once(random_scenario(seed).model(), max_states=MAX_STATES, reduce=seed % 2 == 1))) for seed in seeds]
+    models = ((seed, random_scenario(seed, with_classes).model()) for seed in seeds)
+    return [(seed, summary_of(search_once(model, max_states=MAX_STATES, reduce=seed % 2 == 1))) for seed, model in models]
 
 
 def search_with_numpy(model, **options) -> Exploration:
@@ -116,4 +119,8 @@ def _swapped(value):
         return tuple(map(_swapped, value))
     if isinstance(value, frozenset):
         return frozenset(map(_swapped, value))
+    if isinstance(value, frozendict):
+        return frozendict(map(_swapped, value.items()))
+    if (record := record_class(type(value))) is not None:
+        return record.cls(*map(_swapped, record.compared_values(value)))
     return SWAP.get(value, value) if isinstance(value, str) else value

@@ -7,12 +7,21 @@ import warnings
 from random import Random
 
 from bloompy import Bloom, agg, channel, expired, interface, loopback, migration, module, periodic, row, rule, scratch, table
-from tests.groups.keyed_programs import Generator
+from tests.groups.keyed_programs import ClassGenerator, Generator
 from tests.random.campaign import case
 from tests.random.compare import _class_or_error
 
 ME = "n1"
 STEPS = 14
+
+ARCHIVE = """
+    archive = table("value: Value -> next: Value", durable=True)
+
+    @bootstrap
+    def archiving(self):
+        self.archive <= ((value_of(number), value_of(number + 1)) for number in range(5))
+"""
+"""The end of each program with classes. So its checkpoints surely have keys that differ only in their class."""
 
 
 class Wire(Bloom):
@@ -124,16 +133,18 @@ def converted(tables, program):
     return {name: list(tables.get(name, ())) for name in declared}
 
 
-def random_versions(seed):
+def random_versions(seed, with_classes=False):
     """Return the text of a program, the classes of its three versions or None, and the operations of a caller in `STEPS` steps."""
     if seed % 2:
-        source, stream = case(seed, ("programs", "views", "growing", "named")[seed // 2 % 4])
+        source, stream = case(seed, "classes" if with_classes else ("programs", "views", "growing", "named")[seed // 2 % 4])
         text = source.text
         steps = [given.operations for given in stream[:STEPS]]
     else:
-        generator = Generator(Random(seed), with_tick_values=True)
+        generator = ClassGenerator(Random(seed)) if with_classes else Generator(Random(seed), with_tick_values=True)
         text = generator.text
         steps = [generator.operations(ME) for _ in range(STEPS)]
+    if with_classes:
+        text += ARCHIVE
     # A row with NaN does not equal its own copy, so the test could not compare it. A simulation reports a violated invariant.
     if "nan" in repr(steps) or "@invariant" in text:
         return text, None, []

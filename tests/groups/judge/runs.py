@@ -282,12 +282,12 @@ class Run:
         assert not isinstance(caught.value, AssertionError), caught.value
 
 
-def compare(seeds):
+def compare(seeds, with_classes=False):
     """Run the program of each seed, and check the run. Return counts of what the runs have covered."""
     counts = Counter()
     pool = EvaluatorPool()
     for seed in seeds:
-        text, versions, steps = random_versions(seed)
+        text, versions, steps = random_versions(seed, with_classes)
         if versions is None:
             continue
         if seed % 20 == 0:

@@ -6,6 +6,7 @@ import pytest
 
 from tests.groups.judge.planted_mistakes import MISTAKES
 from tests.groups.judge.runs import compare
+from tests.random.codec_mistakes import CODEC_MISTAKES
 
 pytestmark = pytest.mark.slow
 
@@ -29,6 +30,8 @@ FIRST_SEEDS = {
     "a snapshot leaves old rows in the store": 4,
     "a newer follower ignores deletions": 12,
     "a switch does not write converted rows": 3,
+    "no value gets the tagged form": 11,
+    "keys leave out the class": 11,
 }
 """The first seed that shows each mistake, unless that is 0. This only saves time: if the runs change, the search goes on from there."""
 
@@ -48,4 +51,21 @@ def test_a_planted_mistake_is_found(mistake):
     first = FIRST_SEEDS.get(mistake, 0)
     with MISTAKES[mistake].planted(), pytest.raises(AssertionError, match=r"seed \d+: ") as caught:
         compare(range(first, first + 400))
+    print(str(caught.value)[:100])
+
+
+@pytest.mark.campaign(size=2)
+def test_random_programs_with_classes(seeds):
+    counts = compare(seeds, with_classes=True)
+    print(dict(counts))
+    if seeds.are_fixed:
+        assert counts["programs"] == 2
+        assert min(counts["snapshots"], counts["takeovers"], counts["changes of version"]) >= 1
+
+
+@pytest.mark.parametrize("mistake", CODEC_MISTAKES)
+def test_a_planted_mistake_with_classes_is_found(mistake):
+    first = FIRST_SEEDS.get(mistake, 0)
+    with CODEC_MISTAKES[mistake], pytest.raises(AssertionError, match=r"seed \d+: ") as caught:
+        compare(range(first, first + 40), with_classes=True)
     print(str(caught.value)[:100])
