@@ -16,6 +16,7 @@ from attrs import evolve, field, fields, frozen
 from bloompy.base.gc_pause import gc_paused
 from bloompy.base.human_readable_text import counted
 from bloompy.base.source_span import Span
+from bloompy.base.stable_repr import stable_repr
 from bloompy.errors import RowError, UnorderableValues
 from bloompy.lattices import Lattice, is_lattice
 from bloompy.schema.column_parser import Resolve, parse_columns, resolver
@@ -476,7 +477,7 @@ class Row(tuple[Any, ...]):
 
     def __repr__(self) -> str:
         columns = zip(type(self).schema.names, self, strict=True)
-        return f"{type(self).__name__}({', '.join(f'{name}={value!r}' for name, value in columns)})"
+        return f"{type(self).__name__}({', '.join(f'{name}={stable_repr(value)}' for name, value in columns)})"
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Pickle a row as a plain tuple. Most row classes are generated, so pickle could not find them by name."""

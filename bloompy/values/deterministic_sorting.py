@@ -20,6 +20,7 @@ from operator import gt, itemgetter, lt
 from types import NoneType
 from typing import Any
 
+from bloompy.base.stable_repr import stable_repr
 from bloompy.errors import UnorderableValues
 
 
@@ -264,7 +265,7 @@ def is_negative_zero(value: float) -> bool:
 
 def _unorderable(values: list[Any], reason: str) -> UnorderableValues:
     """Return the error for values that cannot be ordered. It shows at most five of them."""
-    shown = ", ".join(repr(value) for value in values[:5]) + (", …" if len(values) > 5 else "")
+    shown = ", ".join(stable_repr(value) for value in values[:5]) + (", …" if len(values) > 5 else "")
     hint = "aggregate values of one type that can be ordered"
     if any(value is None for value in values):
         hint = "leave out rows without a value, as in `if x.v is not None`"

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from copy import deepcopy
 from random import Random
 from typing import Any, TypeAlias
@@ -135,7 +134,7 @@ class Writer:
     def _delete(self, table: Declared, keys: list[Row]) -> Operation:
         rows = tuple(self.held[table.name].pop(key) for key in keys)
         if table.keys and self.random.random() < 0.5:
-            rows = tuple(row[: table.keys] if table.keys > 1 or isinstance(row[0], tuple | Mapping) else row[0] for row in rows)
+            rows = tuple(row[: table.keys] if table.keys > 1 or isinstance(row[0], tuple) else row[0] for row in rows)
         return ("delete", table.name, rows)
 
     def row(self, declared: Declared) -> Row:

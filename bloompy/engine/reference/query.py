@@ -17,6 +17,7 @@ from typing import Any, TypeAlias
 from attrs import field, frozen
 
 from bloompy.base.human_readable_text import counted
+from bloompy.base.stable_repr import stable_repr
 from bloompy.engine.names.references import hint_for
 from bloompy.engine.planning.expressions_to_python_ast import place, to_ast
 from bloompy.engine.rows.tick_types import Environment, PlainRow, TickBatch
@@ -296,7 +297,7 @@ class NestedLoopQuery:
             if hint := hint_for(error, self.rule.query):
                 error.add_note(hint)
             for name, value in names.items():
-                error.add_note(f"  {name} = {self._shown(name, value)!r}")
+                error.add_note(f"  {name} = {stable_repr(self._shown(name, value))}")
 
     def _shown(self, name: str, value: Any) -> Any:
         """Return the value of a variable for an error message. A row of a collection gets the names of its columns."""

@@ -20,6 +20,7 @@ from attrs import define, evolve, field
 
 from bloompy.analysis.lattice_deltas import elementwise_scans
 from bloompy.analysis.lattice_monotonicity import misused
+from bloompy.base.stable_repr import stable_repr
 from bloompy.engine.names.references import hint_for
 from bloompy.engine.planning.query_planner import Find, ScanAll, Step, Test, plan
 from bloompy.engine.planning.rule_lowering import LoweredRule, taken
@@ -348,7 +349,7 @@ def annotate(error: Exception, derivation: LoweredRule, schemas: Mapping[str, Sc
                     if value is None or len(value) < schema.width:
                         continue
                     value = schema.row.make(value)
-                error.add_note(f"  {name} = {value!r}")
+                error.add_note(f"  {name} = {stable_repr(value)}")
 
 
 def _at_fault(error: Exception, rule: Rule) -> Rule:
