@@ -432,7 +432,8 @@ def test_a_deleted_key_stays_deleted_after_its_class_has_changed(change, place, 
         sim.run(for_s=0.5)
         node.restart(later)
         sim.run(for_s=2)
-        assert {row.key for row in node.kept} == expected
+        for member in node.members if place == "group" else [node]:
+            assert {row.key for row in member.kept} == expected
         node.kept.delete(key)
 
 
