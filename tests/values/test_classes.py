@@ -452,3 +452,13 @@ def test_the_class_of_a_column_may_be_renamed():
     data = codec_of(earlier).encode([(earlier(),)])
     assert received(codec_of(later), data) == later()
     assert received(codec_of(later | earlier), data) == earlier()
+
+
+def test_a_store_refuses_a_class_under_which_two_keys_are_equal(tmp_path):
+    earlier, later = (make_dataclass("Seat", fields, frozen=True) for fields in ([("row", int), ("place", int)], [("row", int)]))
+    with Node(keeper(earlier)(), store=tmp_path / "s.db") as node:
+        node.program.kept.insert((earlier(1, 1), 1), (earlier(1, 2), 2))
+    with pytest.raises(StoreError, match=r"two rows of 'kept' have the key Seat\(row=1\)"):
+        Node(keeper(later)(), store=tmp_path / "s.db").start()
+    with Node(keeper(earlier)(), store=tmp_path / "s.db") as node:
+        assert len(node.program.kept) == 2

@@ -58,7 +58,7 @@ class StoreCatalog:
             if table.source and numbers[table.source] in self._main.seal.former:
                 self._rekey(numbers[table.source], table, recovered)
         numbers |= self._apply_plan(rename_plan, numbers)
-        if repairs := self._key_repairs(tables, numbers):
+        if repairs := self._key_repairs(tables, numbers, notes):
             self._main.place(repairs)
         new_notes = {**rename_plan.notes, "bloompy": version()}
         if new_notes != notes:
@@ -76,15 +76,16 @@ class StoreCatalog:
         rename_plan, numbers, notes = self._plan_changes(tables, adopt)
         if rename_plan.changed or rename_plan.moved or {**notes, **rename_plan.notes, "order": {}} != {**notes, "order": {}}:
             return None
-        return None if self._key_repairs(tables, numbers) else {name: numbers[name] for name in tables}
+        return None if self._key_repairs(tables, numbers, notes) else {name: numbers[name] for name in tables}
 
-    def _key_repairs(self, tables: Mapping[str, Schema], numbers: Mapping[str, int]) -> Encoded:
+    def _key_repairs(self, tables: Mapping[str, Schema], numbers: Mapping[str, int], notes: Notes) -> Encoded:
         """Return the changes that give all keys with classes their current bytes."""
+        is_early = notes.get("bloompy") in (None, "0.1.0", "0.2.0")
         return {
             (numbers[name], key): row
             for name, schema in tables.items()
             if schema.has_classes_in_key
-            for key, row in key_repairs(self._path, name, schema, self._main.rows(numbers[name])).items()
+            for key, row in key_repairs(self._path, name, schema, self._main.rows(numbers[name]), may_have_twins=is_early).items()
         }
 
     def _plan_changes(self, tables: Mapping[str, Schema], adopt: bool) -> tuple[TableRenamePlan, dict[str, int], Notes]:

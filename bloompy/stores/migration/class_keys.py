@@ -10,9 +10,11 @@ import logging
 
 from msgspec.msgpack import decode
 
+from bloompy.errors import StoreError
 from bloompy.schema import PlainRow, Schema
 from bloompy.stores.canonical_key_bytes import key_bytes, scalar_fields_in
 from bloompy.stores.main_file import Stored
+from bloompy.stores.migration.schema_changes import MIGRATION_HINT
 from bloompy.stores.stored_row_decoding import checked_rows
 from bloompy.transports.row_codec import RowCodec
 from bloompy.values.records import record_class
@@ -20,11 +22,14 @@ from bloompy.values.records import record_class
 _LOG = logging.getLogger("bloompy.store")
 
 
-def key_repairs(path: str, name: str, schema: Schema, stored: Stored) -> dict[bytes, bytes | None]:
+def key_repairs(path: str, name: str, schema: Schema, stored: Stored, *, may_have_twins: bool = False) -> dict[bytes, bytes | None]:
     """Return the changes that move rows from outdated keys to current ones: the encoded row for each key, or None for a deletion.
 
+    Args:
+        may_have_twins: whether a release before 0.3.0 wrote the rows. It could store two rows whose keys read as equal, and showed one.
+
     Raises:
-        StoreError: if a row does not fit the table.
+        StoreError: if a row does not fit the table, or a change of a class has made two keys equal.
     """
     codec = RowCodec(name, schema, is_committed=True)
     taken_keys = set()
@@ -38,6 +43,9 @@ def key_repairs(path: str, name: str, schema: Schema, stored: Stored) -> dict[by
     for stored_key, data, row in outdated:
         whole_row = _with_private_fields(schema, row, data, stored_key)
         key = key_bytes(name, schema, schema.key_of(whole_row))
+        if key in taken_keys and not may_have_twins:
+            message = f"{path}: a class has changed, so that two rows of {name!r} have the key {schema.key_of(row)!r:.200}"
+            raise StoreError(message, hint=MIGRATION_HINT)
         if key in taken_keys:
             _LOG.warning("%s: %r had two rows whose keys are equal in this program, and lost this one: %r", path, name, decode(data)[0])
         else:
