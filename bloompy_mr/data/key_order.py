@@ -11,17 +11,20 @@ For every kind except `MIXED`, Python's own comparison gives the same order, so 
 from __future__ import annotations
 
 import operator
-from collections.abc import Callable, Collection, Iterable, Set
+from collections.abc import Callable, Collection, Iterable, Mapping, Set
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
 from fractions import Fraction
-from functools import cmp_to_key
+from functools import cmp_to_key, lru_cache
 from itertools import chain
-from types import NoneType
+from types import FunctionType, NoneType
 from typing import Any
 
 from bloompy.lattices.values import Map
+from bloompy.values.frozen_mappings import is_frozen_mapping
+from bloompy.values.records import RecordClass, record_class
+from bloompy_mr.data import class_registry
 from bloompy_mr.data.serialization import pack, refusal, unpack
 from bloompy_mr.errors import DataError
 
@@ -51,7 +54,7 @@ def check_key(key: Any) -> None:
     Raises:
         DataError: the key cannot be serialized, differs from its copy, or cannot be sorted (a set, or an object without `<`).
     """
-    kind = type(key)
+    kind: Any = type(key)
     if kind in _SIMPLE:
         return
     if kind is tuple:
@@ -72,12 +75,12 @@ def check_key(key: Any) -> None:
     if not (copy == key and hash(copy) == hash(key)):
         hint = "if it contains nan, emit a plain tuple; otherwise, let == and hash() depend only on values"
         raise _invalid_key_error(key, "is not equal to a copy of itself", hint)
-    if _is_unordered_enum(kind):
+    if _is_unordered_enum(kind) or _sorted_fields(kind) or _is_sorted_by_items(kind):
         return
     try:
         key < key  # noqa: B015
     except TypeError:
-        hint = "emit a tuple or a text instead, or declare the class with @dataclass(frozen=True, order=True)"
+        hint = "emit a tuple or a text instead, or declare the class with @dataclass(frozen=True), or define __lt__"
         raise _invalid_key_error(key, "has no order", hint) from None
 
 
@@ -182,7 +185,7 @@ def place(key: Any) -> tuple[Any, ...]:
     """Return the sort key of a key: a tuple that begins with the rank of its type. Equal keys get equal tuples."""
     if key is None:
         return (NONE,)
-    kind = type(key)
+    kind: Any = type(key)
     if key != key:
         return (NAN, kind.__name__)
     if kind in _SORT_KEY_BY_TYPE:
@@ -194,10 +197,50 @@ def place(key: Any) -> tuple[Any, ...]:
         if isinstance(key, base) and kind.__eq__ is base.__eq__:
             return sort_key_of(key)
     if _is_unordered_enum(kind):
-        return (OTHER, "Enum", f"{kind.__module__}:{kind.__qualname__}", str(key.name))
+        unnamed_flags = [key.value] if key.name is None else []
+        return (OTHER, "Enum", class_registry.name_of(kind), str(key.name), FieldsKey(key, unnamed_flags))
+    if _is_sorted_by_items(kind):
+        return (OTHER, "collections.abc.Mapping", *sorted(map(place, key.items())))
     # Group the remaining keys by the class that defines their `==`, because equal objects share that class.
-    eq_class = next(cls for cls in kind.__mro__ if "__eq__" in vars(cls)).__qualname__
-    return (OTHER, eq_class, _PLAIN_VALUE_BY_CLASS[eq_class](key) if eq_class in _PLAIN_VALUE_BY_CLASS else OpaqueKey(key))
+    eq_class = _class_with_eq(kind)
+    name = eq_class.__qualname__
+    if record := _sorted_fields(kind):
+        return (OTHER, name, FieldsKey(key, record.compared_values(key)))
+    plain_value_of = _PLAIN_VALUE_BY_CLASS.get((eq_class.__module__, name))
+    return (OTHER, name, plain_value_of(key) if plain_value_of else OpaqueKey(key))
+
+
+@lru_cache(maxsize=1000)
+def _class_with_eq(kind: Any) -> type:
+    return next(cls for cls in type.mro(kind) if "__eq__" in vars(cls))
+
+
+def compared_fields(kind: Any) -> RecordClass | None:
+    """Return the fields of a data class or attrs class if its decorator has generated its `==` from them, and otherwise None."""
+    # A subclass with `eq=False` inherits an `==` that ignores the fields which it adds.
+    record = record_class(_class_with_eq(kind))
+    return record if record and record.is_compared_by_fields else None
+
+
+@lru_cache(maxsize=1000)
+def _sorted_fields(kind: Any) -> RecordClass | None:
+    """Return `compared_fields`, unless the author of the class has chosen another order than that of these fields."""
+    record = record_class(kind)
+    if record is None or record.has_own("__lt__"):
+        return None
+    fields = getattr(kind, "__attrs_attrs__", ()) if isinstance(kind.__lt__, FunctionType) else ()
+    if any((field.order, field.order_key) != (field.eq, field.eq_key) for field in fields):
+        return None
+    return compared_fields(kind)
+
+
+@lru_cache(maxsize=1000)
+def _is_sorted_by_items(kind: Any) -> bool:
+    """Return whether a class is a frozen mapping without an order, and we know that its `==` is that of a dict."""
+    if not is_frozen_mapping(kind) or isinstance(kind.__lt__, FunctionType):
+        return False
+    eq_class = _class_with_eq(kind)
+    return eq_class in (dict, Mapping) or eq_class.__name__ in ("frozendict", "immutabledict")
 
 
 def _is_unordered_enum(kind: Any) -> bool:
@@ -245,10 +288,10 @@ _SORT_KEY_BY_TYPE: dict[type, Callable[[Any], tuple[Any, ...]]] = {
     Map: lambda key: (OTHER, "bloompy.Map", *sorted(map(place, key.items()))),
 }
 # Some standard classes are sorted by a plain value, such as a UUID by its integer. Each function here returns that value.
-# The dict's key is the name of the class that defines `==`.
-_PLAIN_VALUE_BY_CLASS: dict[str, Callable[[Any], Any]] = {
-    "UUID": lambda key: key.int,
-    "_BaseAddress": lambda key: (key.version, int(key)),  # of the module ipaddress
+# The dict's key is the module and the name of the class that defines `==`.
+_PLAIN_VALUE_BY_CLASS: dict[tuple[str, str], Callable[[Any], Any]] = {
+    ("uuid", "UUID"): lambda key: key.int,
+    ("ipaddress", "_BaseAddress"): lambda key: (key.version, int(key)),
 }
 
 
@@ -271,6 +314,25 @@ class OpaqueKey:
         if before + _is_less(other.key, self.key) + (self == other) != 1:
             raise unordered_keys_error(self.key, other.key)
         return before
+
+
+class FieldsKey(OpaqueKey):
+    """Sorts a key by its exact class, and then by the values that its `==` compares. These may have any types, such as None and text."""
+
+    __slots__ = ("_places",)
+
+    def __init__(self, key: Any, compared: Iterable[Any]) -> None:
+        self.key = key
+        self._places = list(map(place, compared))
+
+    def __lt__(self, other: OpaqueKey) -> bool:
+        if not isinstance(other, FieldsKey):
+            return super().__lt__(other)
+        if type(self.key) is type(other.key):
+            return self._places < other._places
+        # Two classes may have one name. Their references differ, and all tasks of a job agree on them.
+        reference = class_registry.current().reference
+        return str(reference(type(self.key))) < str(reference(type(other.key)))
 
 
 def _is_less(first: Any, second: Any) -> bool:

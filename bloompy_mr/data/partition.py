@@ -11,12 +11,14 @@ import struct
 from collections.abc import Callable, Iterable
 from dataclasses import fields, is_dataclass
 from decimal import Decimal
+from enum import Enum
 from fractions import Fraction
 from itertools import repeat
 from typing import Any
 from zlib import crc32
 
-from bloompy_mr.data.key_order import ALL_TEXT, BYTES, NUMBER, TEXT, TUPLE, OpaqueKey, place
+from bloompy_mr.data.class_registry import name_of
+from bloompy_mr.data.key_order import ALL_TEXT, BYTES, NUMBER, OTHER, TEXT, TUPLE, OpaqueKey, compared_fields, place
 from bloompy_mr.errors import DataError
 
 _LONG = 1 << 4096
@@ -27,8 +29,9 @@ def stable_partition(key: Any, reduces: int) -> int:
     """Return the reduce task for a key: a CRC-32 of the key, modulo the number of reduce tasks. This is the default partition function.
 
     Args:
-        key: None, a number, str, bytes, a date or time, a UUID, an enum, an `ipaddress` address, a dataclass that is hashed by its
-            fields, or a tuple of these. Keys that are equal in Python go to the same task.
+        key: None, a number, str, bytes, a date or time, a UUID, an enum, an `ipaddress` address, a data class or attrs class that is
+            compared by its fields, or a tuple, frozenset or frozen mapping of these.
+            Keys that are equal in Python go to the same task.
         reduces: the number of reduce tasks, at least 1. With a single task, keys of any type are allowed.
 
     Raises:
@@ -80,7 +83,7 @@ def stable_hash(key: Any) -> int:
 
 
 def _bytes_of(key: Any) -> bytes:
-    """Encode a key as bytes. Two keys have the same encoding only if they are equal."""
+    """Encode a key as bytes. Equal keys have the same encoding, and few others do."""
     kind = type(key)
     if kind is str:
         return b"s" + str.encode(key, "utf-8", "surrogatepass")
@@ -102,6 +105,10 @@ def _bytes_of_place(key: Any) -> bytes:
 
     A key that equals a plain value gets the encoding of that value. For example, `Decimal(1)` is encoded like 1.
     """
+    if isinstance(key, OpaqueKey):  # The sort key of a set or a mapping has the sort keys of its items.
+        key = key.key
+    if isinstance(key, Enum) and type(key).__eq__ is object.__eq__:
+        return _bytes_of_all(b"o%d" % OTHER, ("Enum", name_of(type(key)), str(key.name)))
     rank, *parts = place(key)
     if rank == NUMBER:
         return _bytes_of_number(parts[0])
@@ -146,13 +153,15 @@ def _bytes_of_number(key: int | float | Decimal | Fraction) -> bytes:
 
 
 def _fields(key: Any) -> tuple[Any, ...]:
-    """Return the values of the fields by which a dataclass is hashed. Raise DataError for any other key."""
+    """Return the values of the fields by which a record is hashed or compared. Raise DataError for any other key."""
     if is_dataclass(key):
         values = tuple(getattr(key, field.name) for field in fields(key) if (field.compare if field.hash is None else field.hash))
         # The class may define its own hash. If the key hashes like the tuple of its fields, then equal keys have equal fields, so the
         # fields can stand for the key.
         if hash(values) == hash(key):
             return values
+    if record := compared_fields(type(key)):
+        return tuple(record.compared_values(key))
     raise DataError(
         f"the default partition function does not support keys of type {type(key).__name__}: {key!r}",
         hint="emit a str, a number or a tuple; or give the job a partition function, or a single reduce task",

@@ -15,7 +15,7 @@ import sys
 from collections.abc import Callable, Collection, Iterable
 from datetime import date, datetime, timedelta, timezone
 from enum import Enum
-from functools import cache, lru_cache
+from functools import cache, lru_cache, partial
 from itertools import chain
 from sys import getsizeof
 from types import NoneType
@@ -24,7 +24,10 @@ from typing import TYPE_CHECKING, Any, TypeAlias, cast
 import msgspec
 from msgspec.msgpack import Ext
 
+from bloompy.values.frozen_mappings import is_frozen_mapping
+from bloompy.values.records import RecordClass, record_class
 from bloompy_mr.data import class_registry
+from bloompy_mr.data.object_state import attributes_of, is_named_tuple, is_plain_record, merged_state, needs_constructor, record_with
 from bloompy_mr.errors import DataError
 
 if TYPE_CHECKING:
@@ -45,6 +48,7 @@ _INT, _TEXT, _TUPLE, _LIST, _DICT, _OBJECT, _MEMBER, _CLASS, _ZONE, _NUMPY_SCALA
 _DATE = 15
 _DATETIME = 16
 _ZONE_AT_OFFSET = 17
+_RECORD = 18
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder().decode
 
@@ -177,6 +181,28 @@ def _unpack_dict(data: bytes) -> dict[Any, Any]:
 # -- objects
 
 
+def _pack_record(record: RecordClass, value: Any) -> Ext:
+    """Pack an object of a data class or attrs class: its class, the names of its attributes, and their values."""
+    attributes = attributes_of(value, record)
+    if not all(name in attributes for name in record.names):  # A field is unset, or a descriptor keeps it elsewhere.
+        return _pack_object(value)
+    return Ext(_RECORD, _encode_items((_reference(value, record.cls), tuple(attributes), *attributes.values())))
+
+
+def _unpack_record(data: bytes) -> Any:
+    reference, names, *values = _decode_items(data)
+    kind = _checked_class(class_registry.current().resolved(reference), lambda kind: kind.__eq__ is not object.__eq__)
+    if (record := record_class(kind)) is None:
+        raise DataError(f"{reference} is not a data class or attrs class here", hint="read the data with the class that wrote it")
+    return record_with(dict(zip(names, values, strict=True)), record)
+
+
+def _pack_frozen_mapping(value: Any) -> Ext:
+    if not needs_constructor(value):
+        return _pack_object(value)
+    return _packed_parts(value, (dict(value),), skip_init=False)
+
+
 def _pack_object(value: Any) -> Ext:
     """Pack an object through `__reduce_ex__`, as `pickle` does.
 
@@ -200,16 +226,25 @@ def _pack_object(value: Any) -> Ext:
         skip_init = False
     else:
         raise refusal(value, "needs a function of its own to be copied")
-    state, items, pairs = (*rest, None, None, None)[:3]
-    parts = (_reference(value, kind), skip_init, arguments, state, items and list(items), pairs and list(pairs))
+    return _packed_parts(value, arguments, *rest[:3], skip_init=skip_init)
+
+
+def _packed_parts(value: Any, arguments: Any, state: Any = None, items: Any = None, pairs: Any = None, *, skip_init: bool) -> Ext:
+    """Pack an object as the parts that `__reduce__` returns. With `skip_init`, the arguments are for `__new__` alone."""
+    parts = (_reference(value, type(value)), skip_init, arguments, state, items and list(items), pairs and list(pairs))
     return Ext(_OBJECT, _encode_items(parts))
 
 
 def _unpack_object(data: bytes) -> Any:
     """Rebuild an object that `_pack_object` packed."""
     reference, skip_init, arguments, state, items, pairs = _decode_items(data)
-    kind: Any = _checked_class(class_registry.known.resolved(reference), lambda kind: kind.__eq__ is not object.__eq__)
-    instance = kind.__new__(kind, *arguments) if skip_init else kind(*arguments)
+    kind: Any = _checked_class(class_registry.current().resolved(reference), lambda kind: kind.__eq__ is not object.__eq__)
+    if not skip_init:
+        instance = kind(*arguments)
+    elif is_named_tuple(kind) and len(arguments) == len(kind._fields):
+        instance = tuple.__new__(kind, arguments)
+    else:
+        instance = kind.__new__(kind, *arguments)
     for item in items or ():
         instance.append(item)
     for key, item in pairs or ():
@@ -222,7 +257,7 @@ def _unpack_object(data: bytes) -> Any:
 def _unpack_constant(data: bytes) -> Any:
     """Return a singleton, by looking up its name in the module of its class."""
     reference, name = _decode_items(data)
-    kind = class_registry.known.resolved(reference)
+    kind = class_registry.current().resolved(reference)
     singleton = getattr(sys.modules.get(kind.__module__), name, None)
     if type(singleton) is not kind:
         raise DataError(f"map output refers to {kind.__module__}.{name}, which is not a {kind.__qualname__} here")
@@ -231,7 +266,7 @@ def _unpack_constant(data: bytes) -> Any:
 
 def _pack_row(value: Row) -> Ext:
     """Pack a row of a collection. The column names are included, so the row can be rebuilt even if its class has no reference."""
-    return Ext(_ROW, _encode_items((class_registry.known.reference(type(value)), value.schema.names, tuple(value))))
+    return Ext(_ROW, _encode_items((class_registry.current().reference(type(value)), value.schema.names, tuple(value))))
 
 
 def _unpack_row(data: bytes) -> Row:
@@ -242,7 +277,7 @@ def _unpack_row(data: bytes) -> Row:
     if reference is None:
         kind: type = _row_class(names)
     else:
-        kind = _checked_class(class_registry.known.resolved(reference), lambda kind: issubclass(kind, Row))
+        kind = _checked_class(class_registry.current().resolved(reference), lambda kind: issubclass(kind, Row))
     return cast("type[Row]", kind).make(values)
 
 
@@ -269,13 +304,12 @@ def _restore(instance: Any, state: Any) -> None:
     if hasattr(instance, "__setstate__"):
         instance.__setstate__(state)
         return
-    attributes, slots = state if type(state) is tuple else (state, None)
-    for name, value in {**(attributes or {}), **(slots or {})}.items():
+    for name, value in merged_state(state).items():
         object.__setattr__(instance, name, value)  # This also works for frozen classes.
 
 
-def _reference(value: Any, kind: type) -> int | str:
-    reference = class_registry.known.reference(kind)
+def _reference(value: Any, kind: type) -> str:
+    reference = class_registry.current().reference(kind)
     if reference is None:
         hint = "define or import the class at the top of the job's module, not within a function"
         raise refusal(value, "has a class that reduce tasks cannot import", hint)
@@ -292,7 +326,7 @@ def _pack_member(value: Any) -> Ext:
 
 def _unpack_member(data: bytes) -> Any:
     reference, by_name, name_or_value = _decode_items(data)
-    kind: Any = _checked_class(class_registry.known.resolved(reference), lambda kind: issubclass(kind, Enum))
+    kind: Any = _checked_class(class_registry.current().resolved(reference), lambda kind: issubclass(kind, Enum))
     return kind[name_or_value] if by_name else kind(name_or_value)
 
 
@@ -343,7 +377,7 @@ def _packed_offset(*arguments: Any) -> bytes:
 
 def _unpack_datetime(data: bytes) -> datetime:
     make: Any = datetime
-    return cast(datetime, make(data[:10], *_unpack_zones(data[10:], class_registry.known)))
+    return cast(datetime, make(data[:10], *_unpack_zones(data[10:], class_registry.current())))
 
 
 @lru_cache(maxsize=256)
@@ -419,8 +453,9 @@ _UNPACKERS: dict[int, Callable[[bytes], Any]] = {
     _LIST: _decode_items,
     _DICT: _unpack_dict,
     _OBJECT: _unpack_object,
+    _RECORD: _unpack_record,
     _MEMBER: _unpack_member,
-    _CLASS: lambda data: class_registry.known.resolved(_decode(data)),
+    _CLASS: lambda data: class_registry.current().resolved(_decode(data)),
     _ZONE: _unpack_zone,
     _ZONE_AT_OFFSET: _unpack_zone_at_offset,
     _NUMPY_SCALAR: _unpack_numpy_scalar,
@@ -434,9 +469,10 @@ _UNPACKERS: dict[int, Callable[[bytes], Any]] = {
 
 def _packer_of(kind: type) -> Callable[[Any], Ext]:
     """Choose the function that packs objects of a class, and cache it in `_PACKERS`."""
+    packer: Callable[[Any], Ext]
     if issubclass(kind, Enum):
         packer = _pack_member
-    elif (schema := sys.modules.get("bloompy.schema")) and issubclass(kind, schema.Row):
+    elif class_registry.is_row_class(kind):
         packer = _pack_row
     elif issubclass(kind, type):  # A class can be a value, for example the `default_factory` of a defaultdict.
         packer = lambda value: Ext(_CLASS, _encode(_reference(value, value)))  # noqa: E731
@@ -448,6 +484,10 @@ def _packer_of(kind: type) -> Callable[[Any], Ext]:
         packer = _pack_numpy_array
     elif kind.__module__ == "numpy" and hasattr(kind, "dtype"):
         packer = _pack_numpy_scalar
+    elif (record := record_class(kind)) and is_plain_record(kind):
+        packer = partial(_pack_record, record)
+    elif is_frozen_mapping(kind):
+        packer = _pack_frozen_mapping
     else:
         packer = _pack_object
     _PACKERS[kind] = packer

@@ -12,7 +12,7 @@ import tempfile
 import time
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from datetime import datetime
 from functools import partial
 from pathlib import Path
@@ -34,6 +34,7 @@ from bloompy.ir import nodes
 from bloompy.program import Bloom, machine_of
 from bloompy.program.instance_setup import rule_scopes
 from bloompy.transports.addresses import is_loopback, split_address
+from bloompy_mr.data import class_registry
 from bloompy_mr.data.default_sizes import SMALL_BYTES, SPLIT_BYTES
 from bloompy_mr.data.named_zones import as_instant
 from bloompy_mr.errors import FlowRefused
@@ -48,6 +49,7 @@ from bloompy_mr.flows.records.merged_duplicates_report import COUNT, counts_of, 
 from bloompy_mr.flows.records.origin_key_hiding import RecordsEvaluator
 from bloompy_mr.flows.records.set_rewrite import as_set_program, with_record_flags
 from bloompy_mr.flows.report import Run
+from bloompy_mr.flows.value_classes import FlowClassRegistry
 from bloompy_mr.flows.zoned_time_rewrite import with_instants
 from bloompy_mr.io.file_systems import FS_SCHEME
 from bloompy_mr.io.temp_directories import own, remove_orphans
@@ -247,7 +249,8 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
         machine = machine_of(self)
         if machine.step == 0:
             held = self._held(WorkDirectory("", b""), SPLIT_BYTES)
-            machine.restore({name: data.rows(WorkDirectory("", b"")) for name, data in held.items()})
+            with self._own_classes():
+                machine.restore({name: data.rows(WorkDirectory("", b"")) for name, data in held.items()})
         return super().tick(now)
 
     def run(
@@ -271,6 +274,8 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
         are values that would come back changed:
 
         - in all formats except `.rows`: half a character, which is left by decoding with the wrong encoding;
+        - in all formats except `.rows`: an object that the type of its column does not bring back, such as one of a subclass or of a union
+          of classes. In a column without a type, an object becomes plain data, and you get a warning;
         - in CSV and TSV: the NUL character, and an empty text in a column with `| None`;
         - in JSON lines: infinity and NaN;
         - in Parquet: values of different types in one column, integers beyond 64 bits, and a `time` with a zone;
@@ -322,7 +327,7 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
         if machine.has_input():
             hint = "declare a data set with files(…), and pass the rows to it: Flow(users=[…])"
             raise UsageError("run() ignores inserted rows; only tick() uses them", hint=hint)
-        with faulthandler_enabled(), ExitStack() as stack:
+        with faulthandler_enabled(), self._own_classes(), ExitStack() as stack:
             secret = on.fs_secret if on is not None else b""
             place = WorkDirectory(_absolute(os.fspath(work)) if work is not None else stack.enter_context(_temporary()), secret)
             check_all(self._targets, collections, place)
@@ -392,7 +397,7 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
         if part is not None:
             return super().explain(part)
         machine = machine_of(self)
-        with _temporary() as directory:
+        with _temporary() as directory, self._own_classes():
             place = WorkDirectory(directory, on.fs_secret if on is not None else b"")
             context = FlowRunContext(type(self), self._parameters, machine.environment, place, _no_job, small, threads=_slots(on))
             tick_loop = self._ticking(context)
@@ -451,6 +456,10 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
             results.read(name)
         other._show(results)
         return Snapshot(other, {name: fraction for name, fraction in share.items() if name not in large})
+
+    def _own_classes(self) -> AbstractContextManager[None]:
+        """Return a context manager within which files and jobs refer to the classes that this flow means."""
+        return class_registry.using(FlowClassRegistry(type(self), self._parameters, machine_of(self).program.collections))
 
     def _held(self, place: WorkDirectory, split_bytes: int, slots: int = 0) -> dict[str, CollectionData]:
         """Return the data of all data sets by name. `slots` is the number of map tasks that run at once, or 0 if that is unknown."""

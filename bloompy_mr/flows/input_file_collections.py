@@ -19,8 +19,8 @@ from bloompy_mr.credentials import FsSecret
 from bloompy_mr.data.named_zones import as_instant
 from bloompy_mr.data.serialization import are_scalars
 from bloompy_mr.flows.formats.file_discovery import DataSetFiles, find_files
-from bloompy_mr.flows.formats.options import FileOptions, options_of
-from bloompy_mr.flows.formats.type_conversion import from_texts
+from bloompy_mr.flows.formats.options import FileOptions, format_of, options_of
+from bloompy_mr.flows.formats.type_conversion import unreadable_type
 from bloompy_mr.flows.formats.value_notation import notation_of
 from bloompy_mr.io.file_systems import FS_SCHEME
 
@@ -148,9 +148,9 @@ def files(
     """
     declared, span = read_schema_argument(schema)
     shown = schema if isinstance(schema, str) else ""
-    _check_types(declared, span)
     data_set = DataSet("table", declared if "->" in shown else placed(declared, span), span)
     data_set.path = checked(path, span)
+    _check_types(declared, format or format_of(data_set.path), span)
     options = {"format": format, "header": header, "encoding": encoding, "errors": errors, "bad": bad, "multiline": multiline}
     data_set.options = evolve(options_of(options, dialect, span), spelling=notation_of(null, decimal, thousands, dates, span))
     return data_set
@@ -172,17 +172,13 @@ def checked(path: Any, span: Span | None = None) -> str:
     return text
 
 
-def _check_types(schema: Schema, span: Span) -> None:
+def _check_types(schema: Schema, file_format: str | None, span: Span) -> None:
     """Raise DeclarationError if a column cannot be parsed from a file: an address, a lattice, or an unsupported type."""
     for column in schema.columns:
         if column.address or is_lattice(column.type):
             raise DeclarationError(f"a file cannot have the column {column}", span, hint=f'write "{column.name}", or give it a plain type')
-        try:
-            from_texts(column.type)
-        except TypeError as error:
-            raise DeclarationError(
-                f"a file cannot have values of type {column.text} ({error})", span, hint="declare a single type"
-            ) from None
+    if file_format != "rows" and (problem := unreadable_type(schema.columns)):
+        raise DeclarationError(f"a file cannot have {problem}", span, hint="declare a single type, or use a .rows file")
 
 
 PLACE = (Column("file", str, "str", hidden=True), Column("at", int, "int", hidden=True))

@@ -12,6 +12,7 @@ from attrs import evolve
 
 from bloompy.engine.rows.tick_types import Environment
 from bloompy_mr.client import Client
+from bloompy_mr.data import class_registry
 from bloompy_mr.errors import JobFailed
 from bloompy_mr.flows.collection_data import WorkDirectory
 from bloompy_mr.flows.job_fingerprints import fingerprint, warn_of_unseen_inputs
@@ -68,7 +69,7 @@ class FlowJobRunner:
         caller = CallerState.of_flow()
         work = job if isinstance(job, RuleWork) else job.job
         stage = None if isinstance(job, RuleWork) else (job.rule, job.readings, job.join, job.sides)
-        variant = (stage, caller.fingerprint())
+        variant = (stage, caller.fingerprint(), class_registry.current().classes_of_data())
         name = fingerprint(work, self._kept, placed, self._place.secret, variant) if self._kept else f"step-{self._number}"
         output = join(self._place.directory, name)
         files = files_of(output, self._place.secret)

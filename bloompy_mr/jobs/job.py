@@ -49,10 +49,10 @@ class Job:
 
     - None, numbers, text, bytes, dates and times, UUIDs, paths and IP addresses work. So do tuples, lists, dicts, sets, `Counter`, `deque`
       and the like.
-    - Dataclasses, named tuples, enums, attrs classes and other objects with `==` work. Define their class at the top level of the job's
-      module, or of an installed one.
+    - Dataclasses, named tuples, enums, attrs classes and other objects with `==` work. Their class must exist when you submit
+      the job.
     - numpy scalars and arrays work, if numpy is installed wherever reduce tasks run.
-    - Objects without `==`, functions, open files, exceptions, classes defined within a function, and numpy records fail.
+    - Objects without `==`, functions, open files, exceptions, classes that a task defines, and numpy records fail.
     - Pairs that go directly to the output can have any type: those of `reduce`, or of `map` in a job without `reduce`.
 
     Keys must also be sortable:
@@ -61,9 +61,12 @@ class Job:
       within tuples.
     - Keys of one type come in ascending order, and enums by name. Types come in this order: None, numbers, nan, text, bytes, tuples, dates,
       datetimes, times, timedeltas, frozensets, then other objects, class by class.
-    - Lists, dicts, mutable sets, complex numbers, and objects without `hash()` or an order by `<` fail.
+    - Frozen dataclasses and attrs classes are sorted by the fields that they compare, unless you write their `==` or `<` yourself.
+      Frozen mappings are sorted by their items.
+    - Lists, dicts, mutable sets, complex numbers, and other objects without `hash()` or an order by `<` fail.
     - The default `partition` takes None, numbers, text, bytes, dates and times, UUIDs, enums, IP addresses, tuples and frozensets. It also
-      takes dataclasses whose hash depends only on their fields. For other keys, write your own, or use a single reduce task.
+      takes frozen mappings, and dataclasses and attrs classes that are compared by their fields.
+      For other keys, write your own, or use a single reduce task.
 
     Attributes:
         map: `map(key, value)` yields pairs. With the input format "lines", the value is a line without its line end, and the key is its

@@ -10,6 +10,7 @@ Jobs that were pickled by earlier versions of bloompy refer to `_made` and `_cac
 
 from __future__ import annotations
 
+import dataclasses
 import os
 import secrets
 import socket
@@ -25,17 +26,20 @@ from typing import Any
 
 import cloudpickle  # type: ignore[import-untyped]
 import msgspec
+from bloompy.values.frozen_mappings import is_frozen_mapping
 
 from bloompy.base.version import version
 from bloompy.user_code.ownership import Owner, is_users_file, owner_of_module
 from bloompy_mr.credentials import AsUser, ClusterSecret, FsSecret, tls_in
 from bloompy_mr.data import class_registry
 from bloompy_mr.data.earlier_pickles import JobUnpickler
+from bloompy_mr.data.object_state import is_named_tuple, needs_constructor
 from bloompy_mr.errors import JobError, SignatureRefused
 from bloompy_mr.io.file_systems import FS_SCHEME
 from bloompy_mr.io.output_commit import JobOutput, workplace_of
 from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs.caller_state import CallerState
+from bloompy_mr.jobs.class_pickling import as_whole_class
 from bloompy_mr.jobs.job import Job
 from bloompy_mr.jobs.job_signing import PYTHON, is_signed, python_mismatch, sign
 from bloompy_mr.jobs.work_interface import Work
@@ -246,12 +250,24 @@ def pickled(job: Job | Work) -> bytes:
     Workers cannot import the user's modules, so their code is included in the pickle ("pickled by value").
     This covers the modules of the job's functions, and other modules in the same directories.
     """
-    with by_value(_own_modules(job.functions if isinstance(job, Job) else job.written)):
+    of_input = class_registry.current().classes_to_send()
+    written = job.functions if isinstance(job, Job) else job.written
+    with by_value(_own_modules([*written, *of_input])):
         file = BytesIO()
         pickler = JobPickler(file)
+        pickler.classes += of_input
+        pickler.column_classes = {base for cls in class_registry.current().classes_of_data() for base in cls.__mro__}
         # The job must come first, because pickling it fills the list of classes.
         pickler.dump((job, pickler.classes))
         return file.getvalue()
+
+
+def classes_sent_with(written: list[Any]) -> list[type]:
+    """Return the classes that a job with these functions, classes and values pickles by value. Raise the errors of pickling."""
+    with by_value(_own_modules(written)):
+        pickler = JobPickler(BytesIO())
+        pickler.dump(written)
+    return pickler.classes
 
 
 _REGISTRY = threading.RLock()
@@ -306,6 +322,7 @@ class JobPickler(cloudpickle.Pickler):  # type: ignore[misc]
 
     Attributes:
         classes: the classes that were pickled by value, because workers could not import them.
+        column_classes: the classes that tasks may have to build from JSON, for which they need the types of the fields.
     """
 
     dispatch_table = ChainMap({CodeType: _with_file}, cloudpickle.Pickler.dispatch_table)
@@ -313,15 +330,24 @@ class JobPickler(cloudpickle.Pickler):  # type: ignore[misc]
     def __init__(self, file: BytesIO) -> None:
         super().__init__(file)
         self.classes: list[type] = []
+        self.column_classes: set[type] = set()
 
     def reducer_override(self, obj: Any) -> Any:
         """Return how to pickle a function or class, and record each class that is pickled by value."""
         # By default, a cached function is pickled only by its name.
         if isinstance(obj, _Cached) and _is_sent(obj):
             return _cached, (obj.__wrapped__, obj.cache_parameters())
+        # A copy of this marker would give each field of a data class a default.
+        if obj is dataclasses.MISSING:
+            return getattr, (dataclasses, "MISSING")
+        if is_frozen_mapping(type(obj)) and needs_constructor(obj):
+            return type(obj), (dict(obj),)
+        if is_named_tuple(type(obj)):
+            return tuple.__new__, (type(obj), tuple(obj)), obj.__getstate__()
         reduced = super().reducer_override(obj)
         if reduced is not NotImplemented and isinstance(obj, type) and obj.__module__ != "builtins":
             self.classes.append(obj)
+            return as_whole_class(obj, reduced, resolves_annotations=obj in self.column_classes)
         return reduced
 
 

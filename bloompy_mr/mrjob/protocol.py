@@ -92,7 +92,7 @@ class _PickleCodec(_Codec):
 
     def __init__(self) -> None:
         # pickle looks classes up in their modules, so the classes that were sent with the job must be added there.
-        class_registry.known.publish()
+        class_registry.current().publish()
 
     def _loads(self, data: bytes) -> Any:
         return pickle.loads(data.decode("unicode_escape").encode("latin-1"))

@@ -1,11 +1,12 @@
 """Today's flows read the `.rows` files that earlier releases wrote. If the format changes, keep a file of the new one:
 
-    python tests/compat/test_kept_rows.py tests/compat/rows/COMMIT.rows
+    python tests/compat/test_kept_rows.py tests/compat/rows/COMMIT.rows tests/compat/rows/objects-VERSION.rows
 """
 
 from __future__ import annotations
 
 import sys
+from dataclasses import dataclass
 from datetime import UTC, date, datetime
 from decimal import Decimal
 from pathlib import Path
@@ -39,6 +40,29 @@ def test_kept_rows_have_their_values_and_instants(release: str) -> None:
     assert [row.time.tzname() for row in flow.out] == ["CEST", "CET"]
 
 
+@dataclass(frozen=True, slots=True)
+class Put:
+    key: str
+    value: int
+
+
+class CopyCommands(Flow):
+    commands = files("commands.rows", "command: Put ->")
+    out = interface.output("command: Put ->")
+
+    @rule
+    def rules(self):
+        self.out <= self.commands
+
+
+@pytest.mark.parametrize("version", ["0.2.0", "0.3.0"])
+def test_kept_rows_have_their_objects(version: str) -> None:
+    flow = CopyCommands(commands=Path(__file__).with_name("rows") / f"objects-{version}.rows")
+    flow.run()
+    assert list(flow.out) == [(Put("x", 1),)]
+
+
 if __name__ == "__main__":
     times = [instant.astimezone(ZoneInfo("Europe/Berlin")) for instant in INSTANTS]
     Copy(readings=[(time, *values) for time, values in zip(times, OTHER_VALUES, strict=True)], out=sys.argv[1]).run()
+    CopyCommands(commands=[(Put("x", 1),)], out=sys.argv[2]).run()

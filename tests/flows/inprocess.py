@@ -9,6 +9,7 @@ from typing import Any
 
 import cloudpickle
 
+from bloompy_mr.data import class_registry
 from bloompy_mr.io.input_listing import SUCCESS
 from bloompy_mr.io.output_commit import JobOutput, part_name
 from bloompy_mr.io.splits import PlacedSplit
@@ -41,7 +42,8 @@ class InProcess:
         self, work: Any, placed: list[PlacedSplit], output: str, caller: CallerState, watch: EarlyOutputWatcher | None = None, **_: Any
     ) -> int:
         """Run a job. Like a worker, it gets no context variable from its caller."""
-        return Context().run(caller.run, partial(self._run, work, placed, output, watch))
+        with_classes = class_registry.using(class_registry.JobClassRegistry(class_registry.current().classes_to_send()))
+        return Context().run(with_classes(caller.run), partial(self._run, work, placed, output, watch))
 
     def _run(self, work: Any, placed: list[PlacedSplit], output: str, watch: EarlyOutputWatcher | None) -> int:
         self.jobs += 1

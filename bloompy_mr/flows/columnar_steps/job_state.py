@@ -109,7 +109,7 @@ def _run_all(pool: ThreadPoolExecutor, tasks: Iterable[_Task]) -> Iterator[float
 
     # The tasks call the user's functions. Before version 2, numpy keeps its error state in the thread, not in a context variable.
     numpy_errors = np.geterr()
-    numpy_callback = np.geterrcall()
+    numpy_callback: Any = np.geterrcall()
 
     def run(task: _Task) -> None:
         with np.errstate(call=numpy_callback, **numpy_errors):

@@ -21,7 +21,7 @@ from bloompy_mr.flows.formats.jsonl import JsonLinesReader, field_names_of
 from bloompy_mr.flows.formats.options import PACKINGS, FileOptions, format_of
 from bloompy_mr.flows.formats.reader import Reader, RowShape
 from bloompy_mr.flows.formats.text_pieces import ESCAPED, LineReader
-from bloompy_mr.flows.formats.type_conversion import without_none, witness_column
+from bloompy_mr.flows.formats.type_conversion import unreadable_type, without_none, witness_column
 from bloompy_mr.flows.formats.value_notation import ValueNotation
 from bloompy_mr.io.file_systems import FS_SCHEME, TaskFileSystem, files_of
 from bloompy_mr.io.line_reader import opened
@@ -104,6 +104,8 @@ def find_files(
         raise InputError(f"{path} is a spreadsheet, not a text file", hint=hint)
     file_format = options.format or format_of(path) or _common_format(path, secret)
     _check_options(path, file_format, options, columns)
+    if file_format != "rows" and (problem := unreadable_type(columns)):  # The declaration has named a .rows file in its place.
+        raise InputError(f"{path} cannot have {problem}", hint="declare a single type, or use a .rows file")
     base_directory = "" if path.startswith((FS_SCHEME, "/")) else f"{os.getcwd()}/"
     is_text = file_format in _TEXT_FORMATS
     shape = RowShape(

@@ -22,6 +22,7 @@ from attrs import frozen
 
 from bloompy.schema import PlainRow
 from bloompy.schema.type_checks import check_of
+from bloompy_mr.data import class_registry
 from bloompy_mr.data.block_header_format import HEAD, head_of
 from bloompy_mr.data.named_zones import as_instant
 from bloompy_mr.data.serialization import Nested, are_plain, are_scalars, encoded, pack, unpack
@@ -46,12 +47,14 @@ _decode_nested = msgspec.msgpack.Decoder(list[tuple[Nested, ...]]).decode
 _decode = msgspec.msgpack.Decoder(list[list]).decode  # type: ignore[type-arg]
 
 
-def write_rows(out: BinaryIO, rows: Iterable[PlainRow]) -> int:
-    """Write a complete file with these rows, and return the number of rows."""
+def write_rows(out: BinaryIO, rows: Iterable[PlainRow], classes: class_registry.JobClassRegistry | None = None) -> int:
+    """Write a complete file with these rows, and return the number of rows. `classes` replaces the current registry for this file."""
     count = 0
     remaining = iter(rows)
     while batch := list(islice(remaining, ROWS_PER_BLOCK)):
-        out.write(block_of(batch))
+        # This is inside the loop, because the iterator may decode its rows from files that need the current registry.
+        with class_registry.using(classes or class_registry.current()):
+            out.write(block_of(batch))
         count += len(batch)
     out.write(END)
     return count

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import json
 import typing
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
 from decimal import Decimal
+from enum import Enum
 from pathlib import PurePosixPath
 from typing import Any, BinaryIO
 
@@ -16,6 +17,7 @@ from bloompy.collections.arrow import needed, settled, table_of
 from bloompy.errors import UsageError
 from bloompy.schema import PlainRow, Schema
 from bloompy_mr.errors import DataError, JobError
+from bloompy_mr.flows.formats.object_warnings import object_class_in
 from bloompy_mr.flows.formats.parquet_values import PLACES_KEY, python_values, with_leaf_types
 from bloompy_mr.flows.formats.type_conversion import from_values, without_none
 from bloompy_mr.flows.formats.writer import FormatWriter, check_round_trip, columns_of
@@ -59,7 +61,7 @@ class ParquetWriter(FormatWriter):
             table = _with_fixed_types(schema, pyarrow.concat_tables(_in_first_zones(tables), promote_options="permissive"))
         except (UsageError, pyarrow.ArrowException) as error:
             why = error.message if isinstance(error, UsageError) else str(error)
-            hint = "declare the type of the column, or use .jsonl instead"
+            hint = "declare the type of the column, or use .jsonl or .rows instead"
             raise DataError(f"Parquet cannot store these rows: {why}", hint=hint) from None
         parquet.write_table(table, out, row_group_size=_ROW_GROUP_ROWS, compression=self.codec, write_page_checksum=True)
 
@@ -84,13 +86,19 @@ def _in_first_zones(tables: Sequence[Any]) -> Iterator[Any]:
 def _checked_table(schema: Schema, columns: Sequence[Sequence[Any]]) -> Any:
     """Convert columns of Python values into a pyarrow table.
 
-    Raises DataError if a tuple or set would not survive a round trip through Parquet.
+    Raises DataError if a tuple, set or object would not survive a round trip through Parquet.
     """
     table = table_of(schema.columns, columns)
     for i, column in enumerate(schema.columns):
-        if column.type in (tuple, frozenset):
-            check_round_trip(column, columns[i], from_values(column.type), python_values(table.column(i), lambda *_: None))
+        if column.type in (tuple, frozenset) or (column.type not in (Any, object) and _has_objects(columns[i])):
+            check_round_trip(column, columns[i], from_values, python_values(table.column(i), lambda *_: None))
     return table
+
+
+def _has_objects(values: Sequence[Any]) -> bool:
+    """Return whether a reader must rebuild some values from the type of their column: records, enums, named tuples or mappings."""
+    kinds = set(map(type, values)) - {tuple}
+    return any(issubclass(kind, tuple | Mapping | Enum) for kind in kinds) or object_class_in(values) is not None
 
 
 def _with_fixed_types(schema: Schema, table: Any) -> Any:

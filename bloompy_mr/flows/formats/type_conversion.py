@@ -287,6 +287,16 @@ def without_none(annotation: Any) -> tuple[Any, bool]:
     return typing.Union[tuple(members)], is_optional  # noqa: UP007  # The union is built at run time, so `|` cannot be used.
 
 
+def unreadable_type(columns: Sequence[Column]) -> str:
+    """Describe the first type that only a `.rows` file can have, such as a union of classes. Return "" if there is none."""
+    for column in columns:
+        try:
+            from_texts(column.type)
+        except TypeError as error:
+            return f"values of type {column.text} ({error})"
+    return ""
+
+
 def contains_type(annotation: Any, kind: type) -> bool:
     """Return whether a type is `kind` or contains it, as `tuple[Decimal, ...]` contains Decimal."""
     return annotation is kind or any(contains_type(argument, kind) for argument in typing.get_args(annotation))

@@ -23,9 +23,11 @@ import msgspec
 from attrs import evolve, frozen
 
 from bloompy.schema import Column, PlainRow, Schema
+from bloompy_mr.data.class_registry import FileClassRegistry
 from bloompy_mr.errors import DataError, JobError
 from bloompy_mr.flows.formats.formula_escaping import with_formulas_escaped
 from bloompy_mr.flows.formats.intermediate_rows import COLUMNS, rows_in, write_rows
+from bloompy_mr.flows.formats.object_warnings import object_class_in, warn_of_objects
 from bloompy_mr.flows.formats.options import format_of
 from bloompy_mr.flows.formats.type_conversion import CONVERSION_ERRORS, Parse, from_texts, from_values
 from bloompy_mr.text.encodings import MARK
@@ -119,7 +121,7 @@ class RowsWriter(FormatWriter):
     """Writes bloompy's own `.rows` format, in which the steps of a flow pass rows to each other."""
 
     def write(self, out: BinaryIO, schema: Schema, rows: Iterable[PlainRow]) -> None:
-        write_rows(out, rows)
+        write_rows(out, rows, FileClassRegistry())
 
 
 @frozen
@@ -249,15 +251,23 @@ _WRITERS: dict[str, FormatWriter] = {
 
 
 def columns_of(schema: Schema, rows: Iterable[PlainRow], count: int = _BATCH_ROWS) -> Iterator[list[Sequence[Any]]]:
-    """Cut rows into batches of `count`, and yield each batch as a list of columns."""
+    """Cut rows into batches of `count`, and yield each batch as a list of columns. Warn once if objects lose their class."""
+    has_warned = False
     remaining = iter(rows)
     while batch := list(islice(remaining, count)):
         # `zip(*batch)` would create an iterator for each row, which makes garbage collection slow.
-        yield [list(map(itemgetter(i), batch)) for i in range(schema.width)]
+        columns: list[Sequence[Any]] = [list(map(itemgetter(i), batch)) for i in range(schema.width)]
+        has_warned = has_warned or any(map(warn_of_objects, schema.columns, columns))
+        yield columns
 
 
-def check_round_trip(column: Column, values: Sequence[Any], parse: Parse, written: Sequence[Any]) -> None:
+def check_round_trip(column: Column, values: Sequence[Any], parser_for: Callable[[Any], Parse], written: Sequence[Any]) -> None:
     """Raise DataError unless parsing the `written` form of a column gives its original `values` again."""
+    try:
+        parse = parser_for(column.type)
+        parse([])  # Some parsers look at their type only now.
+    except (TypeError, NameError) as error:  # The type is a union of classes, for example, or an annotation names an unknown class.
+        raise DataError(f"this format cannot be read again as {column}: {error}", hint="use .rows instead") from None
     try:
         read_back = parse(written)
     except CONVERSION_ERRORS:
@@ -269,13 +279,23 @@ def check_round_trip(column: Column, values: Sequence[Any], parse: Parse, writte
             except CONVERSION_ERRORS:
                 read_back.append(_UNREADABLE)
     if values == read_back:
+        _check_hash(column, read_back)
         return
     for value, read_value in zip(values, read_back, strict=True):
         # NaN differs from itself, so the second test accepts a NaN that is read back as NaN.
         if value != read_value and (value == value or read_value == read_value):
             message = f"{column.name} is {value!r:.200}, which would change when the file is read again as {column}"
-            hint = "declare the type that the values have, or use .rows, .parquet or .jsonl instead"
+            hint = "declare the type that the values have, or use .rows, which keeps every value"
             raise DataError(message, hint=hint)
+
+
+def _check_hash(column: Column, read_back: Sequence[Any]) -> None:
+    """Raise DataError if the hash of an object needs its constructor, as with `cache_hash` of attrs. A reader skips the constructor."""
+    try:
+        if object_class_in(read_back):
+            hash(tuple(read_back))
+    except AttributeError as error:
+        raise DataError(f"this format cannot be read again as {column}: {error}", hint="use .rows instead") from None
 
 
 _UNREADABLE = object()
@@ -293,12 +313,15 @@ def _format_column(column: Column, values: Sequence[Any]) -> Sequence[str]:
     if kinds != {str}:
         # If all values have the same type, look up its formatter only once.
         formatter = _FORMATTERS.get(kinds.pop(), _format_value) if len(kinds) == 1 else _format_value
-        texts = list(map(formatter, values))
+        try:
+            texts = list(map(formatter, values))
+        except TypeError as error:
+            raise DataError(f"{column.name} has values that a text cannot represent: {error}", hint="use .rows instead") from None
     if "\0" in "".join(texts):
         raise DataError(f"{column.name} contains the character NUL, which is not text", hint="use .jsonl instead")
     # Untyped columns are not checked, and strings in a column of `str` need no check.
     if column.type not in (Any, object, str) or column.type is str and texts is not values:
-        check_round_trip(column, values, from_texts(column.type), texts)
+        check_round_trip(column, values, from_texts, texts)
     return texts
 
 
@@ -355,7 +378,7 @@ def _json_values(column: Column, values: Sequence[Any]) -> Sequence[Any]:
         hint = "use .csv or .parquet instead"
         raise DataError(f"{column.name} is infinity or NaN in some rows, which JSON cannot represent", hint=hint)
     if column.type not in (Any, object):
-        check_round_trip(column, values, from_values(column.type), read_back)
+        check_round_trip(column, values, from_values, read_back)
     return json_values
 
 

@@ -1,0 +1,85 @@
+"""Corrects how cloudpickle pickles a class by value, so that its objects behave in a worker as they do in the caller.
+
+Stored jobs refer to `_new_enum` and `_fill_enum` by name.
+"""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable
+from contextlib import suppress
+from enum import Enum, Flag
+from types import new_class
+from typing import Any, get_type_hints
+
+_SET_BY_PYTHON = frozenset({"_name_", "_value_", "_sort_order_", "_inverted_", "__objclass__"})
+
+
+def as_whole_class(cls: type, reduced: tuple[Any, ...], *, resolves_annotations: bool) -> tuple[Any, ...]:
+    """Return how to pickle a class, in the form of `__reduce__`.
+
+    Args:
+        reduced: cloudpickle's answer.
+        resolves_annotations: whether to evaluate annotations that are texts. A worker cannot, because it lacks the module of the class.
+    """
+    if len(reduced) == 2:  # The form has no state, so this is one of Python's own types.
+        return reduced
+    class_attributes, _ = reduced[2]
+    class_attributes["__qualname__"] = cls.__qualname__  # References to the class must be the same in all processes.
+    class_attributes.pop("__msgspec_cache__", None)  # msgspec leaves this in each class that it has decoded, and it cannot be pickled.
+    if resolves_annotations:
+        with suppress(Exception):  # An annotation can be any text, such as a name that only type checkers import.
+            hints = get_type_hints(cls, include_extras=True)
+            class_attributes["__annotations__"] = {name: hints[name] for name in inspect.get_annotations(cls)}
+    return _with_whole_members(cls, reduced) if issubclass(cls, Enum) else reduced
+
+
+def _with_whole_members(enum: Any, reduced: tuple[Any, ...]) -> tuple[Any, ...]:
+    """Return how to pickle an enum.
+
+    cloudpickle rebuilds the members from their values, before the class has its methods. That loses aliases, and the work of `__new__`
+    and `__init__`. So its form is kept only for simple enums.
+    """
+    members = enum.__members__
+    attributes = {name: _own_attributes(member) for name, member in members.items()}
+    is_simple = len(members) == len(enum) and not any(attributes.values()) and "__new_member__" not in vars(enum)
+    data_type = enum._member_type_  # such as `int` for an `IntEnum`
+    arguments_of = getattr(data_type, "__getnewargs__", None)
+    if is_simple or (arguments_of is None and data_type.__new__ is not object.__new__):
+        return reduced
+    definitions = {name: (member._value_, arguments_of(member) if arguments_of else ()) for name, member in members.items()}
+    options = {"boundary": enum._boundary_} if issubclass(enum, Flag) else {}
+    _, _, (class_attributes, slots), _, _, fill_class = reduced
+    without_members = {name: value for name, value in class_attributes.items() if name not in members}
+    state = (fill_class, (without_members, slots), attributes)
+    return _new_enum, (enum.__name__, enum.__bases__, options, definitions), state, None, None, _fill_enum
+
+
+def _own_attributes(member: Any) -> dict[str, Any]:
+    return {name: value for name, value in vars(member).items() if name not in _SET_BY_PYTHON}
+
+
+def _new_enum(name: str, bases: tuple[type, ...], options: dict[str, Any], definitions: dict[str, Any]) -> type:
+    """Create an enum without methods. The definition of a member is its value, and the arguments for `__new__` of its data type."""
+
+    def new_member(cls: Any, *definition: Any) -> Any:
+        value, arguments = definition[0] if cls._member_type_ is tuple else definition  # Python wraps the arguments of tuples.
+        member = cls._member_type_.__new__(cls, *arguments)
+        member._value_ = value
+        return member
+
+    def fill_body(namespace: dict[str, Any]) -> None:
+        namespace["__new__"] = new_member
+        namespace["__init__"] = lambda *_: None  # That of a base class would get the wrong arguments.
+        for member_name, definition in definitions.items():
+            namespace[member_name] = definition
+
+    return new_class(name, bases, options, fill_body)
+
+
+def _fill_enum(enum: Any, state: tuple[Callable[[Any, Any], object], Any, dict[str, dict[str, Any]]]) -> None:
+    """Give an enum its methods, and its members their attributes. These come last, because they may refer to the enum."""
+    fill_class, class_state, attributes = state
+    fill_class(enum, class_state)
+    for name, own_attributes in attributes.items():
+        vars(enum[name]).update(own_attributes)
