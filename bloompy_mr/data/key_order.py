@@ -24,6 +24,7 @@ from typing import Any
 from bloompy.lattices.values import Map
 from bloompy.values.frozen_mappings import is_frozen_mapping
 from bloompy.values.records import RecordClass, record_class
+from bloompy.values.zoned_times import zone_name_if_ambiguous
 from bloompy_mr.data import class_registry
 from bloompy_mr.data.serialization import pack, refusal, unpack
 from bloompy_mr.errors import DataError
@@ -199,6 +200,8 @@ def place(key: Any) -> tuple[Any, ...]:
     if _is_unordered_enum(kind):
         unnamed_flags = [key.value] if key.name is None else []
         return (OTHER, "Enum", class_registry.name_of(kind), str(key.name), FieldsKey(key, unnamed_flags))
+    if isinstance(key, Enum) and _class_with_eq(kind) is object:  # Its own `<` may not know the members of other enums.
+        return (OTHER, "Enum", class_registry.name_of(kind), "", OpaqueKey(key))
     if _is_sorted_by_items(kind):
         return (OTHER, "collections.abc.Mapping", *sorted(map(place, key.items())))
     # Group the remaining keys by the class that defines their `==`, because equal objects share that class.
@@ -212,7 +215,9 @@ def place(key: Any) -> tuple[Any, ...]:
 
 @lru_cache(maxsize=1000)
 def _class_with_eq(kind: Any) -> type:
-    return next(cls for cls in type.mro(kind) if "__eq__" in vars(cls))
+    """Return the class that defines `==` for the objects of a class. All Structs share one method, which reads each class's own fields."""
+    owner: type = next(cls for cls in kind.__mro__ if "__eq__" in vars(cls))
+    return kind if owner.__module__ == "msgspec._core" else owner
 
 
 def compared_fields(kind: Any) -> RecordClass | None:
@@ -254,7 +259,10 @@ def _number(key: Any) -> tuple[Any, ...]:
 
 
 def _datetime(key: datetime) -> tuple[Any, ...]:
-    return (DATETIME, *_moment(key, key.replace(tzinfo=None, fold=0) - datetime.min))
+    sort_key = (DATETIME, *_moment(key, key.replace(tzinfo=None, fold=0) - datetime.min))
+    # If the clocks of a zone repeat or skip a time, it equals no time of another zone (PEP 495).
+    zone_name = key.tzinfo and zone_name_if_ambiguous(key)
+    return (*sort_key, zone_name) if zone_name else sort_key
 
 
 def _time(key: time) -> tuple[Any, ...]:

@@ -5,8 +5,9 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Any
 
-from bloompy.values.records import RecordClass
+import msgspec
 
+from bloompy.values.records import RecordClass
 from bloompy_mr.errors import DataError
 
 _PICKLE_HOOKS = ("__new__", "__reduce__", "__reduce_ex__", "__getstate__", "__setstate__")
@@ -17,13 +18,15 @@ def is_plain_record(kind: Any) -> bool:
     """Return whether a class of records has `==`, and its author has not said how to pickle it."""
     if kind.__eq__ is object.__eq__:
         return False
+    if issubclass(kind, msgspec.Struct):
+        return bool(kind.__reduce__ is msgspec.Struct.__reduce__)
     hooks = [getattr(kind, name) for name in _PICKLE_HOOKS if getattr(kind, name, None) is not getattr(object, name, None)]
     return all(getattr(hook, "__module__", "") in _DECORATOR_MODULES for hook in hooks)
 
 
 def attributes_of(value: Any, record: RecordClass) -> dict[str, Any]:
     """Return the attributes of a plain record by name. Names stay right if a later program has the fields in another order."""
-    if hasattr(value, "__setstate__"):  # The decorator has added slots, and has decided that only the fields count.
+    if record.is_struct or hasattr(value, "__setstate__"):  # The decorator has added slots, and has decided that only the fields count.
         return {name: getattr(value, name) for name in record.names}
     attributes = merged_state(object.__getstate__(value))
     attributes.pop("_attrs_cached_hash", None)  # Texts have other hashes in another process.
@@ -38,8 +41,14 @@ def merged_state(state: Any) -> dict[str, Any]:
 
 def record_with(attributes: dict[str, Any], record: RecordClass) -> Any:
     """Return a record with these attributes. Raise DataError if its class has changed so that they do not fit."""
+    if record.is_struct and attributes and not record.cls.__struct_fields__:
+        hint = "use a frozen data class, or install the module of the Struct on all machines"
+        raise DataError(f"{record.cls.__qualname__} is a Struct of msgspec, which loses its fields if it travels with a job", hint=hint)
     try:
         value = record.assemble(attributes)
+        if record.is_struct:  # Its constructor has run `__post_init__`, which may have converted a field for a second time.
+            for name, attribute in attributes.items():
+                msgspec.structs.force_setattr(value, name, attribute)
         for name in attributes.keys() - record.names:
             object.__setattr__(value, name, attributes[name])
     except (TypeError, AttributeError) as error:

@@ -13,6 +13,7 @@ from threading import RLock
 from typing import Any
 
 from bloompy.ir.nodes import Collection
+from bloompy.schema.annotations import class_of, field_types
 from bloompy_mr.data.class_registry import JobClassRegistry, is_row_class, name_of
 
 
@@ -80,7 +81,7 @@ class FlowClassRegistry(JobClassRegistry):
         """Yield the classes that these types name, with their subclasses and the classes of their fields."""
         for annotation in annotations:
             yield from self._allowed_by(typing.get_args(annotation), seen)
-            cls = typing.get_origin(annotation) or annotation
+            cls = class_of(annotation)
             if isinstance(cls, type) and cls not in seen and _is_foreign(cls.__module__) and not is_row_class(cls):
                 seen.add(cls)
                 yield cls
@@ -95,7 +96,7 @@ def _is_foreign(module: str) -> bool:
 
 def _field_types(cls: type) -> Iterable[Any]:
     try:
-        return typing.get_type_hints(cls).values()
+        return field_types(cls).values()
     except Exception:  # An annotation can be any text, such as a name that only type checkers import.
         return ()
 

@@ -15,7 +15,6 @@ from typing import Any
 import pytest
 
 from bloompy import agg, interface, rule
-from bloompy.values.frozen_mappings import frozendict
 from bloompy_mr import Client, Flow, Job, LocalCluster, files
 from bloompy_mr.errors import DataError
 from tests.campaigns.seeds import Seeds
@@ -85,12 +84,13 @@ def copying(kind: Any) -> type[Flow]:
     return Copy
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("make_values", [data_class_values, attrs_values, enum_values, container_values])
 def test_each_format_gives_a_value_back_or_refuses_it(make_values: Any, tmp_path: Path) -> None:
     values = make_values()
     first_class = type(values[0])
     for number, value in enumerate(values):
-        if type(value) in (tuple, frozenset) or isinstance(value, frozendict) and 1 in value:
+        if type(value) in (tuple, frozenset):
             continue  # Such a type does not name the classes inside.
         kinds = [type(value), first_class if isinstance(value, first_class) else first_class | type(value)]
         for variant, kind in enumerate(kinds):
@@ -104,7 +104,8 @@ def test_each_format_gives_a_value_back_or_refuses_it(make_values: Any, tmp_path
                     assert ".rows" in error.hint
                     assert not path.exists()
                     continue
-                reader = copy(given=path)
+                # The reader must also know the classes inside of a value.
+                reader = (copying(kind | first_class) if suffix == "rows" else copy)(given=path)
                 reader.run()
                 assert set(reader.copied) == {(0, value)}, path.name
 
@@ -161,7 +162,7 @@ class Relate(Flow):
 def test_jobs_join_and_group_objects_as_a_tick_does(seeds: Seeds, tmp_path: Path) -> None:
     for seed in seeds:
         random = Random(seed)
-        values = random.sample([*all_values(), *all_values(), None, 1, "x"], 12)
+        values = random.sample([*all_values(), *data_class_values(), None, 1, "x"], 12)
         given = {name: [tuple(random.choices(values, k=2)) for _ in range(30)] for name in ("left", "right")}
         ticked = Relate(**given)
         ticked.tick()

@@ -7,7 +7,8 @@ from dataclasses import dataclass, field, make_dataclass
 from typing import Any, NamedTuple
 
 import attrs
-from bloompy.values.frozen_mappings import frozendict
+
+from bloompy import frozendict
 
 
 def data_class_values() -> list[Any]:
