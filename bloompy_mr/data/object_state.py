@@ -41,9 +41,6 @@ def merged_state(state: Any) -> dict[str, Any]:
 
 def record_with(attributes: dict[str, Any], record: RecordClass) -> Any:
     """Return a record with these attributes. Raise DataError if its class has changed so that they do not fit."""
-    if record.is_struct and attributes and not record.cls.__struct_fields__:
-        hint = "use a frozen data class, or install the module of the Struct on all machines"
-        raise DataError(f"{record.cls.__qualname__} is a Struct of msgspec, which loses its fields if it travels with a job", hint=hint)
     try:
         value = record.assemble(attributes)
         if record.is_struct:  # Its constructor has run `__post_init__`, which may have converted a field for a second time.

@@ -1,6 +1,6 @@
 """Corrects how cloudpickle pickles a class by value, so that its objects behave in a worker as they do in the caller.
 
-Stored jobs refer to `_new_enum` and `_fill_enum` by name.
+Stored jobs refer to `_new_struct`, `_new_enum` and `_fill_enum` by name.
 """
 
 from __future__ import annotations
@@ -11,6 +11,8 @@ from contextlib import suppress
 from enum import Enum, Flag
 from types import new_class
 from typing import Any, get_type_hints
+
+import msgspec
 
 _SET_BY_PYTHON = frozenset({"_name_", "_value_", "_sort_order_", "_inverted_", "__objclass__"})
 
@@ -31,7 +33,34 @@ def as_whole_class(cls: type, reduced: tuple[Any, ...], *, resolves_annotations:
         with suppress(Exception):  # An annotation can be any text, such as a name that only type checkers import.
             hints = get_type_hints(cls, include_extras=True)
             class_attributes["__annotations__"] = {name: hints[name] for name in inspect.get_annotations(cls)}
+    if issubclass(cls, msgspec.Struct):
+        return _with_fields(cls, reduced)
     return _with_whole_members(cls, reduced) if issubclass(cls, Enum) else reduced
+
+
+def _with_fields(struct: Any, reduced: tuple[Any, ...]) -> tuple[Any, ...]:
+    """Return how to pickle a Struct. cloudpickle begins with an empty class, but a Struct must have its fields from the start."""
+    own_names = inspect.get_annotations(struct)
+    fields = {
+        field.name: {"default": field.default, "default_factory": field.default_factory, "name": field.encode_name}
+        for field in msgspec.structs.fields(struct)
+        if field.name in own_names
+    }
+    config = struct.__struct_config__
+    options = {name: getattr(config, name) for name in dir(config) if not name.startswith("_")}
+    options["kw_only"] = not fields.keys() <= set(struct.__match_args__)  # That attribute lists the positional fields.
+    bases = vars(struct).get("__orig_bases__", struct.__bases__)
+    return _new_struct, (struct.__name__, bases, options, fields, "__post_init__" in vars(struct)), *reduced[2:]
+
+
+def _new_struct(name: str, bases: tuple[Any, ...], options: dict[str, Any], fields: dict[str, Any], has_post_init: bool) -> type:
+    """Create a Struct without methods. `fields` has the arguments of `msgspec.field` for each of its own fields."""
+    body = {field_name: msgspec.field(**arguments) for field_name, arguments in fields.items()}
+    body["__annotations__"] = dict.fromkeys(fields, Any)
+    if has_post_init:
+        # msgspec looks up this method only now. The stand-in calls the real one, which later replaces it in the class.
+        body["__post_init__"] = lambda value: value.__post_init__()
+    return new_class(name, bases, options, lambda namespace: namespace.update(body))
 
 
 def _with_whole_members(enum: Any, reduced: tuple[Any, ...]) -> tuple[Any, ...]:

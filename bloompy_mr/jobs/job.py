@@ -53,7 +53,6 @@ class Job:
       the job.
     - numpy scalars and arrays work, if numpy is installed wherever reduce tasks run.
     - Objects without `==`, functions, open files, exceptions, classes that a task defines, and numpy records fail.
-      So does a `msgspec.Struct`, unless its module is installed.
     - Pairs that go directly to the output can have any type: those of `reduce`, or of `map` in a job without `reduce`.
 
     Keys must also be sortable:

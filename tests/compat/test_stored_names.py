@@ -15,7 +15,7 @@ IN_JOBS = [
     *(f"bloompy_mr.jobs.running:{name}" for name in ("alive", "count", "input_file")),
     *(f"bloompy_mr.ready.{name}:make" for name in ("grep", "inverted_index", "wordcount")),
     *(f"bloompy_mr.jobs.jobfile:{name}" for name in ("_cached", "_made")),
-    *(f"bloompy_mr.jobs.class_pickling:{name}" for name in ("_new_enum", "_fill_enum")),
+    *(f"bloompy_mr.jobs.class_pickling:{name}" for name in ("_new_struct", "_new_enum", "_fill_enum")),
     "bloompy_mr.jobs.caller_state:CallerState",
     *Path(__file__).with_name("names_in_jobs.txt").read_text().split(),  # from flows, streaming, mrjob and executors of b20e3aaa
 ]

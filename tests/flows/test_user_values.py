@@ -19,7 +19,7 @@ from bloompy_mr import Client, Flow, Job, LocalCluster, files
 from bloompy_mr.errors import DataError
 from tests.campaigns.seeds import Seeds
 from tests.flows.inprocess import InProcess
-from tests.flows.user_values import all_values, attrs_values, container_values, data_class_values, enum_values
+from tests.flows.user_values import all_values, attrs_values, container_values, data_class_values, enum_values, struct_values
 
 
 @pytest.fixture(scope="module")
@@ -45,7 +45,7 @@ def with_types(rows: Any) -> dict[int, tuple[Any, type]]:
 
 @pytest.mark.slow
 def test_a_flow_returns_objects_of_the_callers_classes(client: Client, tmp_path: Path) -> None:
-    values = [*all_values(), *data_class_values()] * 2
+    values = [*all_values(), *data_class_values(), *struct_values()] * 2
     for is_reused in (False, True):
         flow = Regroup(given=enumerate(values))
         report = flow.run(small=0, on=client, work=tmp_path)

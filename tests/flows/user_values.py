@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, make_dataclass
 from typing import Any, NamedTuple
 
 import attrs
+import msgspec
 
 from bloompy import frozendict
 
@@ -56,6 +57,20 @@ def attrs_values() -> list[Any]:
         text: str = attrs.field(eq=str.lower)
 
     return [Account(1), Account(2), Savings(1, 0.25), Name("Ann"), Name("bob")]
+
+
+def struct_values() -> list[Any]:
+    class Length(msgspec.Struct, frozen=True):
+        millimeters: int
+
+        def __post_init__(self) -> None:
+            msgspec.structs.force_setattr(self, "millimeters", self.millimeters * 10)
+
+    class Labelled(msgspec.Struct, frozen=True, kw_only=True):
+        labels: tuple = msgspec.field(default_factory=tuple)
+        number: int
+
+    return [Length(1), Labelled(number=1)]
 
 
 def enum_values() -> list[Any]:

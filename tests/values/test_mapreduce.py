@@ -15,7 +15,7 @@ from bloompy import exec_source
 from bloompy.errors import RowError
 from bloompy_mr import Client, Job, LocalCluster
 from bloompy_mr.data.named_zones import as_instant
-from bloompy_mr.errors import DataError, JobFailed
+from bloompy_mr.errors import DataError
 from bloompy_mr.jobs.fetched_runs import FetchedRuns
 from bloompy_mr.worker.map_task import MapOutputBuffer
 from tests.flows.inprocess import InProcess
@@ -119,7 +119,4 @@ def client() -> Iterator[Client]:
 @given(column=drawn_columns())
 def test_workers_get_the_classes_with_the_job(client: Client, column: DrawnColumn) -> None:
     with TemporaryDirectory() as directory:
-        try:
-            check_flow(column, Path(directory), client)
-        except JobFailed as error:
-            assert "is a Struct of msgspec" in str(error)
+        check_flow(column, Path(directory), client)
