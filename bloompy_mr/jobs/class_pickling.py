@@ -27,7 +27,9 @@ def as_whole_class(cls: type, reduced: tuple[Any, ...], *, resolves_annotations:
     if len(reduced) == 2:  # The form has no state, so this is one of Python's own types.
         return reduced
     class_attributes, _ = reduced[2]
-    class_attributes["__qualname__"] = cls.__qualname__  # References to the class must be the same in all processes.
+    # References to the class must be the same in all processes.
+    class_attributes["__module__"] = cls.__module__
+    class_attributes["__qualname__"] = cls.__qualname__
     class_attributes.pop("__msgspec_cache__", None)  # msgspec leaves this in each class that it has decoded, and it cannot be pickled.
     if resolves_annotations:
         with suppress(Exception):  # An annotation can be any text, such as a name that only type checkers import.

@@ -26,10 +26,10 @@ from typing import Any
 
 import cloudpickle  # type: ignore[import-untyped]
 import msgspec
-from bloompy.values.frozen_mappings import is_frozen_mapping
 
 from bloompy.base.version import version
 from bloompy.user_code.ownership import Owner, is_users_file, owner_of_module
+from bloompy.values.frozen_mappings import is_frozen_mapping
 from bloompy_mr.credentials import AsUser, ClusterSecret, FsSecret, tls_in
 from bloompy_mr.data import class_registry
 from bloompy_mr.data.earlier_pickles import JobUnpickler
@@ -221,7 +221,9 @@ def load(file: JobFile, secret: ClusterSecret) -> tuple[Job | Work, JobSettings]
 
 
 def _unpickled(code: bytes) -> Any:
-    return JobUnpickler(BytesIO(code)).load()
+    """Return a job, and the classes that came with it. Jobs before 0.3.0 have only one list of classes."""
+    job, *class_lists = JobUnpickler(BytesIO(code)).load()
+    return job, [cls for classes in class_lists for cls in classes]
 
 
 def _of_other_version(code: bytes, submitter_version: str) -> tuple[Job, list[type]]:
@@ -255,10 +257,9 @@ def pickled(job: Job | Work) -> bytes:
     with by_value(_own_modules([*written, *of_input])):
         file = BytesIO()
         pickler = JobPickler(file)
-        pickler.classes += of_input
         pickler.column_classes = {base for cls in class_registry.current().classes_of_data() for base in cls.__mro__}
-        # The job must come first, because pickling it fills the list of classes.
-        pickler.dump((job, pickler.classes))
+        # The pickler's list must come last, because pickling the other parts fills it.
+        pickler.dump((job, of_input, pickler.classes))
         return file.getvalue()
 
 

@@ -93,7 +93,7 @@ def test_each_format_gives_a_value_back_or_refuses_it(make_values: Any, tmp_path
         if type(value) in (tuple, frozenset):
             continue  # Such a type does not name the classes inside.
         kinds = [type(value), first_class if isinstance(value, first_class) else first_class | type(value)]
-        for variant, kind in enumerate(kinds):
+        for variant, kind in enumerate(dict.fromkeys(kinds)):
             copy = copying(kind)
             for suffix in ("rows", "csv", "jsonl", "parquet"):
                 path = tmp_path / f"{number}-{variant}.{suffix}"
