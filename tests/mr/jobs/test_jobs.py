@@ -284,7 +284,7 @@ def map(key, value):
 """)
     code = jobfile.pickled(Job(map=imported(tmp_path / "with_caches.py").map))
     monkeypatch.delitem(sys.modules, "with_caches")  # as in a worker
-    job, _ = cloudpickle.loads(code)
+    job, *_ = cloudpickle.loads(code)
     assert list(job.map(0, "A")) == [("a", 3)]
     assert job.map.__globals__["lower"].cache_parameters()["maxsize"] == 2
 
