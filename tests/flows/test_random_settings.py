@@ -8,6 +8,8 @@ from random import Random
 
 import pytest
 
+from bloompy import agg, interface, rule
+from bloompy_mr import Flow, files
 from bloompy_mr.errors import InputError
 from tests.campaigns.seeds import Seeds
 from tests.flows.harness import rows, saved
@@ -41,7 +43,7 @@ class PricesCase(RareCase):
 
 def random_context(random: Random) -> decimal.Context:
     return decimal.Context(
-        prec=random.choice([3, 6, 19, 28, 28, 50]),
+        prec=random.choice([3, 6, 19, 28, 3, 50]),
         rounding=random.choice(ROUNDINGS),
         Emax=random.choice([5, 20, 999_999, 999_999, 999_999]),
         capitals=random.choice([0, 1]),
@@ -51,11 +53,41 @@ def random_context(random: Random) -> decimal.Context:
 
 
 @pytest.mark.campaign(size=8, regressions=[12, 20, 58])
+@pytest.mark.slow
 def test_all_ways_follow_the_callers_settings(seeds: Seeds, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for seed in seeds:
         random = Random(f"settings {seed}")
         with decimal.localcontext(random_context(random)), numpy.errstate(all=random.choice([None, "raise", "ignore"])):
             compare_ways(seed, seed % 5 == 0, tmp_path, monkeypatch, PricesCase)
+
+
+def unchanged(price: decimal.Decimal) -> decimal.Decimal:
+    return price
+
+
+class Prices(Flow, records=True):
+    lines = files("prices.csv", "item: str, price: decimal.Decimal")
+    out = interface.output("item -> value")
+
+
+class Total(Prices):
+    @rule
+    def add(self):
+        self.out <= ((line.item, agg.sum(line.price)) for line in self.lines)
+
+
+class Highest(Prices):
+    @rule
+    def choose(self):
+        self.out <= ((line.item, agg.max(unchanged(line.price))) for line in self.lines)
+
+
+@pytest.mark.parametrize(("flow_class", "expected"), [(Total, "1.24E+3"), (Highest, "1234.65")])
+def test_columns_round_exactly_where_python_does(flow_class: type[Prices], expected: str, tmp_path: Path) -> None:
+    flow = flow_class(lines=saved(tmp_path / "prices.csv", "item,price\na,1234.65\na,1.25\n"))
+    with decimal.localcontext(prec=3):
+        flow.run(small=0)
+    assert [str(row.value) for row in flow.out] == [expected]
 
 
 def test_a_text_is_not_a_decimal_in_any_context(tmp_path: Path) -> None:
