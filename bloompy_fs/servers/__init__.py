@@ -29,5 +29,3 @@ else:
             "bloompy_fs.servers.namenode": ["NameNodeServer", "namenode_server"],
         },
     )
-
-__all__ = ["ClusterMismatch", "DataNodeServer", "NameNodeServer", "namenode_server"]

@@ -45,7 +45,8 @@ def test_type_checkers_and_python_see_the_same_exports(name: str) -> None:
     imports = [statement for statement in [*statements, *for_types] if isinstance(statement, ast.ImportFrom)]
     imported = {}
     exec(ast.unparse(ast.Module(imports, [])), imported)
-    for exported in getattr(package, "__all__", ()):
+    lazy_names = [alias.asname or alias.name for statement in for_types for alias in statement.names]
+    for exported in [*getattr(package, "__all__", ()), *lazy_names]:
         assert getattr(package, exported) is imported[exported], exported
     assert not hasattr(package, "nothing")
 
