@@ -160,6 +160,8 @@ def _fields(key: Any) -> tuple[Any, ...]:
         # fields can stand for the key.
         if hash(values) == hash(key):
             return values
+    if isinstance(key, tuple) and hash(tuple(key)) == hash(key):  # The same holds for a named tuple with its own `==`.
+        return tuple(key)
     if record := compared_fields(type(key)):
         return tuple(record.compared_values(key))
     raise DataError(

@@ -5,7 +5,6 @@ A module cannot always tell: a function may have defined the class, or a noteboo
 
 from __future__ import annotations
 
-import sys
 import typing
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
@@ -14,6 +13,7 @@ from typing import Any
 
 from bloompy.ir.nodes import Collection
 from bloompy.schema.annotations import class_of, field_types
+from bloompy.user_code.ownership import Owner, owner_of
 from bloompy_mr.data.class_registry import JobClassRegistry, is_row_class, name_of
 
 
@@ -34,6 +34,7 @@ class FlowClassRegistry(JobClassRegistry):
         self._parameters = parameters
         self._column_types = [column.type for collection in collections for column in collection.schema.columns]
         self._of_data: dict[type, None] = {}  # the second and the third kind, as an ordered set
+        self._met: set[type] = set()  # the classes for which `reference` was called
         self._has_searched = False
         self._lock = RLock()  # Rules by columns read their input in several threads.
 
@@ -49,17 +50,20 @@ class FlowClassRegistry(JobClassRegistry):
 
     def reference(self, kind: type) -> str | None:
         """Return the reference for a class, and let later jobs take the class along."""
-        if kind not in self._of_data and _is_foreign(kind.__module__) and not is_row_class(kind):
+        if kind not in self._met and _may_travel(kind):
             with self._lock:
                 self._search()
                 self._add([kind])
                 self._of_data[kind] = None
+        self._met.add(kind)
         return super().reference(kind)
 
     def resolved(self, reference: str) -> type:
         """Return the class that a reference names. The flow's own classes go before those that their modules have now."""
-        if not self._has_searched and _is_foreign(reference.partition(":")[0]):
-            self._search()
+        if not self._has_searched and reference not in self._standard:
+            in_module = self.look_up(reference)
+            if not isinstance(in_module, type) or _may_travel(in_module):
+                self._search()
         return super().resolved(reference)
 
     def _search(self) -> None:
@@ -82,16 +86,15 @@ class FlowClassRegistry(JobClassRegistry):
         for annotation in annotations:
             yield from self._allowed_by(typing.get_args(annotation), seen)
             cls = class_of(annotation)
-            if isinstance(cls, type) and cls not in seen and _is_foreign(cls.__module__) and not is_row_class(cls):
+            if isinstance(cls, type) and cls not in seen and _may_travel(cls):
                 seen.add(cls)
                 yield cls
                 yield from self._allowed_by([*_field_types(cls), *_latest_subclasses(cls)], seen)
 
 
-def _is_foreign(module: str) -> bool:
-    """Return whether a module belongs to neither Python nor bloompy. Classes from `make_dataclass` may claim to be from `types`."""
-    package = module.partition(".")[0]
-    return package == "types" or not (package in sys.stdlib_module_names or package in ("bloompy", "bloompy_mr", "numpy"))
+def _may_travel(cls: type) -> bool:
+    """Return whether a class belongs to the user or to an installed package, so that a worker may not know it yet."""
+    return owner_of(cls) in (Owner.USER, Owner.INSTALLED) and not is_row_class(cls)
 
 
 def _field_types(cls: type) -> Iterable[Any]:

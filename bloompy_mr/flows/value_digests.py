@@ -35,7 +35,7 @@ from bloompy.user_code.walk import Walk
 
 _IGNORED_ATTRIBUTES = frozenset({
     "__dict__", "__weakref__", "__module__", "__doc__", "__firstlineno__", "__static_attributes__", "_abc_impl", "__annotations_cache__",
-    "__slotnames__", "__annotate_func__", "__classdictcell__",
+    "__slotnames__", "__annotate_func__", "__classdictcell__", "__msgspec_cache__",
 })  # fmt: skip
 """These attributes of classes and functions do not affect behaviour."""
 _ADDRESS = re.compile(r" at 0x\w+")

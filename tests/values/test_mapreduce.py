@@ -15,7 +15,7 @@ from bloompy import exec_source
 from bloompy.errors import RowError
 from bloompy_mr import Client, Job, LocalCluster
 from bloompy_mr.data.named_zones import as_instant
-from bloompy_mr.errors import DataError
+from bloompy_mr.errors import DataError, JobFailed
 from bloompy_mr.jobs.fetched_runs import FetchedRuns
 from bloompy_mr.worker.map_task import MapOutputBuffer
 from tests.flows.inprocess import InProcess
@@ -60,8 +60,8 @@ def reduced_groups(values: list[Any], directory: Path) -> Iterator[tuple[Any, li
 
 
 def is_unsortable(column: DrawnColumn) -> bool:
-    """Whether a value has a complex number, which may be refused in a key."""
-    return "1j" in repr(column)
+    """Whether a value may be refused as a key: it has a complex number, or an `==` of its own without a `<` that fits it."""
+    return "1j" in repr(column) or "def __eq__" in column.source
 
 
 @settings(max_examples=30)
@@ -93,9 +93,14 @@ def check_flow(column: DrawnColumn, directory: Path, client: Any) -> None:
         expected = {number: contents(as_instant(value)) for number, value in rows}
         path = directory / "values.rows"
         module.Regroup(given=rows, copied=path).run()
-        for options in [{}] if is_unsortable(column) else [{}, {"small": 0, "on": client}]:
+        for options in [{}, {"small": 0, "on": client}]:
             ran = module.Regroup(given=path)
-            ran.run(**options)
+            try:
+                ran.run(**options)
+            except (DataError, JobFailed) as error:
+                if options and is_unsortable(column) and "key" in str(error):
+                    return
+                raise
             assert {number: contents(value) for number, value in ran.copied} == expected
             assert Counter(ran.counted) == Counter(ticked.counted)
 
