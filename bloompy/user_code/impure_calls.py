@@ -80,7 +80,9 @@ class ImpurityWalk(Walk):
             if row is None or self._is_allowed(reached):
                 continue
             is_certain = "replicas" in row.rejected_by and _is_named(reached)
-            if not is_certain and not _is_impure_use(reached, row):
+            if is_certain and _has_its_input(reached, row):
+                row = row._replace(impurity=MACHINE)  # `time.localtime(seconds)` reads no clock, but the time zone of its machine.
+            elif not is_certain and not _is_impure_use(reached, row):
                 continue
             callers = [] if reached.parent is None else reached.parent.chain()
             name = reached.name
@@ -120,9 +122,15 @@ def _is_impure_use(reached: Reached, row: ImpureFunctions) -> bool:
         return False
     if reached.is_internal and (use is not None or not reached.library_name) and row.impurity not in DRAWS:
         return False  # Libraries keep clocks for their timeouts and caches.
+    return not _has_its_input(reached, row)
+
+
+def _has_its_input(reached: Reached, row: ImpureFunctions) -> bool:
+    """Return whether a function gets the seed or the time that makes it pure. Computed arguments count as that."""
     if row.pure_from is None:
-        return True
-    return use is not None and use.arguments is not None and sum(argument is not None for argument in use.arguments) < row.pure_from
+        return False
+    arguments = None if reached.use is None else reached.use.arguments
+    return arguments is None or sum(argument is not None for argument in arguments) >= row.pure_from
 
 
 def _is_named(reached: Reached) -> bool:

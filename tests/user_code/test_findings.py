@@ -96,6 +96,13 @@ def test_our_own_rules_give_no_warning():
         assert warnings_of(lambda program=program: check_deterministic(program)) == ""
 
 
+def test_a_given_time_in_the_local_zone_troubles_only_replicas():
+    program = loaded(CALL, "time.localtime(x)").Program
+    assert warnings_of(program) == ""
+    with pytest.raises(NotReplicable, match="time.localtime"):
+        replicated(program)
+
+
 def test_an_excused_function_gives_no_warning():
     module = loaded([WAYS["a constructor"]], "time.time() * 0")
     assert warnings_of(lambda: replicated(module.Program, allow="leaf")()) == ""
