@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import getpass
 import logging
+import os
 import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -131,8 +132,8 @@ class Client:
     def submit(
         self,
         written: Any,
-        inputs: Sequence[str] | str,
-        output: str,
+        inputs: Sequence[str | os.PathLike[str]] | str | os.PathLike[str],
+        output: str | os.PathLike[str],
         *,
         priority: int = 0,
         user: str | None = None,
@@ -162,9 +163,9 @@ class Client:
         """
         job = job_of(written, **changes)
         self.check_running()
-        output = absolute_output(output)
+        output = absolute_output(os.fspath(output))
         old_workplaces = check_output(output, self.fs_secret)
-        input_paths = [inputs] if isinstance(inputs, str) else list(inputs)
+        input_paths = [os.fspath(inputs)] if isinstance(inputs, str | os.PathLike) else [os.fspath(path) for path in inputs]
         files = files_in(input_paths, self.fs_secret, job.input_format == "files", job.encoding)
         map_slots = sum(tracker.map_slots for tracker in self.trackers())
         placed = tasks_of(files, map_slots, split_bytes)
@@ -427,8 +428,8 @@ class Client:
     def run(
         self,
         written: Any,
-        inputs: Sequence[str] | str,
-        output: str,
+        inputs: Sequence[str | os.PathLike[str]] | str | os.PathLike[str],
+        output: str | os.PathLike[str],
         *,
         progress: Callable[[JobStatus], object] | None = None,
         **options: Any,

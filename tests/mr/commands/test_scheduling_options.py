@@ -124,7 +124,7 @@ def test_a_local_cluster_takes_the_choices_and_jobs_name_their_user(text: Path, 
         job = Job(map=lambda at, line: [])
         cluster.client.submit(job, str(text), str(tmp_path / "a"), user="ann")
         cluster.client.user = "bob"
-        cluster.client.submit(job, str(text), str(tmp_path / "b"))
+        cluster.client.submit(job, text, tmp_path / "b")
         until(lambda: {one.pool: one.weight for one in cluster.jobtracker.share} == {"ann": 2, "bob": 1})
 
 
