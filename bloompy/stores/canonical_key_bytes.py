@@ -184,7 +184,7 @@ def _canonical_record(value: Any, record: RecordClass, sole: _SoleTypes | None) 
     if sole is not None:
         is_sole = record.cls is sole.record or record.cls is class_of(sole.record)
         by_name = field_types(sole.record if is_sole else record.cls)
-        types = [by_name[field.name] for field in record.fields if field.is_compared]
+        types = [by_name[field.name] for field in record.compared_fields]
         if tag is None and not is_sole:
             tag = [stored_name(record.cls)]
     return Ext(_INSTANCE, ENCODER.encode([tag, *map(_canonical, record.compared_values(value), types)]))
@@ -239,7 +239,7 @@ def scalar_fields_in(form: Any, record: RecordClass) -> dict[str, Any]:
     if type(form) is not Ext or form.code != _INSTANCE:
         return {}
     _, *parts = decode(form.data)
-    fields = [field for field in record.fields if field.is_compared]
+    fields = record.compared_fields
     if len(parts) != len(fields):
         return {}
     return {field.name: part for field, part in zip(fields, parts, strict=True) if type(part) in SCALARS and not field.compared_by}

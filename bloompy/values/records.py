@@ -23,7 +23,7 @@ class RecordField(NamedTuple):
 
     Attributes:
         default: returns the default, given the unfinished record. It is None if the field has no default.
-        is_compared: whether `==` looks at the field.
+        is_compared: whether the field is declared to take part in `==`.
         compared_by: the function that `==` first applies to the value, or None.
     """
 
@@ -37,6 +37,7 @@ class RecordClass:
     """The fields of a class of records, and how to make a record from their values.
 
     Attributes:
+        compared_fields: the fields at which `==` looks.
         post_init: the method that the constructor calls last, or None.
         has_validators: whether a field of an attrs class has a validator.
         caches_hash: whether the hash needs an attribute that only the constructor sets.
@@ -47,6 +48,10 @@ class RecordClass:
         self.fields = tuple(fields)
         self.names = tuple(field.name for field in fields)
         self.is_attrs = attrs.has(cls)
+        # A subclass with `eq=False` inherits an `==` that ignores its own fields.
+        owner = next(base for base in cls.__mro__ if "__eq__" in vars(base))
+        inherited = None if owner is cls or hasattr(cls, "__struct_fields__") or self.has_own("__eq__") else record_class(owner)
+        self.compared_fields: tuple[RecordField, ...] = tuple(field for field in (inherited or self).fields if field.is_compared)
         self.is_struct = hasattr(cls, "__struct_fields__")
         self.post_init: Callable[[Any], object] | None = getattr(cls, "__attrs_post_init__" if self.is_attrs else "__post_init__", None)
         self.has_validators = self.is_attrs and any(field.validator is not None for field in attrs.fields(cls))
@@ -68,8 +73,7 @@ class RecordClass:
         """Return the values at which `==` looks."""
         return [
             getattr(record, field.name) if field.compared_by is None else field.compared_by(getattr(record, field.name))
-            for field in self.fields
-            if field.is_compared
+            for field in self.compared_fields
         ]
 
     def assemble(self, values: Mapping[str, Any]) -> Any:

@@ -60,6 +60,11 @@ class Price:
     note: str = field(default="", compare=False)
 
 
+@dataclass(frozen=True, eq=False)
+class Offer(Price):
+    seller: str = ""  # The inherited == ignores this field.
+
+
 LARGE = 2**80
 EAST, ODD = timezone(timedelta(hours=5, minutes=30)), timezone(timedelta(hours=1, seconds=30))
 SCALARS: list[Any] = [
@@ -98,6 +103,10 @@ def test_all_pairs_are_equal_bytes_where_they_are_equal() -> None:
     wrong = [(one, other) for (one, data), (other, more) in product(values, values) if (one == other) != (data == more)]
     assert not wrong
     assert all(hash(one) == hash(other) for (one, data), (other, more) in product(values, values) if data == more)
+
+
+def test_a_field_that_an_inherited_equality_ignores_is_no_part_of_the_key() -> None:
+    assert bytes_of(Offer(1, seller="a")) == bytes_of(Offer(1, seller="b")) != bytes_of(Offer(2))
 
 
 numbers = st.one_of(
