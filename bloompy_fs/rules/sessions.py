@@ -76,6 +76,8 @@ class Sessions(Operations, Protocol):
     leap = start_param(0, draw_leap)
     # Has a row in the first tick after a start. `Membership.start` fills it.
     starting = scratch("-> time")
+    # This process has not yet made its jump of `distance`.
+    owed_leap = scratch("distance")
     # The indexes must jump ahead now, by at least `leap` plus `numbers`.
     lacking = scratch("numbers")
     # In this tick, the log skips `distance` indexes after the index `after`.
@@ -195,7 +197,8 @@ class Sessions(Operations, Protocol):
         # Jump ahead at each start. No other NameNode gives out indexes, so the jump needs no log entry.
         self.lacking <= ((0,) for s in self.starting if self.leap)
         # Under `replicated(…)`, only the group's first tick is a start. A later leader sees that no gap has the size of its own leap.
-        self.lacking <= ((0,) for e in self.reached if self.leap and not any(g.upto - g.after == self.leap for g in self.gap))
+        self.owed_leap <= (leap for leap in [self.leap] if leap and not any(g.upto - g.after == leap for g in self.gap))
+        self.lacking <= ((0,) for o in self.owed_leap)
         self.leaping <= ((self.reached.index, self.leap + agg.max(x.numbers)) for x in self.lacking)
 
     @rule
