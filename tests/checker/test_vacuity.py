@@ -215,6 +215,7 @@ DOUBTFUL = {
     "no steps": (idle, "nothing happens in the model"),
     "short horizon": (lambda **options: checked(keeping(Soft, until_s=0.5, step_s=0.5, **options)), "time ends at 0.5 s, before a row of a.heard"),
     "coarse steps": (lambda **options: checked(keeping(Waiting, until_s=2, delay_s=1, **options)), "steps of 1 s, but the rules may compare the clock with term=1.5"),
+    "refused values": (lambda **options: checked(then(talking(**options), "input", "a", "say", (1j,))), "would refuse a row of 'tell'"),
     "no properties": (talking, "the model has no property and no invariant"),
     "no dead letters": (lambda **options: checked(keeping(races.WatchingDivider, dead_letters="drop", **options)), "dead_letter stays empty: a"),
     "asymmetry": (lambda **options: allowing(checked(borrowers(lock=Alphabetical)), **options), "the rules tell interchangeable nodes apart"),
