@@ -7,6 +7,7 @@ import json
 import shutil
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -45,6 +46,11 @@ def test_every_tag_is_read_from_a_store_and_from_a_recording(tmp_path):
     directory = unpacked(TAGGED, "values", tmp_path)
     assert_opens_and_deletes(Tagged, directory / "tagged.db", {"boxes": BOXES})
     assert loads((directory / "recorded-rows").read_bytes()) == BOXES
+
+
+def test_the_recorded_hash_of_a_private_object_fits_its_column():
+    row = loads((Path(__file__).parent / "recorded_rows" / "private-object").read_bytes())
+    assert Values.program_ir.schemas["commands"].check("commands", row) == ("private:00ff", 1)
 
 
 @pytest.mark.slow
