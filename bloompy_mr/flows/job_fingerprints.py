@@ -14,6 +14,7 @@ from importlib.metadata import version
 from typing import TYPE_CHECKING, Any
 
 from bloompy.analysis.dependencies import expressions
+from bloompy.base.version import __version__
 from bloompy.engine.names.references import add_rule, named_by_query
 from bloompy.engine.rows.tick_types import Environment
 from bloompy.ir.nodes import Rule, TickValue
@@ -44,7 +45,7 @@ def fingerprint(work: RuleWork, environment: Environment, placed: Sequence[Place
     pieces = [piece for part in placed for piece in part.split.pieces] + [piece for load in work.loads for piece in load.splits]
     pieces += [piece for large in work.large_loads for split in large.splits for piece in split.pieces]
     states = {path: files_of(path, secret).state(path) for path in dict.fromkeys(piece.path for piece in pieces)}
-    versions = [sys.version, *(version(name) for name in ("bloompy", "msgspec"))]
+    versions = [sys.version, __version__, version("msgspec")]
     files = [(piece.path, piece.start, piece.length) for piece in pieces], states
     # The package of the flow may be installed, and change without a new version.
     modules = {str(scope.globals.get("__name__")) for scope in environment.scopes.values()}

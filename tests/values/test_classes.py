@@ -218,7 +218,7 @@ def test_a_frozendict_keeps_its_order_but_does_not_compare_it(items):
 
 
 @pytest.mark.parametrize("evaluator", ["codegen", "naive"])
-@pytest.mark.parametrize("default", [Role.FOLLOWER, Put("x", 1), Point(1, 2), frozendict(a=1), (date.min, 1), frozenset(Role)], ids=str)
+@pytest.mark.parametrize("default", [Role.FOLLOWER, Put("x", 1), Point(1, 2), frozendict(a=1), (date.min, 1), frozenset(Role)])
 def test_any_value_can_be_a_default(default, evaluator):
     class Server(Bloom):
         asked = table("name")
