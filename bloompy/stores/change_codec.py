@@ -23,6 +23,9 @@ from bloompy.stores.canonical_key_bytes import CANONICAL_TYPES, key_bytes, new_k
 from bloompy.transports.row_codec import UNSENDABLE, RowCodec
 from bloompy.transports.value_codec import ENCODER
 
+Stored: TypeAlias = list[tuple[bytes, bytes, int]]
+"""The rows of a table as a store keeps them: (encoded key, encoded row, checksum)."""
+
 _Part: TypeAlias = tuple[int, Collection[Any], Any, Collection[Any]]
 """The changes of one table in one tick: (table number, keys of the rows, written rows, deleted keys).
 

@@ -33,14 +33,14 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
 from itertools import islice
 from operator import lt
-from typing import Any, TypeAlias
+from typing import Any
 from zlib import crc32
 
 from msgspec.msgpack import Decoder
 
 from bloompy.base.os_compat import fdatasync
 from bloompy.errors import StoreError
-from bloompy.stores.change_codec import Encoded, add_later, decoded
+from bloompy.stores.change_codec import Encoded, Stored, add_later, decoded
 from bloompy.stores.disk_space import free_bytes
 from bloompy.stores.main_file_creation import check_not_empty, create_main_file, has_data
 from bloompy.stores.main_file_seal import MainFileChecksum
@@ -72,9 +72,6 @@ See `MainFile._on_row_removed`.
 
 _ROW_BY_ROW = Decoder(list[tuple[int, bytes, bytes | None]])
 """Decodes a transaction of format 2: a list of (table number, key, row), with None as the row of a deleted key."""
-
-Stored: TypeAlias = list[tuple[bytes, bytes, int]]
-"""Rows as they are stored in the file: (encoded key, encoded row, checksum)."""
 
 _WAL_BYTES = 8 * 2**20
 """The WAL shrinks to this size after a large transaction. Usually it is half as large."""

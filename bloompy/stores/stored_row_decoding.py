@@ -8,7 +8,7 @@ from struct import Struct
 from bloompy.base.human_readable_text import counted
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import StoreError, WireError
-from bloompy.stores.main_file import Stored
+from bloompy.stores.change_codec import Stored
 from bloompy.transports.row_codec import RowCodec
 
 _LOG = logging.getLogger("bloompy.store")

@@ -13,7 +13,7 @@ from msgspec.msgpack import decode
 from bloompy.errors import StoreError
 from bloompy.schema import PlainRow, Schema
 from bloompy.stores.canonical_key_bytes import key_bytes, scalar_fields_in
-from bloompy.stores.main_file import Stored
+from bloompy.stores.change_codec import Stored
 from bloompy.stores.migration.schema_changes import MIGRATION_HINT
 from bloompy.stores.stored_row_decoding import checked_rows
 from bloompy.transports.row_codec import RowCodec

@@ -16,7 +16,7 @@ from bloompy.schema import Schema
 from bloompy.schema.annotations import members
 from bloompy.schema.sendable_types import SCALARS
 from bloompy.stores.canonical_key_bytes import key_bytes
-from bloompy.stores.main_file import Stored
+from bloompy.stores.change_codec import Stored
 from bloompy.stores.stored_row_decoding import checked_row
 from bloompy.transports.row_codec import RowCodec
 
