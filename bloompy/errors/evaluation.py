@@ -4,7 +4,6 @@ from collections.abc import Sequence
 from typing import Any
 
 from bloompy.base.human_readable_text import float_text
-from bloompy.base.stable_repr import stable_repr
 from bloompy.errors.base import BloomError
 
 
@@ -195,6 +194,8 @@ class EndlessRecursion(BloomError):
 
 def _row_text(value: Any) -> str:
     """Format a row like `repr`, but round away the noise in its floats, so that 0.30000000000000004 becomes 0.3."""
+    from bloompy.base.stable_repr import stable_repr  # Every command imports the errors, and few ever show a row.
+
     if type(value) is float:
         return float_text(value)
     schema = getattr(type(value), "schema", None)

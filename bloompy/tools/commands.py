@@ -13,7 +13,6 @@ from typing import Any
 
 import click
 
-from bloompy.base.version import version
 from bloompy.tools.command_base import CommandGroup
 
 _COMMANDS = {
@@ -70,7 +69,16 @@ class _LazyCommandGroup(CommandGroup):
             formatter.write_dl([(name, summary) for name, (_, summary) in sorted(_COMMANDS.items())])
 
 
+def _show_version(context: click.Context, _option: click.Parameter, is_given: bool) -> None:
+    """Answer `--version`. Click's own option would need the version at import, or the metadata that a source tree lacks."""
+    if is_given and not context.resilient_parsing:
+        from bloompy.base.version import version
+
+        click.echo(f"{context.find_root().info_name}, version {version()}")
+        context.exit()
+
+
 @click.group("bloompy", cls=_LazyCommandGroup)
-@click.version_option(version())
+@click.option("--version", is_flag=True, expose_value=False, is_eager=True, callback=_show_version, help="Show the version and exit.")
 def main() -> None:
     """Write distributed protocols as rules, test them, and run them."""

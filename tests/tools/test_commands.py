@@ -100,7 +100,7 @@ def test_commands_are_known_without_what_they_run() -> None:
     counts, loaded = json.loads(subprocess.run([sys.executable, "-c", LIGHT], capture_output=True, text=True, check=True).stdout)
     heavy = ("bloompy.program", "bloompy.engine", "bloompy.lang", "bloompy.sim", "asyncio", "ssl", "sqlite3", "tomllib")
     assert [name for name in loaded if name in heavy] == []
-    assert counts["fs"] < 76  # without those of the standard library, of which each Python has more
+    assert counts["fs"] < 75  # without those of the standard library, of which each Python has more
 
 
 def test_the_command_of_a_datanode_has_the_default_rack_of_the_rules() -> None:

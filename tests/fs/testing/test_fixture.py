@@ -320,5 +320,6 @@ def test_the_fixture_is_new_for_each_test_and_takes_options(tmp_path: Path) -> N
 def test_pytest_finds_the_plugin_and_loads_nothing_else_for_it() -> None:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
     assert ENTRY in project["entry-points"]["pytest11"].values()
-    before, after = loaded_after("import pytest", f"import {ENTRY}")
+    # Every start of pytest also loads bloompy's own plugin. `tests/layers/test_layers.py` lists the modules of that one.
+    before, after = loaded_after("import pytest, bloompy.testing.entry", f"import {ENTRY}")
     assert after - before == {"bloompy_fs", "bloompy_fs.testing", ENTRY}
