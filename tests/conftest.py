@@ -20,6 +20,7 @@ import pytest
 from hypothesis import HealthCheck, Phase, settings
 
 from bloompy.base.os_compat import cores
+from bloompy_mr.data import class_registry
 from tests.random.compare import lowered
 
 pytest_plugins = ["tests.campaigns.plugin", "tests.completeness"]
@@ -150,6 +151,14 @@ def what_stays_is_looked_through_once() -> Iterator[None]:
     yield
     gc.collect()
     gc.freeze()
+
+
+@pytest.fixture(autouse=True)
+def no_loaded_job_stays() -> Iterator[None]:
+    """A test that loads a job turns its process into a worker, which refuses the classes of all modules that are imported later."""
+    registry = class_registry._of_process
+    yield
+    class_registry._of_process = registry
 
 
 @pytest.fixture
