@@ -6,6 +6,7 @@ A rule that would fire at every partition gets a guard, which is one more condit
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Iterable, Iterator
 from typing import Any, TypeVar
 
@@ -14,14 +15,17 @@ from attrs import evolve
 from bloompy.analysis.dependencies import references
 from bloompy.analysis.partitioning.choices import partition_plan
 from bloompy.analysis.partitioning.plan import OwnerGuard, PartitionPlan
+from bloompy.base.notebook_cells import file_for_warnings
 from bloompy.declarations import param
 from bloompy.errors import UsageError
 from bloompy.groups.shape import checked_count, group_class, shape_to_extend
 from bloompy.ir.nodes import Condition, Const, Parameter, Program, Rule
 from bloompy.program import Bloom
+from bloompy.schema.sendable_types import declared_classes
 from bloompy.stages.generated_rule_helper_calls import calling
 from bloompy.stages.pipeline import runs_after_localization
 from bloompy.values.partition_hash import PartitionKey
+from bloompy.values.records import record_class
 
 P = TypeVar("P", bound=Bloom)
 
@@ -86,6 +90,7 @@ def _partitioned(cls: Any, program: Program) -> Program:
     # Errors should name the class that the user wrote.
     name = cls.__group__.program.__qualname__ if "__group__" in vars(cls) else program.name
     plan = partition_plan(evolve(program, name=name), cls.__group__.by, cls.__group__.everywhere)
+    _warn_of_scattered_keys(program, plan)
     cls.__partition_plan__ = plan
     cls.__spanning_invariants__ = _invariant_program(program, [program.rules[position] for position in sorted(plan.spanning)])
     kept = ((rule, plan.guards.get(position)) for position, rule in enumerate(program.rules) if position not in plan.spanning)
@@ -93,6 +98,22 @@ def _partitioned(cls: Any, program: Program) -> Program:
 
 
 _STAGE: Any = classmethod(_partitioned)
+
+
+def _warn_of_scattered_keys(program: Program, plan: PartitionPlan) -> None:
+    """Warn if equal values may get different partitions. The hash must never change, and takes all fields of a subclass with `eq=False`."""
+    for name, key in plan.keys.items():
+        collection = program.by_name[name]
+        column = collection.schema.columns[key.column]
+        for record in filter(None, map(record_class, declared_classes(column.type))):
+            compared = {field.name for field in record.compared_fields}
+            if ignored := [field.name for field in record.fields if field.is_compared and field.name not in compared]:
+                message = (
+                    f"{name}.{column.name} decides the partition, and its class {record.cls.__qualname__} has eq=False. So equal values "
+                    f"get different partitions if they differ in {ignored[0]!r}; give that field compare=False (with attrs: eq=False)"
+                )
+                warnings.warn_explicit(message, RuntimeWarning, file_for_warnings(collection.span.file), collection.span.line)
+                return
 
 
 def _guarded(rule: Rule, guard: OwnerGuard) -> Rule:

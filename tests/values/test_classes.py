@@ -6,7 +6,7 @@ import pickle
 import sys
 from abc import ABC
 from collections.abc import Mapping
-from dataclasses import InitVar, dataclass, make_dataclass
+from dataclasses import InitVar, dataclass, field, make_dataclass
 from datetime import date
 from decimal import Decimal
 from typing import Annotated, Any, Generic, NamedTuple, NewType, TypeVar
@@ -19,10 +19,11 @@ from hypothesis import strategies as st
 from msgspec.msgpack import Ext
 
 from bloompy import Bloom, Node, Row, channel, frozendict, interface, lattice, rule, scratch, table
-from bloompy.errors import DoubtfulTest, RowError, StoreError, WireError
+from bloompy.errors import DoubtfulTest, GroupMismatch, RowError, StoreError, WireError
 from bloompy.schema import Column, schema_of
 from bloompy.sim import Simulation
 from bloompy.sim.exploring import Model
+from bloompy.stages import partitioned
 from bloompy.transports.row_codec import RowCodec
 from bloompy.values.partition_hash import partition_of
 from bloompy_paxos import replicated
@@ -462,3 +463,57 @@ def test_a_store_refuses_a_class_under_which_two_keys_are_equal(tmp_path):
         Node(keeper(later)(), store=tmp_path / "s.db").start()
     with Node(keeper(earlier)(), store=tmp_path / "s.db") as node:
         assert len(node.program.kept) == 2
+
+
+def seat_classes(change):
+    """Return a class of keys, and a later version whose `==` no longer sees the field `place`."""
+    remaining = [] if change == "removed" else [("place", int, field(compare=False))]
+    return [make_dataclass("Seat", [("row", int), *fields], frozen=True) for fields in ([("place", int)], remaining)]
+
+
+@pytest.mark.parametrize("keep", [0, 1000], ids=["from a checkpoint", "from the log"])
+@pytest.mark.parametrize("change", ["removed", "not compared"])
+def test_a_replica_refuses_a_class_under_which_two_keys_are_equal(change, keep):
+    earlier, later = seat_classes(change)
+    sim = Simulation(trace=False)
+    group = sim.add(replicated(keeper(earlier), keep=keep), "g")
+    for place in (1, 2):
+        group.kept.insert((earlier(1, place), place))
+        sim.run(for_s=0.5)
+    with pytest.raises(GroupMismatch, match=r"(?s)'kept'.*two rows have the key Seat\(row=1"):
+        group.restart(replicated(keeper(later), keep=keep))
+        sim.run(for_s=2)
+
+
+@pytest.mark.parametrize("change", ["removed", "not compared"])
+def test_a_replica_takes_a_changed_class_if_the_keys_stay_apart(change):
+    earlier, later = seat_classes(change)
+    sim = Simulation(trace=False)
+    group = sim.add(replicated(keeper(earlier)), "g")
+    group.kept.insert((earlier(1, 1), 1), (earlier(2, 1), 2))
+    sim.run(for_s=0.5)
+    group.kept.delete(earlier(1, 1))
+    group.kept.insert((earlier(1, 2), 3))
+    sim.run(for_s=0.5)
+    group.restart(replicated(keeper(later)))
+    sim.run(for_s=2)
+    for member in group.members:
+        assert {(row.key.row, row.no) for row in member.kept} == {(1, 3), (2, 2)}
+
+
+@pytest.mark.parametrize("is_compared", [True, False])
+def test_partitioned_warns_if_equal_keys_get_different_partitions(is_compared, recwarn):
+    base = make_dataclass("Account", [("name", str)], frozen=True)
+    noted = make_dataclass("Noted", [("note", int, field(compare=is_compared))], bases=(base,), frozen=True, eq=False)
+
+    class Bank(Bloom):
+        pay = channel("@to, account: base")
+        known = table("account: base")
+
+        @rule
+        def remember(self):
+            self.known <= (p.account for p in self.pay)
+
+    partitioned(Bank)
+    owners = {partition_of(noted("x", note), 7) for note in range(20)}
+    assert any("Noted has eq=False" in str(warning.message) for warning in recwarn) == (len(owners) > 1) == is_compared

@@ -99,10 +99,16 @@ class Catalog(msgspec.Struct, frozen=True):
 
 
 class Source(NamedTuple):
-    """The table of the catalog that has the rows of a declared table, and how to convert them. That is None if the layouts are equal."""
+    """The table of the catalog that has the rows of a declared table.
+
+    Attributes:
+        conversion: converts the rows, or is None if the layouts are equal.
+        may_merge_keys: whether a class has changed, so that two keys of the group may be equal in this version.
+    """
 
     table: CatalogTable
     conversion: SchemaMigration | None
+    may_merge_keys: bool = False
 
 
 class DeclaredTables:
@@ -164,7 +170,10 @@ class DeclaredTables:
             return Source(table, None)
         added = dict(self._stored.histories[name.removesuffix(lifetimes_of(""))].added)
         layout = table.layout
-        return Source(table, plan_migration(self.place, name, table.written, self.schemas[name], added, layout.schema, layout.columns))
+        conversion = plan_migration(self.place, name, table.written, self.schemas[name], added, layout.schema, layout.columns)
+        # A version that only knows more classes keeps all keys apart. Releases before 0.3.0 listed no subclasses.
+        may_merge_keys = layout.key is None and not set(layout.classes) <= set(self.layouts[name].classes)
+        return Source(table, conversion, may_merge_keys)
 
     def _partitioned_by(self, name: str) -> str:
         owners = self._owners
@@ -215,12 +224,15 @@ def _layout_of(schema: Schema) -> Layout:
     seen: set[type] = set()
     types = [column.type for column in schema.columns]
     types += [cls for column_type in types for cls in declared_classes(type_of_values(column_type))]
-    classes = sorted(text for annotation in types for text in _class_texts(annotation, seen))
+    classes = sorted(text for annotation in types for text in _class_texts(annotation, seen, schema.has_classes_in_key))
     return Layout(plain_text(schema), tuple(schema.names), tuple(classes), None if schema.has_classes_in_key else schema.key_indexes)
 
 
-def _class_texts(annotation: Any, seen: set[type]) -> Iterator[str]:
-    """Describe each class in a type. A version whose class lacks a field would drop that field, so its layout must differ."""
+def _class_texts(annotation: Any, seen: set[type], with_equality: bool) -> Iterator[str]:
+    """Describe each class in a type. A version whose class lacks a field would drop that field, so its layout must differ.
+
+    With `with_equality`, also name the fields that `==` does not compare as they are. They decide which keys are equal.
+    """
     for kind in () if is_closed(annotation) else classes_of(annotation):
         if kind in seen:
             continue
@@ -232,6 +244,10 @@ def _class_texts(annotation: Any, seen: set[type]) -> Iterator[str]:
         fields = dict.fromkeys(record.names if record is not None else (), Any)
         with suppress(NameError):  # The codec reports a type that cannot be resolved.
             fields = typing.get_type_hints(kind) or fields
-        yield f"{kind.__name__}{list(fields)}"
+        ignored = []
+        if with_equality and record is not None:
+            compared = {field.name for field in record.compared_fields if field.compared_by is None}
+            ignored = [name for name in record.names if name not in compared]
+        yield f"{kind.__name__}{list(fields)}" + (f" ignores {ignored}" if ignored else "")
         for field_type in fields.values():
-            yield from _class_texts(field_type, seen)
+            yield from _class_texts(field_type, seen, with_equality)

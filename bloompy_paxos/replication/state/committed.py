@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from bloompy.errors import StoreError, WireError
+from bloompy.errors import GroupMismatch, StoreError, WireError
 from bloompy.schema import Key, PlainRow
 from bloompy.stores.migration.schema_changes import MIGRATION_HINT
 from bloompy_paxos.replication.state.catalog import Catalog, DeclaredTables
@@ -93,9 +93,11 @@ class CommittedState:
     def codecs_for(self, catalog: Catalog) -> dict[int, TableCodec]:
         """Return a new codec for each table of a catalog."""
         codecs: dict[int, TableCodec] = {table.number: ForeignTable(table, None) for table in catalog.tables.values()}
-        for name, (table, conversion) in self.declared.sources_in(catalog).items():
-            is_own = conversion is None
-            codecs[table.number] = OwnTable(table, name, self.declared.schemas[name]) if is_own else ForeignTable(table, conversion)
+        for name, (table, conversion, may_merge_keys) in self.declared.sources_in(catalog).items():
+            if conversion is None:
+                codecs[table.number] = OwnTable(table, name, self.declared.schemas[name])
+            else:
+                codecs[table.number] = ForeignTable(table, conversion, may_merge_keys)
         return codecs
 
     # -- entries
@@ -150,7 +152,7 @@ class CommittedState:
         for change in changes:
             table = self.codecs[change.table]
             moved = self._decode(change)
-            self.checkpoints.note(table, table.keep(change) if isinstance(table, ForeignTable) else moved)
+            self.checkpoints.note(table, self._keep(table, change) if isinstance(table, ForeignTable) else moved)
             if table.name in moves:
                 moves[table.name].update(moved)
             elif table.name:
@@ -162,8 +164,17 @@ class CommittedState:
         try:
             return table.decode(change)
         except (WireError, StoreError) as error:
-            message = f"{self.declared.place} has a row of {table.name!r} that does not fit this program: {error.message}"
-            raise self.declared.mismatch(StoreError(message, hint=MIGRATION_HINT)) from None
+            raise self._misfit(table, error) from None
+
+    def _keep(self, table: ForeignTable, change: Change) -> dict[bytes, bytes | None]:
+        try:
+            return table.keep(change)
+        except WireError as error:
+            raise self._misfit(table, error) from None
+
+    def _misfit(self, table: TableCodec, error: WireError | StoreError) -> GroupMismatch:
+        message = f"{self.declared.place} has a row of {table.name!r} that does not fit this program: {error.message}"
+        return self.declared.mismatch(StoreError(message, hint=MIGRATION_HINT))
 
     def pending_moves(self) -> Moves:
         """Return what the next tick will change in this version's tables."""

@@ -12,6 +12,7 @@ from typing import Any, TypeAlias
 
 import msgspec
 
+from bloompy.errors import WireError
 from bloompy.schema import Key, PlainRow, Schema
 from bloompy.stores.canonical_key_bytes import key_bytes, new_key_bytes, row_bytes
 from bloompy.stores.migration.schema_changes import SchemaMigration
@@ -72,6 +73,12 @@ class OwnTable:
             moved.update(zip(map(self.key_of, rows), rows, strict=True))
         return moved
 
+    def keys_in(self, change: Change) -> list[Key]:
+        """Return the keys of a change in the order of its `store_keys`: the deleted ones, and then those of its rows."""
+        deleted = self._keys.decode_keys(change.deleted) if change.deleted else []
+        rows = self._rows.decode_typed(change.rows) if change.rows else []
+        return [*deleted, *map(self.key_of, rows)]
+
     def stored_form(self, moved: Sequence[tuple[Key, Any]]) -> Iterable[tuple[bytes, bytes | None]]:
         """Encode pairs of a key and its row or None for the store."""
         encoded = map(bytes, _split_rows(self._rows.typed.for_committed_rows.encode([row for _, row in moved if row is not None])))
@@ -91,27 +98,42 @@ class ForeignTable:
     Args:
         table: the table of the catalog.
         conversion: converts its rows to those of a declared table, or is None.
+        may_merge_keys: whether two of its keys may be equal in the declared table.
 
     Attributes:
         name: the name of that declared table, or "".
         rows: the encoded rows, by their canonical keys.
     """
 
-    def __init__(self, table: CatalogTable, conversion: SchemaMigration | None) -> None:
+    def __init__(self, table: CatalogTable, conversion: SchemaMigration | None, may_merge_keys: bool = False) -> None:
         self.number = table.number
         self.name = "" if conversion is None else conversion.name
         self.rows: dict[bytes, bytes] = {}
         self._key = table.layout.key
         self._conversion = conversion
         self._old = None if conversion is None else OwnTable(table, conversion.name, conversion.old)
+        self._may_merge_keys = may_merge_keys
+        self._canonical_keys: dict[Key, bytes] = {}  # if keys may merge: the key in `rows` for each key that this version has read
 
     def keep(self, change: Change) -> dict[bytes, bytes | None]:
-        """Apply a change to `rows`, and return the new row of each of its keys."""
+        """Apply a change to `rows`, and return the new row of each of its keys. Raise WireError if this version would lose a row."""
         rows = list(map(bytes, _split_rows(change.rows))) if change.rows else []
         keys = change.store_keys or self._plain_keys(change)
         moved = dict(zip(keys, [*[None] * (len(keys) - len(rows)), *rows], strict=True))
+        if self._may_merge_keys:
+            self._check_keys_differ(change, moved)
         move_rows(self.rows, moved)
         return moved
+
+    def _check_keys_differ(self, change: Change, moved: Mapping[bytes, bytes | None]) -> None:
+        """Raise WireError if a key of a change equals another key of the table. A leader of this version would keep only one row."""
+        assert self._old is not None
+        for canonical, key in zip(change.store_keys, self._old.keys_in(change), strict=True):
+            # The deletions come first, so one change may replace a row by another whose key is equal here.
+            if self._canonical_keys.setdefault(key, canonical) != canonical:
+                raise WireError(f"a class has changed, so that two rows have the key {key!r:.200}")
+            if moved[canonical] is None:
+                del self._canonical_keys[key]
 
     def _plain_keys(self, change: Change) -> list[bytes]:
         keys = plain_rows(change.deleted) if change.deleted else []
