@@ -81,6 +81,7 @@ class Hello(msgspec.Struct, frozen=True, array_like=True):
         release, oldest, features, group, is_client: the sender's `Greeting`. Version 0.1.0 omits these fields.
         is_two_way: whether the sender knows frames from the listener to the caller (`return_paths.py`). Earlier releases omit this field.
         return_key: the key of the caller's return address, if it has one.
+        knows_link_reports: whether the sender knows the messages of `link_reports.py`. Releases before 0.3.0 omit this field.
     """
 
     protocol: Literal["bloompy"]
@@ -95,6 +96,7 @@ class Hello(msgspec.Struct, frozen=True, array_like=True):
     is_client: bool = False
     is_two_way: bool = False
     return_key: bytes = b""
+    knows_link_reports: bool = False
 
     def greeting(self) -> Greeting:
         """Return the sender's greeting."""
@@ -181,6 +183,7 @@ class ClientHandshake:
         line: the `LINE_BYTES` bytes that identify the connection in recordings.
         greeting: what this side tells the listener about itself.
         return_key: the key of `address`, if that is a return address.
+        knows_link_reports: whether this side knows the messages of `link_reports.py`.
 
     Attributes:
         hello: the first message to send.
@@ -188,14 +191,24 @@ class ClientHandshake:
         listener_address, is_two_way: the listener's own name for itself, and whether it can send frames back. `answer` sets them.
         peer: the listener's greeting. `answer` sets it once the listener's proof is checked.
         secret: the secret that both sides know. `answer` sets it.
+        has_link_reports: whether both sides know the messages of `link_reports.py`. `answer` sets it.
     """
 
     def __init__(
-        self, secret: Secret, address: str, line: bytes = b"", greeting: Greeting = _DEFAULT_GREETING, return_key: bytes = b""
+        self,
+        secret: Secret,
+        address: str,
+        line: bytes = b"",
+        greeting: Greeting = _DEFAULT_GREETING,
+        return_key: bytes = b"",
+        *,
+        knows_link_reports: bool = False,
     ) -> None:
         self._secrets = credentials_of(secret).secrets
         self._greeting = greeting
-        self.hello = _hello(address, greeting, line, return_key)
+        self._knows_link_reports = knows_link_reports
+        self.hello = _hello(address, greeting, knows_link_reports, line, return_key)
+        self.has_link_reports = False
         self.listener_address = ""
         self.is_two_way = False
         self.listener_reads_names = False
@@ -223,6 +236,7 @@ class ClientHandshake:
         self.listener_reads_names = hello.reads_names
         self.listener_address = hello.address
         self.is_two_way = hello.is_two_way
+        self.has_link_reports = self._knows_link_reports and hello.knows_link_reports
         self.peer = hello.greeting()
         _check_versions(self._greeting, self.peer)
         return _proof(self.secret, "caller", session), _authenticator_for(self.secret, session)
@@ -235,18 +249,22 @@ class ServerHandshake:
         secret: the shared secrets, or None. Any TLS settings in it are ignored here; the connection handles them.
         address: where this node listens.
         greeting: what this side tells the caller about itself.
+        knows_link_reports: whether this side knows the messages of `link_reports.py`.
 
     Attributes:
         peer: the caller's greeting. `welcome` sets it, but it is not authenticated until `accept` has succeeded.
         line: the `LINE_BYTES` bytes that identify the connection in recordings. `welcome` sets it.
         is_two_way: whether the caller can read frames from this side. `welcome` sets it.
+        has_link_reports: whether both sides know the messages of `link_reports.py`. `welcome` sets it.
         secret: the secret that both sides know. `accept` sets it.
     """
 
-    def __init__(self, secret: Secret, address: str, greeting: Greeting = _DEFAULT_GREETING) -> None:
+    def __init__(self, secret: Secret, address: str, greeting: Greeting = _DEFAULT_GREETING, *, knows_link_reports: bool = False) -> None:
         self._secrets = credentials_of(secret).secrets
         self._greeting = greeting
-        self._hello = _hello(address, greeting)
+        self._knows_link_reports = knows_link_reports
+        self._hello = _hello(address, greeting, knows_link_reports)
+        self.has_link_reports = False
         self._session = b""
         self.line = b""
         self.is_two_way = False
@@ -264,6 +282,7 @@ class ServerHandshake:
         if is_return_address(caller.address) and not caller.address.endswith(return_address(caller.return_key)):
             raise AuthenticationError(f"the caller claims the address {caller.address!r}, which is that of another client")
         self.is_two_way = caller.is_two_way
+        self.has_link_reports = self._knows_link_reports and caller.knows_link_reports
         self._session = _session(hello, self._hello)
         self.line = caller.nonce[:LINE_BYTES]
         self.peer = caller.greeting()
@@ -305,7 +324,7 @@ def _shortened(text: str) -> str:
     return text.encode(errors="replace")[:_REFUSAL_TEXT_BYTES].decode(errors="ignore")
 
 
-def _hello(address: str, greeting: Greeting, line: bytes = b"", return_key: bytes = b"") -> bytes:
+def _hello(address: str, greeting: Greeting, knows_link_reports: bool, line: bytes = b"", return_key: bytes = b"") -> bytes:
     """Return an encoded Hello with a fresh nonce, which begins with `line`."""
     nonce = line + secrets.token_bytes(_NONCE_BYTES - len(line))
     hello = Hello(
@@ -321,6 +340,7 @@ def _hello(address: str, greeting: Greeting, line: bytes = b"", return_key: byte
         is_client=greeting.is_client,
         is_two_way=True,
         return_key=return_key,
+        knows_link_reports=knows_link_reports,
     )
     return ENCODER.encode(hello)
 

@@ -5,7 +5,8 @@ The peer is called the caller. A connection goes through these phases:
 1. TLS handshake, if the node uses TLS.
 2. Waiting for the caller's hello, which is answered with a welcome (`authentication_handshake.py`).
 3. Waiting for the caller's proof, which is answered with `ACCEPTED`.
-4. Receiving frames. This end sends only invitations, and the answers for a client without a port (`return_paths.py`).
+4. Receiving frames. This end sends only invitations, the answers for a client without a port (`return_paths.py`), and reports
+   on connections (`link_reports.py`).
 """
 
 from __future__ import annotations
@@ -16,11 +17,13 @@ from contextlib import suppress
 from typing import cast
 
 from bloompy.errors import AuthenticationError, BloomError, CertificateError, IncompatibleVersion, TransportError
+from bloompy.transports import link_reports
 from bloompy.transports.addresses import is_return_address, owner_of
 from bloompy.transports.authentication_handshake import ACCEPTED, HELLO_BYTES, TAG_BYTES, FrameAuthenticator, ServerHandshake, refusal
 from bloompy.transports.certificate_subjects import Subject
+from bloompy.transports.link_reports import MARK, LinkQuestion, LinkReport
 from bloompy.transports.return_paths import NUMBER_BYTES
-from bloompy.transports.stream_framing import FrameReader, enable_keepalive, limit_reads, with_length_prefix
+from bloompy.transports.stream_framing import FrameReader, enable_keepalive, limit_reads, limit_unsent_time, with_length_prefix
 from bloompy.transports.tcp_shared_state import TcpTransportBase
 from bloompy.transports.tls import TLS
 from bloompy.transports.tls_session import HANDSHAKE, TlsSession, certificate_error
@@ -49,7 +52,7 @@ class InboundConnection(asyncio.Protocol):
 
     def __init__(self, owner: TcpTransportBase) -> None:
         self._owner = owner
-        self._handshake = ServerHandshake(owner.credentials, owner.address, owner.greeting)
+        self._handshake = ServerHandshake(owner.credentials, owner.address, owner.greeting, knows_link_reports=True)
         self._reader = FrameReader(HELLO_BYTES)  # the limit is raised after the handshake
         self._authenticator: FrameAuthenticator | None = None  # None until the peer has authenticated
         self._welcomed = False
@@ -60,6 +63,10 @@ class InboundConnection(asyncio.Protocol):
         self._encryption: TlsSession | None = None
         self._tls_decided = False  # true once we know whether the connection uses TLS
         self._user: Subject | None = None  # the user in the peer's certificate; None for a peer that may send anything
+        self._received_bytes = 0  # these three counts are those of `LinkReport`
+        self._questions = 0
+        self._sent_back = 0
+        self._is_replaced = False  # the peer runs, but has given this connection up
         self.peer = "?"
         self.address = ""
 
@@ -86,6 +93,7 @@ class InboundConnection(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         """Process received bytes according to the current phase. End the connection at the first error."""
+        self._received_bytes += len(data)
         try:
             if not self._tls_decided:
                 self._detect_tls(data)
@@ -118,7 +126,8 @@ class InboundConnection(asyncio.Protocol):
         if self._authenticator is not None and self.address:
             self._owner.release(self.address)
             self._owner.return_paths.remove(self.address, self)
-            if self.address not in self._owner.return_paths.clients:  # The client may have a newer connection.
+            # A client may have a newer connection.
+            if not self._is_replaced and self.address not in self._owner.return_paths.clients:
                 self._owner.on_hang_up(self.address)
 
     # -- TLS
@@ -191,6 +200,8 @@ class InboundConnection(asyncio.Protocol):
         self._owner.promise(self.address)
         self._reader.limit = self._owner.limits.frame_bytes + TAG_BYTES
         self._deadline.cancel()
+        if not self._handshake.has_link_reports:
+            limit_unsent_time(self._transport)
         self._write(ACCEPTED)
         self._way_back = authenticator.for_way_back()
         if is_return_address(self.address):
@@ -215,6 +226,9 @@ class InboundConnection(asyncio.Protocol):
 
     def _on_handshake_timeout(self) -> None:
         """End this connection, because the handshake has timed out."""
+        if self._held:  # This node has not read the handshake, so the peer is not to blame.
+            self.close()
+            return
         self._end("unauthenticated", AuthenticationError(f"no proof within {self._owner.limits.handshake_s:g} s"))
 
     # -- frames
@@ -226,6 +240,7 @@ class InboundConnection(asyncio.Protocol):
         elif (waiting := self._transport.get_write_buffer_size()) and waiting + len(frame) > self._owner.limits.outgoing_bytes:
             self._owner.drop(self.address, 1, "its queue is full")
         else:
+            self._sent_back += 1
             self._write(self._way_back.close(number.to_bytes(NUMBER_BYTES) + frame))
 
     @property
@@ -238,6 +253,9 @@ class InboundConnection(asyncio.Protocol):
         self._tokens -= 1
         if self._tokens < 0 and not self._rate_limited:
             self._refill()
+        if frame.startswith(MARK) and self._handshake.has_link_reports:
+            self._take_question(link_reports.decode_question(frame))
+            return
         self._owner.frame_no = self._frame_no = self._frame_no + 1
         for check in self._owner.frame_checks:
             check(self.address, self._handshake.peer, frame)
@@ -282,6 +300,37 @@ class InboundConnection(asyncio.Protocol):
             self._transport.pause_reading()
         else:
             self._transport.resume_reading()
+
+    # -- reports
+
+    def _take_question(self, question: LinkQuestion) -> None:
+        """Report on this connection, or on another one of the same peer."""
+        self._questions += 1
+        if question.line == self._handshake.line:
+            self._owner.loop.call_soon(self._report_unless_frames_follow, self._frame_no)
+            return
+        # Only the caller knows the id, unless it has travelled in clear. Still, a user must not end the connection of anybody else.
+        established = (other for other in self._owner.incoming if other._authenticator is not None and other._user == self._user)
+        asked = next((other for other in established if other._handshake.line == question.line), None)
+        if not question.is_farewell:
+            self.send_back(0, link_reports.encode(None if asked is None else asked._report()))
+        elif asked is not None:
+            asked._is_replaced = True
+            asked.close()
+
+    def _report_unless_frames_follow(self, frame_no: int) -> None:
+        """Answer a question about this connection, if that question is the last thing that has arrived.
+
+        Otherwise this node lags, and the caller may have closed its socket long ago. Its kernel would answer the report with a reset, and
+        discard the frames that it still has for us. A caller that still runs gets the report from a probe.
+        """
+        if frame_no == self._frame_no and self._reader.is_between_frames and not self._transport.is_closing():
+            self.send_back(0, link_reports.encode(self._report()))
+
+    def _report(self) -> LinkReport:
+        return LinkReport(self._received_bytes, self._frame_no, self._questions, self._sent_back, self._held or self._rate_limited)
+
+    # -- closing
 
     def end_if_revoked(self, tls: TLS) -> None:
         """End the connection if the peer's certificate has been revoked since the handshake."""

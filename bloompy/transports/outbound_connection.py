@@ -4,7 +4,7 @@
 After the handshake, they are written directly. An established connection is never reopened. When it ends, the transport discards the
 `OutboundConnection`, and creates a new one for the next frame.
 
-The peer sends only invitations back, and its answers if this node has no port (`return_paths.py`).
+The peer sends only invitations back, its answers if this node has no port (`return_paths.py`), and reports (`link_reports.py`).
 """
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ from typing import cast
 
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import AuthenticationError, BloomError, CertificateError, IncompatibleVersion, TransportError, WireError
+from bloompy.transports import link_reports
 from bloompy.transports.addresses import owner_of, split_address
 from bloompy.transports.authentication_handshake import (
     ACCEPTED,
@@ -34,8 +35,9 @@ from bloompy.transports.authentication_handshake import (
 from bloompy.transports.column_names import detach
 from bloompy.transports.descriptor_budget import BUDGET
 from bloompy.transports.greeting import Greeting
+from bloompy.transports.link_reports import MARK, LinkQuestion, LinkReport
 from bloompy.transports.return_paths import NUMBER_BYTES, Invitation
-from bloompy.transports.stream_framing import FrameReader, enable_keepalive, limit_reads, with_length_prefix
+from bloompy.transports.stream_framing import FrameReader, enable_keepalive, limit_reads, limit_unsent_time, with_length_prefix
 from bloompy.transports.tcp_shared_state import TcpTransportBase
 from bloompy.transports.tls import TLS
 from bloompy.transports.tls_session import TlsSession, certificate_error
@@ -56,6 +58,11 @@ class OutboundConnection(asyncio.Protocol):
         trouble: why the last attempt to connect failed; "" once the connection is established.
         greeting: the peer's greeting from the last handshake; None if the peer did not authenticate.
         peer_is_back: ends the pause before the next attempt to connect. It is set when the peer connects to this node.
+        line: a random id of this connection, which the hello passes to the peer. Both sides number the frames starting at this id, so the
+            numbers in their recordings match.
+        was_accepted: whether something at the address has accepted a TCP connection.
+        received_bytes, frames_back, questions: what has arrived, and how many questions have left. `link_watch.py` compares them with the
+            peer's reports.
     """
 
     def __init__(self, owner: TcpTransportBase, address: str) -> None:
@@ -72,10 +79,16 @@ class OutboundConnection(asyncio.Protocol):
         self._has_descriptor = False  # whether the connection is counted in the descriptor budget
         self._authenticator: FrameAuthenticator | None = None  # None until the peer has accepted this node
         self._encryption: TlsSession | None = None
-        # A random id of this connection, which the hello passes to the peer. Both sides number the frames starting at this id, so the
-        # numbers in their recordings match.
-        self._line = os.urandom(LINE_BYTES)
-        self._frame_no = int.from_bytes(self._line)
+        self.line = os.urandom(LINE_BYTES)
+        self._frame_no = int.from_bytes(self.line)
+        self.was_accepted = False
+        self.received_bytes = 0
+        self.frames_back = 0
+        self.questions = 0
+        self._confirmed_frame_no = self._frame_no  # the last frame that the peer has reported
+        self._asked_after: int | None = None  # the last frame before the question whose report is missing
+        self._next_report: asyncio.Future[LinkReport | None] | None = None  # for a question about another connection
+        self._has_sent_all = False
         self._reset_handshake()
 
     # -- sending
@@ -118,14 +131,19 @@ class OutboundConnection(asyncio.Protocol):
             try:
                 await self.connect_once()
                 self.trouble = ""
+                self._owner.rejections.pop(self.address, None)
                 return
             except BloomError as error:
                 self.trouble = str(error)
+                if isinstance(error, AuthenticationError | IncompatibleVersion):
+                    self._owner.rejections[self.address] = error.with_traceback(None)
                 self._owner.refuse(self.address, _reason(error), error)
                 if _reason(error) == "overloaded":  # back off fully, because thousands of other clients may be retrying too
                     delay_s = _LONGEST_DELAY_S
             except (OSError, ValueError) as error:  # ValueError means a host name that TLS or the resolver cannot handle
                 self.trouble = _describe_error(error)
+                if isinstance(error, ConnectionRefusedError):  # The process that has rejected us is gone.
+                    self._owner.rejections.pop(self.address, None)
                 _LOG.debug("%s cannot be reached: %s", self.address, error)
             except Exception as error:  # If this task died, the transport would queue the frames for this peer for ever.
                 self.trouble = f"{type(error).__name__}: {error}"
@@ -180,7 +198,9 @@ class OutboundConnection(asyncio.Protocol):
     def _reset_handshake(self) -> None:
         """Reset the state of the handshake for a new attempt to connect."""
         owner = self._owner
-        self._handshake = ClientHandshake(owner.credentials, owner.address, self._line, owner.greeting, owner.return_key)
+        self._handshake = ClientHandshake(
+            owner.credentials, owner.address, self.line, owner.greeting, owner.return_key, knows_link_reports=True
+        )
         self._encryption = None
         self._reader = FrameReader(HELLO_BYTES)
         self._pending_authenticator: FrameAuthenticator | None = (
@@ -193,6 +213,7 @@ class OutboundConnection(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Start the handshake: send the hello, or start TLS first."""
         self._transport = transport = cast(asyncio.Transport, transport)  # uvloop's transports have the same methods, but another class
+        self.was_accepted = True
         enable_keepalive(transport)
         limit_reads(transport)
         if self._encryption is None:
@@ -202,6 +223,7 @@ class OutboundConnection(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         """Process the peer's two handshake messages: the welcome, and then `ACCEPTED`. After them, process what it sends back."""
+        self.received_bytes += len(data)
         try:
             if self._encryption is not None:
                 data = self._decrypt(self._encryption, data)
@@ -249,10 +271,13 @@ class OutboundConnection(asyncio.Protocol):
     def _receive_frame(self, numbered: bytes) -> None:
         owner = self._owner
         number = int.from_bytes(numbered[:NUMBER_BYTES])
+        self.frames_back += 1
         # A client that this node has called back may be a user's, whose frames are checked only on its own connections.
         if number and owner.return_key and not self._is_client:
             owner.frame_no = number
             owner.receive(self._peer_name, numbered[NUMBER_BYTES:])
+        elif not number and numbered.startswith(MARK, NUMBER_BYTES):
+            self._take_report(link_reports.decode_report(numbered[NUMBER_BYTES:]))
         elif not number and not self._is_client:
             owner.invited(Invitation.decode(numbered[NUMBER_BYTES:]))
         elif number:
@@ -265,6 +290,70 @@ class OutboundConnection(asyncio.Protocol):
                 self._transport.pause_reading()
             else:
                 self._transport.resume_reading()
+
+    # -- what `link_watch.py` needs
+
+    @property
+    def is_open(self) -> bool:
+        """Whether the connection is established, and may still send."""
+        transport = self._transport
+        return self._authenticator is not None and transport is not None and not transport.is_closing() and not self._has_sent_all
+
+    @property
+    def is_watchable(self) -> bool:
+        """Whether the peer answers questions about its connections."""
+        return self._handshake.has_link_reports
+
+    @property
+    def is_held(self) -> bool:
+        """Whether this node has paused reading the connection."""
+        return self.brings_answers and self._owner.paused
+
+    @property
+    def awaits_report(self) -> bool:
+        """Whether the last question about this connection has no answer yet."""
+        return self._asked_after is not None
+
+    @property
+    def unconfirmed_frames(self) -> int:
+        """How many frames were sent that no report has confirmed."""
+        return self._frame_no - self._confirmed_frame_no
+
+    def ask(self) -> None:
+        """Ask the peer for a report on this connection."""
+        self._asked_after = self._frame_no
+        self.write_question(LinkQuestion(self.line))
+
+    async def report_on(self, line: bytes) -> LinkReport | None:
+        """Ask the peer for a report on another connection, and wait for it. None means that the peer has no such connection."""
+        self._next_report = asyncio.get_running_loop().create_future()
+        self.write_question(LinkQuestion(line))
+        return await self._next_report
+
+    def write_question(self, question: LinkQuestion) -> None:
+        """Send a question, unless the connection has ended."""
+        if self._authenticator is not None and self.is_open:
+            self.questions += 1
+            self._write(self._authenticator.close(link_reports.encode(question)))
+
+    def _take_report(self, report: LinkReport | None) -> None:
+        if self._next_report is not None and not self._next_report.done():
+            self._next_report.set_result(report)
+        elif report is not None and report.questions == self.questions:
+            self._asked_after = None
+            self.confirm(report)
+
+    def confirm(self, report: LinkReport) -> None:
+        """Take note of the frames that have arrived, by a report on this connection."""
+        self._confirmed_frame_no = min(max(self._confirmed_frame_no, report.frame_no), self._frame_no)
+
+    def give_up(self, why: str) -> None:
+        """End the connection at once, and count the frames as dropped that the peer has not confirmed."""
+        if self._transport is not None and self.is_open:
+            _LOG.warning("this node gives up its connection to %s: %s", self.address, why)
+            self._owner.drop(self.address, self.unconfirmed_frames, why)
+            self._owner.forget(self.address, self)
+            self._transport.abort()
 
     # -- the handshake
 
@@ -318,6 +407,8 @@ class OutboundConnection(asyncio.Protocol):
         self._authenticator = authenticator
         self._way_back = authenticator.for_way_back()
         self._peer_name = f"{self.own_name} ({self.address})"
+        if not self.is_watchable:
+            limit_unsent_time(self._transport)
         if self.brings_answers:
             self._reader.limit = self._owner.limits.frame_bytes + TAG_BYTES + NUMBER_BYTES
             self.hold(self._owner.paused)
@@ -351,11 +442,14 @@ class OutboundConnection(asyncio.Protocol):
         """
         if self._authenticator is None or self._transport is None:
             return not self._queued or self._failures > 0
-        return self._transport.get_write_buffer_size() == 0
+        # A report may be on its way. If it met a closed socket, the kernel would discard the frames that have followed the question.
+        may_be_reset = self._asked_after is not None and self._asked_after < self._frame_no
+        return self._transport.get_write_buffer_size() == 0 and not may_be_reset
 
     def end_sending(self) -> None:
         """Tell the peer that no frame follows. It closes the connection when it has read them all."""
         if self._transport is not None and not self._transport.is_closing():
+            self._has_sent_all = True
             with suppress(OSError):  # The peer has gone.
                 self._transport.write_eof()
 

@@ -13,26 +13,38 @@ from contextlib import suppress
 from bloompy.errors import WireError
 
 _PREFIX_BYTES = 4
-_SILENCE_S = 15
-"""A connection is dropped after its peer's machine has been silent for about this many seconds."""
+_KEEPALIVE_S = 5
+_KEEPALIVE_PROBES = 3
 _HTTP = b"HTTP"
 """The first bytes of a web server's response. Read as a length, they are over a gigabyte, which is far above the frame limit."""
 
 
 def enable_keepalive(transport: asyncio.Transport) -> None:
-    """Turn on TCP keepalive and a send timeout, so that the connection ends if the peer's machine vanishes without closing it.
+    """Let the kernel end an idle connection if the peer's machine has vanished without closing it. The options are those of tcp(7).
 
-    TCP_NODELAY is not set here, because asyncio has already set it.
+    A busy peer is safe, because its kernel answers for it. TCP_NODELAY is not set here, because asyncio has already set it.
     """
-    connection = transport.get_extra_info("socket")
-    third_s = _SILENCE_S // 3
-    options = {"TCP_KEEPIDLE": third_s, "TCP_KEEPINTVL": third_s, "TCP_KEEPCNT": 3, "TCP_USER_TIMEOUT": _SILENCE_S * 1000}
-    options["TCP_KEEPALIVE"] = third_s  # the name of TCP_KEEPIDLE on macOS
-    with suppress(OSError):
-        connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-        for name, value in options.items():
-            if hasattr(socket, name):  # not all systems have all of them
-                connection.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
+    # By default, the kernel would probe after two hours, and give up eleven minutes later.
+    _set_option(transport, socket.SOL_SOCKET, "SO_KEEPALIVE", 1)
+    _set_option(transport, socket.IPPROTO_TCP, "TCP_KEEPIDLE", _KEEPALIVE_S)  # the silence before the first probe
+    _set_option(transport, socket.IPPROTO_TCP, "TCP_KEEPALIVE", _KEEPALIVE_S)  # the name of that option on macOS
+    _set_option(transport, socket.IPPROTO_TCP, "TCP_KEEPINTVL", _KEEPALIVE_S)  # the time between two probes
+    _set_option(transport, socket.IPPROTO_TCP, "TCP_KEEPCNT", _KEEPALIVE_PROBES)  # so many must go unanswered
+
+
+def limit_unsent_time(transport: asyncio.Transport) -> None:
+    """Let the kernel end a connection whose data cannot leave. Keepalive does not, because it probes only while no data waits.
+
+    This also hits a peer that only reads nothing for a while. So use it only for earlier releases, which `link_watch.py` cannot ask.
+    """
+    _set_option(transport, socket.IPPROTO_TCP, "TCP_USER_TIMEOUT", _KEEPALIVE_S * _KEEPALIVE_PROBES * 1000)
+
+
+def _set_option(transport: asyncio.Transport, level: int, name: str, value: int) -> None:
+    """Set an option of the socket, unless the system lacks that option, or the connection has ended."""
+    if hasattr(socket, name) and (connection := transport.get_extra_info("socket")) is not None:
+        with suppress(OSError):
+            connection.setsockopt(level, getattr(socket, name), value)
 
 
 def limit_reads(transport: asyncio.BaseTransport) -> None:
@@ -57,6 +69,11 @@ class FrameReader:
         self.limit = limit
         self._buffer = bytearray()  # the start of an incomplete frame, including its length prefix
         self._needed = 0  # how long `_buffer` must be before it is worth parsing again
+
+    @property
+    def is_between_frames(self) -> bool:
+        """Whether all bytes so far belong to whole frames."""
+        return not self._buffer
 
     def feed(self, data: bytes) -> Iterator[bytes]:
         """Take more bytes, and yield the frames that are now complete. Exhaust the iterator before the next call.

@@ -30,6 +30,7 @@ from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy.transports.descriptor_budget import accept_backlog, lengthen_queue
 from bloompy.transports.greeting import Greeting
 from bloompy.transports.inbound_connection import InboundConnection
+from bloompy.transports.link_watch import watch_link
 from bloompy.transports.outbound_connection import OutboundConnection
 from bloompy.transports.return_paths import MAX_HOPS, Invitation
 from bloompy.transports.revocations import Revocations
@@ -86,7 +87,7 @@ class TcpTransport(TcpTransportBase):
             self.greeting = Greeting(is_client=True)
             self.serves = False
         self._server: asyncio.Server | None = None
-        self._tasks: set[asyncio.Task[None]] = set()  # `close` cancels them; most connect to a peer
+        self._tasks: set[asyncio.Task[None]] = set()  # `close` cancels them; most connect to a peer, and then watch the connection
 
     # -- the interface
 
@@ -220,8 +221,17 @@ class TcpTransport(TcpTransportBase):
             self.drop(address, 1, f"{len(self.outgoing)} peers are connected")
             return None
         peer = self.outgoing[address] = OutboundConnection(self, address)
-        self._begin_task(peer.connect())
+        self._begin_task(self._connect_and_watch(peer))
         return peer
+
+    async def _connect_and_watch(self, peer: OutboundConnection) -> None:
+        await peer.connect()
+        if not (peer.is_open and peer.is_watchable):
+            return
+        was_dead_link = await watch_link(self, peer)
+        # Other nodes connect again with their next frame. But a client without a port may only be waiting for answers.
+        if was_dead_link and peer.brings_answers and peer.address not in self.outgoing:
+            self._connect_to(peer.address)
 
     def _begin_task(self, work: Coroutine[None, None, None]) -> None:
         task = self.loop.create_task(work)

@@ -12,6 +12,7 @@ from typing import Any
 
 from bloompy.base.human_readable_text import counted
 from bloompy.base.limits import Limits
+from bloompy.errors import BloomError
 from bloompy.interfaces import Receiver
 from bloompy.transports.addresses import is_return_address
 from bloompy.transports.certificate_subjects import Subject
@@ -43,6 +44,7 @@ class TcpTransportBase:
         incoming: the open `InboundConnection`s, as the keys of a dict.
         outgoing: the `OutboundConnection`s, by address.
         given_up: for each address that we stopped trying to reach, the last error. The entry is removed when a new attempt begins.
+        rejections: the errors of those addresses whose last handshake has failed because of credentials or versions.
         return_paths: the ways back to peers that have connected to this node.
         return_key: the key of this node's return address, or b"" if it has none.
         door: the admission control of the listening port.
@@ -72,6 +74,7 @@ class TcpTransportBase:
         self.incoming: dict[Any, None] = {}
         self.outgoing: dict[str, Any] = {}
         self.given_up: dict[str, str] = {}
+        self.rejections: dict[str, BloomError] = {}
         self.return_paths = ReturnPaths(self.limits, self.drop)
         self.return_key = b""
         for_servers = self.limits.connections // 10
@@ -171,7 +174,9 @@ class TcpTransportBase:
         """
         self.given_up[address] = trouble
         if len(self.given_up) > _MAX_GIVEN_UP:
-            del self.given_up[next(iter(self.given_up))]
+            oldest = next(iter(self.given_up))
+            del self.given_up[oldest]
+            self.rejections.pop(oldest, None)
 
 
 def ignore(address: str) -> None:

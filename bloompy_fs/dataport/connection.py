@@ -93,7 +93,7 @@ class DataConnection:
             # The limit is at least one microsecond, because zero would disable the timeout.
             limit = _TIMEVAL.pack(seconds, max(1, int((self._timeout_s - seconds) * 1e6)))
             connection.setsockopt(socket.SOL_SOCKET, option, limit)
-        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # A small header or reply must not wait for a delayed ACK.
 
     def _raise_if_shut(self) -> None:
         if self._is_shut:

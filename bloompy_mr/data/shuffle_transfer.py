@@ -294,7 +294,7 @@ class ShuffleFetcher:
         host = host.strip("[]")
         connection = socket.create_connection((host, int(port)), self.timeout_s)
         try:
-            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # A small request must not wait for a delayed ACK.
             stream = self._secured(connection, host, address)
             link = self._open[address] = _ShuffleConnection(stream, secret, _receive(stream, NONCE_BYTES))
         except BaseException:

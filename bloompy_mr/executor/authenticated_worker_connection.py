@@ -57,7 +57,9 @@ class ExecutorConnection:
         self._tag_bytes = TAG_BYTES if secrets_in(secret) else 0
         try:
             connection.settimeout(GREETING_S)
+            # Calls and results are small, and would otherwise wait for a delayed ACK.
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            # Reads have no timeout, so only keepalive notices a machine that has vanished.
             connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
             if tls := tls_in(secret):
                 self._reader.close()

@@ -10,7 +10,6 @@ import pytest
 
 from bloompy import Bloom, Node, channel, interface, param, rule, table
 from bloompy.base.limits import Limits
-from bloompy.certificates.authority import Authority
 from bloompy.errors import AuthenticationError
 from bloompy.transports.authentication_handshake import FrameAuthenticator
 from bloompy.transports.client_transport import ClientTransport, _with_value_replaced
@@ -52,18 +51,6 @@ async def until(condition):
 
 async def echoed(client, server, text="hello"):
     return (await client.call("ask", (server.address, client.address, 1, text), reply="told", timeout_s=60)).text
-
-
-@pytest.fixture(params=["nothing", "a secret", "a server's certificate", "a user's certificate"])
-def credentials(request, tmp_path):
-    """The options of a server, and those of a client."""
-    if "certificate" not in request.param:
-        return [{"secret": "ours" if request.param == "a secret" else None}] * 2
-    authority = Authority.create(tmp_path / "ca")
-    authority.issue_for_server(tmp_path / "h", ["127.0.0.1"])
-    authority.issue_for_user(tmp_path / "ann", "ann")
-    of_server = {"tls": tmp_path / "h", "users": lambda user, name, row: user.owns(row.client)}
-    return of_server, {"tls": tmp_path / ("ann" if "user" in request.param else "h")}
 
 
 @pytest.mark.parametrize("servers", [1, 2, 4])
