@@ -156,6 +156,7 @@ class Driver:
         self.monitor: SelfMonitor | None = None
         self.replies: dict[str, Callable[[list[PlainRow], int], None]] = {}
         self.outbox = Outbox(machine.program, machine.member, transport, codec, counters, self.mailbox.put, self.set_aside, recorder, clock)
+        self.calls.find_rejection = self.outbox.find_rejection
         self.hurries_calls = False
         self.follower: TickFollower | None = None
         self.run_callback: Callable[[Callable[[Any], object], Any], None] = run_callback

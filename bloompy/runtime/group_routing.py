@@ -25,6 +25,7 @@ from bloompy.groups.routing_channels import WHERE, Route
 from bloompy.interfaces import Clock, Timer
 from bloompy.schema import PlainRow, Schema
 from bloompy.schema.column_matching import column_order, marked_names
+from bloompy.transports.addresses import is_return_address
 from bloompy.values.partition_hash import PartitionKey
 
 SILENCE_S = 0.05
@@ -205,6 +206,9 @@ class GroupRouter:
         destination.was_asked = False
         outgoing: RowsByAddress = {}
         self.route(destination.take_kept(), outgoing)
+        if is_return_address(self._me):
+            # A client without a port needs a connection to some member, or the next leader cannot even invite it.
+            self._expect_answer(destination, outgoing)
         if outgoing:
             self._transmit(outgoing)
 

@@ -311,7 +311,7 @@ class NodeLifecycle:
         self._is_entered = True
         self._thread_id = threading.get_ident()
         self._process_id = os.getpid()
-        self._machine.before_stage = None
+        self._machine.before_stage = lambda collection: self._check_process()
         if self._has_own_thread:
             self._loop.set_default_executor(ThreadPoolExecutor(initializer=partial(setattr, self._executor_thread, "is_ours", True)))
 
@@ -357,8 +357,7 @@ class NodeLifecycle:
     async def _close_and_finish_callbacks(self) -> None:
         await self._opened.wait()  # Otherwise `_open` would go on, and nobody would close what it opens.
         self._has_begun_closing = True
-        if self._driver is not None:
-            self._machine.before_stage = self._report_late_rows
+        self._machine.before_stage = None if self._driver is None else self._report_late_rows
         try:
             self._callbacks.release()
             await self._close()
@@ -454,7 +453,7 @@ class NodeLifecycle:
             raise self._not_running_error() from self._error
 
     def _check_process(self) -> None:
-        """Raise NodeStopped in a forked child process. A fork does not copy the node's thread, so a call would hang."""
+        """Raise NodeStopped in a forked child process. It lacks the node's thread, so a call would hang, and an insert would be lost."""
         if os.getpid() != self._process_id:
             raise NodeStopped(f"the node of {self._named} runs in the parent process", hint="create a new Node after the fork")
 

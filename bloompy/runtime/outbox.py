@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from bloompy.errors import UsageError, WireError
+from bloompy.errors import BloomError, UsageError, WireError
 from bloompy.groups.addresses import Layout, layout_of
 from bloompy.groups.routing_channels import RECEIPT, ROUTE, Route
 from bloompy.interfaces import Clock, Codec, Transport, Unsendable
@@ -117,6 +117,18 @@ class Outbox:
             self._group_calls = GroupCalls(self, self._me, self._schemas, self._clock, getattr(self._transport, "seed", None))
         self._group_calls.add(call, router)
 
+    def find_rejection(self, call: PendingCall) -> tuple[str, BloomError] | None:
+        """Return the address and the error of a failed handshake that explains why a call has no reply, or None."""
+        rejections: Mapping[str, BloomError] = getattr(self._transport, "rejections", {})
+        address_column = self._address_columns.get(call.request)
+        if not rejections or address_column is None or type(address := call.row[address_column]) is not str:
+            return None
+        layout = self._layout_of(address)
+        if layout is not None and call.carrier is not None and not call.carrier.lack_of_majority():
+            return None  # Other members have taken the call.
+        members = [address] if layout is None else [member for partition in layout for member in partition]
+        return next(((member, rejections[member]) for member in members if member in rejections), None)
+
     def forward(self, address: str, channel: str, rows: Sequence[PlainRow]) -> None:
         """Queue rows for a node or a group, whatever their address column says."""
         self._queued.setdefault(address, {}).setdefault(channel, []).extend(rows)
@@ -227,7 +239,7 @@ class Outbox:
         if errors:
             return errors[0]
         if len(frames) > 1:
-            return WireError(f"the request and its number take more than a frame of {frame_bytes:,} bytes", hint="send it in parts")
+            return WireError(f"the row and the number of its call take more than a frame of {frame_bytes:,} bytes", hint="send it in parts")
         self._counters.pace.look(self._counters.ticks)
         self._send_frames(address, frames, rows_by_channel)
         return None

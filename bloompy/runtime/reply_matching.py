@@ -13,7 +13,7 @@ from typing import Any, Protocol, TypeAlias
 
 from attrs import define
 
-from bloompy.errors import CallTimeout, NoMajority, UsageError
+from bloompy.errors import BloomError, CallTimeout, NoMajority, UsageError
 from bloompy.ir.program import Collection, Program
 from bloompy.schema import PlainRow
 
@@ -107,12 +107,14 @@ class PendingCalls:
     Attributes:
         idle_timers: how many timers may outlast their calls. A simulation allows none, because it would wait for them.
         is_lone: whether the latest calls of `reply_to` came one at a time.
+        find_rejection: returns the address and the error of a failed handshake that keeps a call from its receiver, or None.
     """
 
     def __init__(self, program: Program) -> None:
         self._program = program
         self.idle_timers = 0
         self.is_lone = False
+        self.find_rejection: Callable[[PendingCall], tuple[str, BloomError] | None] = lambda call: None
         self._open_calls = 0
         self._lone_calls = 0  # how many calls in a row have begun while no other was open
         # The calls in flight, by their correlation columns and then by the values in these columns.
@@ -226,6 +228,11 @@ class PendingCalls:
                 ]
                 near_misses.append(f"{_short_repr(row)}, whose {' and '.join(differing)}")
         message = f"no answer to {call.request!r} {_short_repr(call.row)} came in {reply!r} within {timeout_s:g} s"
+        if (rejection := self.find_rejection(call)) is not None:
+            address, cause = rejection
+            error = CallTimeout(f"{message}: the handshake with {address} fails: {cause.message}", hint=cause.hint)
+            error.__cause__ = cause
+            return error
         if call.carrier is not None and (lack := call.carrier.lack_of_majority()):
             return NoMajority(f"{message}: {lack}", hint=NO_MAJORITY_HINT)
         if near_misses:

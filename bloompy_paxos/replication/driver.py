@@ -34,8 +34,9 @@ from bloompy.ir.nodes import Collection
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.member_gate import MemberGate
 from bloompy.runtime.reply_matching import NO_MAJORITY_HINT, PendingCall, ReplyFuture
+from bloompy.transports.decode_limits import MAX_PARTS
 from bloompy_paxos.replication.fencing import HARMLESS, Stamp, StampingCodec, stamp_of
-from bloompy_paxos.replication.leading.call_records import Outcomes
+from bloompy_paxos.replication.leading.call_records import UNSENDABLE_REPLY, Outcomes
 from bloompy_paxos.replication.leading.inputs import QUESTION, Arrival, InputQueue
 from bloompy_paxos.replication.leading.leader import Leader
 from bloompy_paxos.replication.leading.results import Answer, Failure, Results, Ticked
@@ -403,14 +404,35 @@ class ReplicaDriver(Driver):
 
     def _tell_clients(self, outcomes: Outcomes) -> None:
         """Queue replies with their receipts. A receipt names the first rows of a channel, so the outbox must be empty."""
+        may_exceed_frame = outcomes.reply_bytes > min(self._transport.frame_bytes // 2, MAX_PARTS)
         for (client, channel), replies in outcomes.replies.items():
+            if may_exceed_frame:
+                self._send_large_replies(client, channel, list(replies.items()))
+                continue
             self.outbox.forward(client, channel, list(replies.values()))
             self._send_receipt(client, ANSWERED, channel, list(replies))
         for (client, outcome, reason), numbers in outcomes.refusals.items():
             self._send_receipt(client, outcome, reason, numbers)
 
+    def _send_large_replies(self, client: str, channel: str, replies: list[tuple[int, PlainRow]]) -> None:
+        """Send numbered replies at once, each in one frame with its receipt. If a reply fits into no frame, tell its caller."""
+        numbers = [number for number, _ in replies]
+        frame = {channel: [reply for _, reply in replies], RECEIPT: [self._receipt(client, ANSWERED, channel, numbers)]}
+        error = self.outbox.transmit_together(client, frame)
+        if error is None:
+            return
+        if len(replies) > 1:
+            self._send_large_replies(client, channel, replies[: len(replies) // 2])
+            self._send_large_replies(client, channel, replies[len(replies) // 2 :])
+        else:
+            self.counters.set_aside(channel, error)
+            self._send_receipt(client, FAILED, f"{UNSENDABLE_REPLY}: {error!s:.2000}", numbers)
+
     def _send_receipt(self, client: str, outcome: str, detail: str, numbers: list[int]) -> None:
-        self.outbox.forward(client, RECEIPT, [(client, encode(Receipt(self._replica.state.progress.ticks.step, outcome, detail, numbers)))])
+        self.outbox.forward(client, RECEIPT, [self._receipt(client, outcome, detail, numbers)])
+
+    def _receipt(self, client: str, outcome: str, detail: str, numbers: list[int]) -> PlainRow:
+        return client, encode(Receipt(self._replica.state.progress.ticks.step, outcome, detail, numbers))
 
     def _publish_tick(self, tick: Tick, batch: TickBatch | None) -> None:
         machine = self.machine

@@ -11,7 +11,7 @@ import pytest
 import bloompy_fs
 import bloompy_paxos
 from bloompy import Bloom, Node, channel, interface, module, table
-from bloompy.errors import ClientClosed, TransportError, UsageError
+from bloompy.errors import ClientClosed, NodeStopped, TransportError, UsageError
 from bloompy.runtime.clients.blocking_client import LoopThread
 from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.runtime.clients.session import ClientSession
@@ -161,6 +161,7 @@ def test_a_forked_child_cannot_call_the_nodes_and_clients_of_its_parent():
     def in_child():
         assert_all_refuse(node, NODE_ARGUMENTS, [*NODE_NEEDS_NO_START, "admit"], says="parent process")
         assert_clear(in_thread(lambda: client.get("x")), ClientClosed, says="parent process")
+        assert_clear(in_thread(lambda: node.program.note.insert((1,))), NodeStopped, says="parent process")
 
     with Node(Notes(), LOCAL, store=MemoryStore()) as node, bloompy_paxos.Client([node.address]) as client:
         until_sync(lambda: node.counters.ticks)  # The child must not inherit a lock that a thread holds for an import.

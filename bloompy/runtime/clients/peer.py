@@ -82,6 +82,7 @@ class ProtocolPeer:
         self._outbox = Outbox(
             self._program, self.address, self._transport, self._codec, self.counters, self._deliver_soon, self._report_unsendable
         )
+        self._calls.find_rejection = self._outbox.find_rejection
         if hasattr(self._transport, "on_hang_up"):
             self._transport.on_hang_up = partial(self._hung_up, self._transport.on_hang_up)
         # An observer may send introspection questions to any address, so a client must handle them, too.

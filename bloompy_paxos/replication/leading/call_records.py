@@ -44,6 +44,7 @@ _WAITING = -1
 _FAILED = -2
 _NUMBER, _STEP, _KIND, _DATA = range(1, 5)
 
+UNSENDABLE_REPLY = "the request has taken effect, but its reply cannot be sent"
 _FORGOTTEN = "the group has forgotten this client, or was restored, so it cannot tell whether the request has taken effect"
 _OUTDATED = "the request has taken effect, but the version that leads the group now has other columns for its reply"
 
@@ -56,11 +57,18 @@ class Outcomes:
     Attributes:
         replies: the reply to each call, by (client, channel) and the number of the call.
         refusals: the numbers of the calls that get no reply, by (client, outcome, reason).
+        reply_bytes: the encoded size of all replies.
     """
 
     def __init__(self) -> None:
         self.replies: dict[tuple[str, str], dict[int, PlainRow]] = {}
         self.refusals: dict[tuple[str, str, str], list[int]] = {}
+        self.reply_bytes = 0
+
+    def answer(self, client: str, channel: str, number: int, reply: PlainRow, size_bytes: int) -> None:
+        """Give a client the reply to one call."""
+        self.replies.setdefault((client, channel), {})[number] = reply
+        self.reply_bytes += size_bytes
 
     def refuse(self, client: str, outcome: str, reason: str, numbers: Sequence[int]) -> None:
         """Tell a client that some calls get no reply."""
@@ -155,7 +163,7 @@ class CallRecords:
             with suppress(WireError):
                 [reply] = self._codecs.of_rows(channel).decode_typed(data)
                 if reply[self._channels[channel].address or 0] == client:
-                    outcomes.replies.setdefault((client, channel), {})[number] = reply
+                    outcomes.answer(client, channel, number, reply, len(data))
                 return
         outcomes.refuse(client, FAILED, data.decode() if kind == _FAILED else _OUTDATED, [number])
 
@@ -207,11 +215,12 @@ class CallRecords:
                 for call in calls.pop((row[address], of_reply(row)), ()):
                     del self._waiting[call.caller]
                     try:
-                        self._changed[call.caller] = (call.caller, call.number, call.step, kind, encode_rows((row,)))
+                        data = encode_rows((row,))
                     except WireError as error:
-                        self._record_failure(call, "the request has taken effect, but its reply cannot be sent", error, outcomes)
+                        self._record_failure(call, UNSENDABLE_REPLY, error, outcomes)
                     else:
-                        outcomes.replies.setdefault((call.client, channel), {})[call.number] = row
+                        self._changed[call.caller] = (call.caller, call.number, call.step, kind, data)
+                        outcomes.answer(call.client, channel, call.number, row, len(data))
                         others.pop(position, None)
         return list(others.values())
 
