@@ -25,7 +25,6 @@ from bloompy.groups.routing_channels import WHERE, Route
 from bloompy.interfaces import Clock, Timer
 from bloompy.schema import PlainRow, Schema
 from bloompy.schema.column_matching import column_order, marked_names
-from bloompy.transports.addresses import is_return_address
 from bloompy.values.partition_hash import PartitionKey
 
 SILENCE_S = 0.05
@@ -97,6 +96,7 @@ class GroupRouter:
         clock: runs the timers.
         transmit: sends rows at once.
         is_unreachable: tells whether the transport knows that it cannot reach a member.
+        has_port: False if members can answer only over the sender's own connections.
 
     Attributes:
         partitions: the number of partitions.
@@ -112,6 +112,7 @@ class GroupRouter:
         clock: Clock,
         transmit: Callable[[RowsByAddress], None],
         is_unreachable: Callable[[str], bool],
+        has_port: bool = True,
     ) -> None:
         self._address = address
         self.partitions = len(layout)
@@ -122,6 +123,7 @@ class GroupRouter:
         self._clock = clock
         self._transmit = transmit
         self._is_unreachable = is_unreachable
+        self._has_port = has_port
         self._partitions = [_Destination(members) for members in layout]
         # The rows go here until a member has told us the partition keys.
         self._anywhere = self._partitions[0] if len(layout) == 1 else _Destination([member for members in layout for member in members])
@@ -206,7 +208,7 @@ class GroupRouter:
         destination.was_asked = False
         outgoing: RowsByAddress = {}
         self.route(destination.take_kept(), outgoing)
-        if is_return_address(self._me):
+        if not self._has_port:
             # A client without a port needs a connection to some member, or the next leader cannot even invite it.
             self._expect_answer(destination, outgoing)
         if outgoing:

@@ -170,8 +170,9 @@ class Outbox:
             trouble = getattr(self._transport, "trouble", lambda member: "")
             # Nobody can answer a node whose transport has no address.
             me = self._me if getattr(self._transport, "address", self._me) else ""
+            has_port = not getattr(self._transport, "return_key", b"")
             self.routers[address] = GroupRouter(
-                address, layout, me, self._schemas, clock, self.transmit, lambda member: bool(trouble(member))
+                address, layout, me, self._schemas, clock, self.transmit, lambda member: bool(trouble(member)), has_port
             )
         return self.routers[address]
 

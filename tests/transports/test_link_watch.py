@@ -87,6 +87,7 @@ async def test_a_server_counts_the_frames_that_a_silent_connection_has_lost(find
         server.on_hang_up(hang_ups.append)
         with Proxy(server.address) as proxy:
             await call_until_answered(sender, proxy.address, 0)
+            await until(lambda: not sender.transport.outgoing[proxy.address].unconfirmed_frames)
             proxy.go_silent()
             sender.send("ask", (proxy.address, sender.address, 1, "lost"))
             await until(lambda: sender.dropped)
