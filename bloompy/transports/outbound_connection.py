@@ -369,7 +369,8 @@ class OutboundConnection(asyncio.Protocol):
         except ssl.SSLError as error:
             raise certificate_error(error, "the peer that was called") from None
         finally:
-            self._transport.write(encryption.take_output())
+            if not self._has_sent_all:  # Answers and reports may still arrive then, but asyncio rejects even an empty write.
+                self._transport.write(encryption.take_output())
         if encryption.is_ready and not was_ready:
             self._check_certificate(encryption)
             self._write(self._handshake.hello)

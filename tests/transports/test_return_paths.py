@@ -117,6 +117,17 @@ async def test_a_node_that_stops_before_its_answers_loses_no_request(monkeypatch
         await until(lambda: len(server.program.seen) == 200)
 
 
+async def test_a_client_reads_an_answer_after_it_has_ended_sending(credentials):
+    of_server, of_client = credentials
+    async with Node(Echo(), "127.0.0.1:0", **of_server) as server, Node(Messages(), **of_client) as client:
+        await echoed(client, server)
+        received = client.counters.frames_received
+        server.transport.pause()  # Otherwise the server would close the connection before it answers.
+        client.transport.outgoing[server.address].end_sending()
+        server.send("told", (client.address, 2, "late"))
+        await until(lambda: client.counters.frames_received > received)
+
+
 async def test_a_client_learns_that_its_server_has_gone():
     gone = []
     async with Node(Messages()) as client:
