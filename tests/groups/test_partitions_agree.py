@@ -169,7 +169,8 @@ def test_random_programs_with_classes(seeds):
 
 @pytest.mark.slow
 def test_the_comparison_notices_equal_instances_with_different_owners(monkeypatch):
-    monkeypatch.setattr(partition_hash, "_stand_in", repr)
+    # `repr` would not do as the mistake: whether equal instances have different texts depends on the hash seed.
+    monkeypatch.setattr(partition_hash, "_stand_in", id)
     with pytest.raises(AssertionError, match=r"seed \d+, by"):
         compare(range(200), with_classes=True)
 
