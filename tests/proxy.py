@@ -82,7 +82,7 @@ class Proxy:
     def _pump(self, link, direction, source, sink):
         with suppress(OSError):
             while data := source.recv(4096):
-                time.sleep(len(data) / self.bytes_per_s)
+                time.sleep(len(data) / self.bytes_per_s)  # This is the throttle; no test waits for a result by it.
                 if direction not in link.silent:
                     sink.sendall(data)
         with suppress(OSError):

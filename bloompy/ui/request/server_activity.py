@@ -88,7 +88,9 @@ class ServerActivity:
         pause_s, running_s = (sum(piece.end - piece.start for piece in pieces if not piece.what) for pieces in (pause, running))
         garbage_s = sum(piece.end - piece.start for piece in (*pause, *running) if piece.what == "garbage")
         cpu_s = max(0.0, tick.cpu_s - before.cpu_s - garbage_s) if tick and before else running_s
-        rules_s = running_s if running_s <= cpu_s + CPU_S else cpu_s
+        # A tick always runs its rules. But a reading may be `CPU_S` old, and on a busy machine `garbage_s` exceeds the CPU time that it
+        # took. So `cpu_s` may be 0, and the rules get at least what the readings cannot resolve.
+        rules_s = running_s if running_s <= cpu_s + CPU_S else max(cpu_s, CPU_S)
         work_s = min(pause_s, cpu_s - rules_s) if cpu_s - rules_s > CPU_S else 0.0
         pause_activity = "still" if tick and pause_s - work_s > self._max_pause_s else IDLE
         yield from (self._span(piece, "work", work_s / (pause_s or 1), pause_activity) for piece in pause)

@@ -146,25 +146,16 @@ def test_commands_in_a_batch_wait_for_the_disk_of_a_follower() -> None:
 def test_requests_by_webhdfs_and_hdfs_come_from_the_process_of_the_namenode(tmp_path: Path) -> None:
     with served(tmp_path, datanodes=1, hdfs=HdfsSettings(HERE)) as running:
         server, since = next(iter(running.namenodes.values())).served, time.time()
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        for no in range(3):
-            url = f"http://{server.web}/webhdfs/v1/web{no}?op=MKDIRS&user.name={getpass.getuser()}"
-            opener.open(urllib.request.Request(url, method="PUT")).close()
-            with closing((hand := ByHand(server.hdfs)).socket):
-                hand.call(1, "mkdirs", src=f"/rpc{no}", permission={"bits": 0o755}, parents=True)
+        making = urllib.request.Request(f"http://{server.web}/webhdfs/v1/web?op=MKDIRS&user.name={getpass.getuser()}", method="PUT")
+        urllib.request.build_opener(urllib.request.ProxyHandler({})).open(making).close()
+        with closing((hand := ByHand(server.hdfs)).socket):
+            hand.call(1, "mkdirs", src="/rpc", permission={"bits": 0o755}, parents=True)
         requests = recorded([server.address], since)
-    for prefix in ("/web", "/rpc"):
-        all_causes = set()
-        for no in range(3):
-            told = requests.request_json(next(one for one in requests.served if one.text.endswith(f"{prefix}{no}") and one.kind != "stat"))
-            assert [(one.sender, one.what) for one in told.steps] == [("client", "asks"), (told.server, "answers")]
-            assert not told.caveats
-            causes = {line.what for line in told.lines}
-            assert "disk" in causes
-            # On a busy machine, a garbage collection before a tick can seem to have taken all CPU time. The tick then counts as blocked.
-            assert causes & {"rules", "blocked"}
-            all_causes |= causes
-        assert "rules" in all_causes
+    for path in ("/web", "/rpc"):
+        told = requests.request_json(next(one for one in requests.served if one.text.endswith(path) and one.kind != "stat"))
+        assert [(one.sender, one.what) for one in told.steps] == [("client", "asks"), (told.server, "answers")]
+        assert {"rules", "disk"} <= {one.what for one in told.lines}
+        assert not told.caveats
 
 
 @contextmanager
