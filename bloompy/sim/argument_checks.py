@@ -33,6 +33,13 @@ def check_seconds(name: str, value: Any) -> None:
         raise UsageError(f"{name}={value!r:.80} must be a number of seconds, 0 or more")
 
 
+def check_bandwidth(name: str, value: Any) -> None:
+    """Raise UsageError unless the value is a number of bytes per second above 0. It may be infinite."""
+    if not _is_number(value) or not value > 0:
+        hint = f"{name}=500_000 is 0.5 MB/s, and math.inf is unlimited; to stop all frames, use sim.hold or sim.partition"
+        raise UsageError(f"{name}={value!r:.80} must be a number of bytes per second, above 0", hint=hint)
+
+
 def check_between(name: str, value: Any) -> None:
     """Raise UsageError unless the value is a range of seconds: a pair (low, high) with 0 <= low <= high."""
     if not isinstance(value, tuple | list) or len(value) != 2 or not all(map(_is_number, value)) or not 0 <= value[0] <= value[1]:

@@ -1,4 +1,4 @@
-"""The network between simulated nodes: latency, lost, duplicated and corrupted frames, partitions, and frames that a test holds back.
+"""The network between simulated nodes: latency, bandwidth, lost, duplicated and corrupted frames, partitions, and held frames.
 
 A frame holds the messages that one node sends to another at once. `Network.send` decides the frame's faults, and schedules its arrival.
 Every random fault goes through the `DecisionLog`, so that a replay can repeat it without drawing random numbers.
@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable
+from math import inf
 from random import Random
 from typing import Any, TypeAlias
 from zlib import crc32
@@ -19,7 +20,7 @@ from attrs import define, evolve, field, frozen
 from bloompy.base.human_readable_text import time_text
 from bloompy.errors import UsageError
 from bloompy.recording.trace_events import EventKind, Partition
-from bloompy.sim.argument_checks import check_seconds, check_share
+from bloompy.sim.argument_checks import check_bandwidth, check_seconds, check_share
 from bloompy.sim.clock import CallQueue
 from bloompy.sim.faults import NO_FAULTS, Faults, between
 from bloompy.sim.schedule import DecisionLog
@@ -91,6 +92,10 @@ def _validate_seconds(link: object, attribute: Any, value: Any) -> None:
     check_seconds(attribute.name, value)
 
 
+def _validate_bandwidth(link: object, attribute: Any, value: Any) -> None:
+    check_bandwidth(attribute.name, value)
+
+
 @define(eq=False)
 class Link:
     """The link from one node to another, in this direction only. Set its attributes to cause faults.
@@ -105,6 +110,10 @@ class Link:
         held: the frames that the link is holding back, oldest first.
         sent: how many frames were sent on the link.
         last_s: with `fifo`, the arrival time of the latest frame. The next frame cannot arrive before it.
+        bytes_per_s: the bandwidth, unlimited by default. A frame waits in a queue until the link has transmitted all earlier frames.
+            It arrives `latency_s` after its own last byte has left. A new bandwidth applies to the frames that are sent from then on.
+        sent_bytes: the total size of the frames that were sent on the link. It includes lost frames, and those that are still queued.
+        queue_ends_s: with a bandwidth, the time at which the last byte of the latest frame leaves.
     """
 
     source: str
@@ -117,6 +126,16 @@ class Link:
     held: list[HeldFrame] = field(factory=list)
     sent: int = 0
     last_s: float = 0.0
+    bytes_per_s: float = field(default=inf, validator=_validate_bandwidth)
+    sent_bytes: int = 0
+    queue_ends_s: float = -inf
+
+    def enqueue(self, size_bytes: int, now: float) -> float:
+        """Put a frame at the end of the queue, and return the time at which its last byte leaves."""
+        if self.bytes_per_s == inf:
+            return now
+        self.queue_ends_s = max(now, self.queue_ends_s) + size_bytes / self.bytes_per_s
+        return self.queue_ends_s
 
 
 @define(eq=False)
@@ -343,7 +362,7 @@ class Network:
                 partitions += replacements
 
     def calm(self) -> None:
-        """Stop drawing faults, reset the latency, loss and duplication of all links, and end all partitions and holds."""
+        """Stop drawing faults, reset the latency, bandwidth, loss and duplication of all links, and end all partitions and holds."""
         self._faults = NO_FAULTS
         self._partitions_left = 0
         self._late_frame_numbers = frozenset()
@@ -351,10 +370,11 @@ class Network:
         self.omits = _never
         for link in self._links.values():
             # Each assignment runs a validator, so skip the links that have the defaults already.
-            if (link.drop, link.duplicate, link.latency_s) != (0.0, 0.0, self._latency_s):
+            if (link.drop, link.duplicate, link.latency_s, link.bytes_per_s) != (0.0, 0.0, self._latency_s, inf):
                 link.drop = 0.0
                 link.duplicate = 0.0
                 link.latency_s = self._latency_s
+                link.bytes_per_s = inf
         # `heal` alone would keep the future partitions of a replay.
         self._end_partitions(list(self.partitions))
         self.heal()
@@ -365,6 +385,7 @@ class Network:
         """Send a frame: lose it, hold it back, or schedule its arrival. After that, a random partition may begin."""
         link = self.link(source, destination)
         link.sent += 1
+        link.sent_bytes += len(data)
         self._frame_count += 1
         now = self.agenda.now
         frame = SimFrame(self._frame_count, source, destination, link.sent, data, crc32(data), now, channels)
@@ -423,8 +444,8 @@ class Network:
             self._deliver(frame)
 
     def _schedule_arrival(self, link: Link, frame: SimFrame) -> None:
-        """Schedule the arrival of a frame, after its latency and any delay. Perhaps schedule a duplicate too."""
-        when = self.agenda.now + link.latency_s + self._decide_delay(frame)
+        """Schedule the arrival of a frame, after its time in the queue, its latency and any delay. Perhaps schedule a duplicate too."""
+        when = link.enqueue(len(frame.data), self.agenda.now) + link.latency_s + self._decide_delay(frame)
         if link.fifo:
             when = link.last_s = max(when, link.last_s)
         self.arrive_at(when, frame)

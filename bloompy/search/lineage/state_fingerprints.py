@@ -13,6 +13,7 @@ For such a test, this module raises `StatesIncomparable`, which names the featur
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator
+from math import isfinite
 from typing import TYPE_CHECKING, Any, cast
 from weakref import WeakKeyDictionary
 
@@ -203,3 +204,5 @@ def _check_comparable(sim: BranchingSimulation) -> None:
             raise StatesIncomparable(
                 f"the link from {link.source} to {link.destination} holds frames back, orders them, takes no time, or loses some"
             )
+        if isfinite(link.bytes_per_s):
+            raise StatesIncomparable(f"the link from {link.source} to {link.destination} has a bandwidth, so frames wait in its queue")

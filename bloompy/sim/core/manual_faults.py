@@ -18,13 +18,15 @@ Restart: TypeAlias = Literal["all", "majority", "none"] | Sequence[str]
 
 
 class _LinkBundle:
-    """Several links that a test sets as one. `sent` is the sum over all of them, and other attributes are read from the first."""
+    """Several links that a test sets as one. `sent` and `sent_bytes` are sums over all of them. Other attributes come from the first."""
 
     def __init__(self, links: Sequence[Link]) -> None:
         self.__dict__["_links"] = links
 
     def __getattr__(self, name: str) -> Any:
-        return sum(link.sent for link in self._links) if name == "sent" else getattr(self._links[0], name)
+        if name in ("sent", "sent_bytes"):
+            return sum(getattr(link, name) for link in self._links)
+        return getattr(self._links[0], name)
 
     def __dir__(self) -> list[str]:
         return dir_of_proxy(self, self._links[0])
