@@ -20,6 +20,7 @@ class Link:
     caller: socket.socket
     listener: socket.socket
     silent: set[str] = field(default_factory=set)
+    carried_bytes: dict[str, int] = field(default_factory=lambda: dict.fromkeys(DIRECTIONS, 0))
 
 
 class Proxy:
@@ -47,6 +48,11 @@ class Proxy:
     def __exit__(self, *exception):
         self.stop_listening()
         self.close_links()
+
+    @property
+    def carried_bytes(self):
+        """How many bytes all connections have passed on, in both directions."""
+        return sum(sum(link.carried_bytes.values()) for link in self.links)
 
     def go_silent(self, directions=DIRECTIONS):
         """Let the open connections carry nothing more, as at a tunnel that has lost its other side. New ones work."""
@@ -84,6 +90,7 @@ class Proxy:
             while data := source.recv(4096):
                 time.sleep(len(data) / self.bytes_per_s)  # This is the throttle; no test waits for a result by it.
                 if direction not in link.silent:
+                    link.carried_bytes[direction] += len(data)
                     sink.sendall(data)
         with suppress(OSError):
             if direction not in link.silent:
