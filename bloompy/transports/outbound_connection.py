@@ -283,6 +283,11 @@ class OutboundConnection(asyncio.Protocol):
         elif number:
             raise WireError("the peer that was called sends what nobody asked for")
 
+    @property
+    def is_inside_frame(self) -> bool:
+        """Whether a part of a frame has arrived, and the rest is missing."""
+        return not self._reader.is_between_frames
+
     def hold(self, held: bool) -> None:
         """Pause reading answers if `held` is true, or resume it."""
         if self.brings_answers and self._transport is not None and not self._transport.is_closing():
