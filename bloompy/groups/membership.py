@@ -76,12 +76,12 @@ class Membership:
         program: the node's instance. Its `me` is the group's address.
         layout: the first members of the group.
         member: the node's own address.
-        joins: for a replica that is not one of the first members, the number of its partition, from 1.
+        joins: for a replica that joins a running group, the number of its partition, from 1.
 
     Attributes:
         address: the address of the group.
         partition: the index of this node's partition.
-        is_founder: whether the node is one of the first members.
+        is_founder: whether the node is one of the first members, and does not join again with an empty store.
         owners: says which partition owns a row.
 
     Raises:
@@ -95,7 +95,7 @@ class Membership:
         self.layout = layout
         self.member = member
         self.partition = partition_of_member(type(program), program.me, layout, member, joins)
-        self.is_founder = member in layout[self.partition]
+        self.is_founder = member in layout[self.partition] and joins is None
         self.owners = RowOwners(type(program), len(layout))
         machine = machine_of(program)
         machine.join(member)
@@ -147,11 +147,11 @@ def partition_of_member(program: type[Bloom], address: str, layout: Layout, memb
         hint = "separate partitions by slashes; for replicas, make the class with replicated(…)"
         raise GroupMismatch(f"a partition of {address} would have several members, but {name} is not replicated", hint=hint)
     if member in members:
-        if joins is not None:
-            raise GroupMismatch(
-                f"{member} is one of the first members of {address}, so it cannot join", hint="give a new replica a new address"
-            )
-        return next(index for index, partition in enumerate(layout) if member in partition)
+        listed_in = next(index for index, partition in enumerate(layout) if member in partition)
+        if joins not in (None, listed_in + 1):
+            message = f"the group address {address} has {member} in partition {listed_in + 1}, so it cannot join partition {joins!r:.80}"
+            raise GroupMismatch(message, hint=f"give --joins {listed_in + 1}, or give the new replica a new address")
+        return listed_in
     if joins is None:
         hint = "listen at one of its addresses; a new replica needs --joins, or joins= in Python"
         raise GroupMismatch(f"{member or 'a node that does not listen'} is not a member of the group {address}", hint=hint)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from bloompy.base.limits import Limits
-from bloompy.errors import StoreError
+from bloompy.errors import GroupMismatch, StoreError
 from bloompy.groups.addresses import layout_of
 from bloompy.groups.membership import Membership, partition_of_member
 from bloompy.groups.routing_channels import Route
@@ -83,15 +83,36 @@ class MemberStart:
 
     def check_peers(self, has_store: bool) -> None:
         """Raise an error if `routes` shows that the members are of another group, or that this replica has lost its store."""
-        member = self.membership.member
         for route in self.routes.values():
             check_same_group(self.membership, route)
-            if member in route.started and not has_store:
-                message = f"the replica {member} has had a store before, and would have forgotten its votes with this empty one"
-                hint = (
-                    f"give it its own store; if that is lost, run `bloompy group remove {member}`, and add a replica with another address"
-                )
-                raise StoreError(message, hint=hint)
+        if self.replica is not None and not has_store:
+            self._check_empty_store()
+
+    def _check_empty_store(self) -> None:
+        """Decide whether one of the first members may found its group with an empty store, or must join it.
+
+        A replica that joins needs no such check, because it does not vote until the group has added it.
+        """
+        membership = self.membership
+        member = membership.member
+        if member not in membership.layout[membership.partition]:
+            return
+        routes = [route for route in self.routes.values() if route.partition == membership.partition]
+        if self._joins is not None:
+            if not routes:
+                message = f"{member} is one of the first members of {membership.address}, and cannot join while no other member answers"
+                raise GroupMismatch(message, hint="start the others first; the first start of a new group needs no --joins")
+            return
+        best_informed = max(routes, key=lambda route: (route.leader == route.member, route.step or 0), default=None)
+        if best_informed is not None and member not in best_informed.members:
+            membership.is_founder = False  # The group has removed this address, so it waits until an operator adds it again.
+        elif any(member in route.started for route in routes):
+            message = f"the replica {member} has had a store before, and would have forgotten its votes with this empty one"
+            hint = (
+                f"give it its own store; if that is lost, run `bloompy group remove {member} --group {membership.address}`, "
+                f"start it again, and run `bloompy group add {member} --group {membership.address}`"
+            )
+            raise StoreError(message, hint=hint)
 
     def create_driver(
         self,

@@ -10,6 +10,7 @@ Read the modules in this order:
 - `leading/`: how the leader turns input into ticks, and ticks into entries.
 - `replica.py`: connects both to the log, through `log_port.py` and `log_reader.py`. `input_logs/` reads the logs of earlier releases.
 - `driver.py`: connects the replica to its node. `fencing.py` keeps other histories out, and `keep_alive.py` excuses long ticks.
+- `admission.py`: decides which store speaks for an address, so that a machine with a new disk can join again.
 
 Operators use `commands.py`. It builds on `operator_client.py` for running groups, and on `repartitioning.py` for stopped ones.
 `stopped_stores.py` reads their stores.

@@ -24,6 +24,8 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 _ADDRESS = ("--group-address", "--group", "address")
+_NEW_STORE = "new store"
+"""The role of a member that runs without the store with which it was added."""
 
 
 def _connection_options(command: Callable[..., Any]) -> Callable[..., Any]:
@@ -83,7 +85,8 @@ def group() -> None:
 def status(as_json: bool, **connection: Any) -> None:
     """Show each member, its version, and who leads.
 
-    The exit status is 1 if a partition takes no input, because it has no leader or is sealed, or if its members have different histories.
+    The exit status is 1 if a partition takes no input, because it has no leader or is sealed.
+    It is also 1 if the members of a partition have different histories, or if one of them has a new store and so cannot vote.
     """
     members = _connected(_describe_members, **connection)
     if as_json:
@@ -112,6 +115,8 @@ def _problems(members: list[dict[str, Any]]) -> list[str]:
             problems.append(f"partition {partition} is sealed, and takes no input until one of its members restarts")
         if len({member["history"] for member in own} - {""}) > 1:
             problems.append(f"the members of partition {partition} have different histories; stop those from before the last restore")
+        for member in (member["member"] for member in own if member["role"] == _NEW_STORE):
+            problems.append(f"{member} has a new store, and does not vote until you `remove` it and `add` it again")
     return problems
 
 
@@ -119,12 +124,13 @@ async def _describe_members(client: OperatorClient) -> list[dict[str, Any]]:
     """Return a description of each current member. The first members stand in for a partition of which none answers."""
     from bloompy.groups.program_version import version_name
     from bloompy.tools.serving.group_directory import checked_layout
+    from bloompy_paxos.replication.fencing import NOT_ADMITTED
     from bloompy_paxos.rules.sequencer import ReplicaStatus
 
     routes = await client.routes()
     partitions = dict(enumerate(checked_layout(client.address)))
     # A leader knows the members best, so its list comes last.
-    for route in sorted(routes.values(), key=lambda route: route.leader == route.member):
+    for route in sorted(routes.values(), key=lambda route: (route.leader == route.member, NOT_ADMITTED not in route.started)):
         partitions[route.partition] = route.members
     described = []
     for partition, members in sorted(partitions.items()):
@@ -133,6 +139,8 @@ async def _describe_members(client: OperatorClient) -> list[dict[str, Any]]:
             log = await client.order(member) if answer is not None and answer.is_replica else None
             if answer is None:
                 role = f"down ({client.query.trouble(member) or 'no answer'})"
+            elif NOT_ADMITTED in answer.started:
+                role = _NEW_STORE
             else:
                 role = "up" if log is None else log.role + ", sealed" * log.sealed
             leads = answer is not None and answer.leader == member
@@ -148,7 +156,10 @@ async def _describe_members(client: OperatorClient) -> list[dict[str, Any]]:
 @_connection_options
 @click.argument("member")
 def add(member: str, **connection: Any) -> None:
-    """Add the replica at MEMBER to its partition. Start it first, with `bloompy run … --joins PARTITION`."""
+    """Add the replica at MEMBER to its partition. Start it first, with `bloompy run … --joins PARTITION`.
+
+    A machine that has lost its store can join again at its old address: `remove` it, start it with an empty store, and add it.
+    """
     _change_members("add", member, connection)
 
 

@@ -35,13 +35,14 @@ from bloompy.runtime.driver import Driver
 from bloompy.runtime.member_gate import MemberGate
 from bloompy.runtime.reply_matching import NO_MAJORITY_HINT, PendingCall, ReplyFuture
 from bloompy.transports.decode_limits import MAX_PARTS
-from bloompy_paxos.replication.fencing import HARMLESS, Stamp, StampingCodec, stamp_of
+from bloompy_paxos.replication.admission import Admission
+from bloompy_paxos.replication.fencing import HARMLESS, NOT_ADMITTED, WHILE_MUTED, Stamp, StampingCodec, has_joined, stamp_of
 from bloompy_paxos.replication.leading.call_records import UNSENDABLE_REPLY, Outcomes
 from bloompy_paxos.replication.leading.inputs import QUESTION, Arrival, InputQueue
 from bloompy_paxos.replication.leading.leader import Leader
 from bloompy_paxos.replication.leading.results import Answer, Failure, Results, Ticked
-from bloompy_paxos.replication.log_port import LogPort
-from bloompy_paxos.replication.log_reader import LogReader
+from bloompy_paxos.replication.log_port import LogPort, Restored
+from bloompy_paxos.replication.log_reader import Decree, LogReader
 from bloompy_paxos.replication.state.committed import CommittedState
 from bloompy_paxos.replication.state.entries import Session, encode
 from bloompy_paxos.rules.sequencer import LOG
@@ -50,6 +51,11 @@ STOP_S = 5.0
 """A replica that stops waits for its inserted rows until the group has committed none for this long."""
 ASK_S = 10.0
 """A question fails if the replica knows no leader after this long."""
+
+_FROM_STRANGERS = WHILE_MUTED | {f"{LOG}.learn"}
+"""What the log takes from a joined store that it does not know. A decided entry is right, whichever store sends it."""
+_FROM_LEADERS = frozenset({f"{LOG}.heartbeat", f"{LOG}.canvass"})
+_PROMISE = f"{LOG}.p1b"
 
 _decode_ticket = msgspec.msgpack.Decoder(Ticket).decode
 
@@ -63,6 +69,7 @@ class DrivenReplica(Protocol):
     reader: LogReader
     port: LogPort
     stamping: StampingCodec
+    admission: Admission
     queue: InputQueue
     leader: Leader | None
     awaited: tuple[str, ...]
@@ -105,7 +112,7 @@ class ReplicaDriver(Driver):
         self._log_channels = frozenset(log_driver.machine.program.by_name)
         self._queued_asks: dict[ReplyFuture, Timer] = {}  # the questions that the group has not committed yet, with their deadlines
         self.machine.intercept = self._take_staged
-        self.gate.started = lambda: tuple(replica.reader.progress.sessions)
+        self.gate.started = lambda: (*replica.reader.progress.sessions, *[NOT_ADMITTED] * replica.stamping.is_muted)
         self.gate.step = lambda: replica.state.progress.ticks.step
         # This member may be a client of its own group.
         self.outbox.local_receivers[self.machine.member] = self._receive_own_rows
@@ -129,12 +136,31 @@ class ReplicaDriver(Driver):
         known = self._replica.reader.progress.sessions.get(member)
         if stamp.has_other_history(self._replica.stamping.stamp):
             self._run_guarded(partial(self._refuse_history, member, stamp, letters))
-        elif known is not None and known.created != stamp.created:
-            # It may still fetch the log, where it finds its former store, and stops.
+        elif has_joined(stamp.created) if known is None else known.created != stamp.created:
+            self._take_from_other_store(member, stamp, letters, peer, frame)
+        elif not self._replica.port.has_only_late_votes(letters):
+            if member == self._replica.admission.awaited and f"{LOG}.alive" in dict(letters):
+                self._replica.admission.note_answer(stamp.created)
+            if self._replica.port.news and _PROMISE in dict(letters) and self._has_unapplied_change:
+                return  # We cannot tell yet whether this is the member's store. The log asks for the promise again.
+            self._give_to_log(letters, self._log_channels, peer, frame)
+
+    @property
+    def _has_unapplied_change(self) -> bool:
+        """Whether the log may have changed the members in a tick that the replica has not applied yet."""
+        return any(isinstance(event, Restored) or (isinstance(event, Decree) and not event.session) for event in self._replica.port.news)
+
+    def _take_from_other_store(self, member: str, stamp: Stamp, letters: Letters, peer: str, frame: bytes) -> None:
+        """Take a frame from a store that our log does not name for its address. Its promises and votes do not count."""
+        if has_joined(stamp.created):
+            # It waits for its admission, or has been replaced. Or this replica lags, and has missed the admission.
+            if not _FROM_LEADERS.isdisjoint(dict(letters)):
+                self._replica.port.stage("stranger", (member,))
+            self._give_to_log(letters, _FROM_STRANGERS, peer, frame)
+        else:
+            # It may still fetch the log, where it finds the other store, and stops.
             self.counters.refuse(peer, "incompatible", StoreError(f"{member} has lost its store, so its votes do not count"))
             self._give_to_log(letters, HARMLESS, peer, frame)
-        elif not self._replica.port.has_only_late_votes(letters):
-            self._give_to_log(letters, self._log_channels, peer, frame)
 
     def _refuse_history(self, member: str, stamp: Stamp, letters: Letters) -> None:
         """Reject a frame of another history. Raise GroupMismatch if its sender leads, and so has the majority of our own addresses."""

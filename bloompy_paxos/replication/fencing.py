@@ -24,7 +24,22 @@ _STAMP = Struct(">cQdd")
 
 HARMLESS = frozenset(f"{LOG}.{name}" for name in ("order", "fetch", "more", "piece", "busy"))
 """The log's channels that need no stamp. They decide nothing, and operators use them too."""
+WHILE_MUTED = HARMLESS | {f"{LOG}.relay", f"{LOG}.status"}
+"""The channels on which a joining store may send before the group has admitted it."""
 _FOR_OPERATORS = frozenset(f"{LOG}.{name}" for name in ("status", "piece"))
+
+NOT_ADMITTED = "not admitted"
+"""A replica adds this item to `Route.started` while its store is muted. Clients of earlier releases would reject another column."""
+
+
+def creation_mark(now: float, joins: bool) -> float:
+    """Return the value `created` for a new store. It is the time, and is negative if the store joins a running group."""
+    return -abs(now) - 1 if joins else abs(now)
+
+
+def has_joined(created: float) -> bool:
+    """Return whether a store was made to join a running group. Such a store votes only after the group has admitted it."""
+    return created < 0
 
 
 class Stamp(NamedTuple):
@@ -33,7 +48,7 @@ class Stamp(NamedTuple):
     Attributes:
         origin: a hash of `Progress.origin`, or 0 at a replica that waits for its first snapshot.
         founded: the time of the log's first entry, or 0 if the replica has not applied it yet.
-        created: when the replica's store was created.
+        created: the `creation_mark` of the replica's store.
     """
 
     origin: int = 0
@@ -61,14 +76,23 @@ def stamp_of(frame: bytes) -> Stamp | None:
 
 
 class StampingCodec:
-    """The `Codec` of a replica's log. It puts `stamp` before each frame that another replica needs it for."""
+    """The `Codec` of a replica's log. It puts `stamp` before each frame that another replica needs it for.
+
+    Attributes:
+        is_muted: whether to drop all rows but those of the channels `WHILE_MUTED`.
+    """
 
     def __init__(self, codec: Codec) -> None:
         self.stamp = Stamp()
+        self.is_muted = False
         self._codec = codec
 
     def encode(self, letters: Letters, frame_bytes: int, unsendable: Unsendable) -> Iterator[bytes]:
         """Encode rows into frames."""
+        if self.is_muted:
+            letters = {channel: rows for channel, rows in letters.items() if channel in WHILE_MUTED}
+            if not letters:
+                return iter(())
         prefix = b"" if _FOR_OPERATORS.issuperset(letters) else _STAMP.pack(_MARK, *self.stamp)
         return map(prefix.__add__, self._codec.encode(letters, frame_bytes - _STAMP.size, unsendable))
 

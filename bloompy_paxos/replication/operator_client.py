@@ -22,6 +22,7 @@ from bloompy.schema import PlainRow
 from bloompy.tools.route_query import route_query
 from bloompy.transports.credentials import Secret
 from bloompy_paxos.replication.errors import GroupUnavailable
+from bloompy_paxos.replication.fencing import NOT_ADMITTED
 from bloompy_paxos.rules.sequencer import LOG, ReplicaLog
 from bloompy_paxos.snapshot_download import SnapshotDownload
 
@@ -114,16 +115,44 @@ class OperatorClient:
         def is_done(status: Any) -> bool:
             return status.members == status.coming and (member in status.members) == (operation == "add")
 
-        failure = "a majority of the new members must run, and a new member needs a version that can hold the group's tables"
+        failure = (
+            "a majority of the new members must run, and a new member needs a version that can hold the group's tables; "
+            "an address can join a second time only if no member runs an earlier release of bloompy"
+        )
         members: tuple[str, ...] = (await self._insist(partition, operation, member, is_done, failure)).members
+        # The group adds a new store only after it has admitted it. So this address was still a member, with its former store.
+        if operation == "add" and (route := (await self._first_answers([member])).get(member)) and NOT_ADMITTED in route.started:
+            message = f"{member} has a new store, but is still a member with its former one"
+            raise UsageError(message, hint=f"run {self.command('remove', member)}, and then repeat this command")
+        await self._wait_for_members(members, is_done)
         return members
+
+    async def _wait_for_members(self, members: Collection[str], is_done: Callable[[Any], bool]) -> None:
+        """Wait until each member that answers has applied a change, or the time is over.
+
+        Until then, they need a majority of the old members too. So they might elect no leader if the operator stopped this one next.
+        """
+        deadline = time.monotonic() + self._timeout_s
+        while members and time.monotonic() < deadline:
+            routes = await self.routes()
+            voters = [member for member in members if member in routes and NOT_ADMITTED not in routes[member].started]
+            statuses = await asyncio.gather(*map(self.order, voters))
+            if members := [member for member, status in zip(voters, statuses, strict=True) if status is None or not is_done(status)]:
+                await asyncio.sleep(_PAUSE_S)
+
+    def command(self, operation: str, member: str) -> str:
+        """Return the command that adds or removes a member of this group, for a hint."""
+        return f"`bloompy group {operation} {member} --group {self.address}`"
 
     async def _partition_to_join(self, member: str, routes: Mapping[str, Route]) -> int:
         """Return the partition of a new replica. Raise an error unless it runs, with the address of this group."""
         route = routes.get(member) or (await self._first_answers([member])).get(member)
-        command = f"bloompy run FILE:CLASS --group {self.address} --listen {member} --joins PARTITION --store FILE"
+        partitions = [members.split(",") for members in self.address.split("/")]
+        listed_in = [number for number, members in enumerate(partitions, 1) if member in members or len(partitions) == 1]
+        joins = listed_in[0] if listed_in else "PARTITION"
+        command = f"bloompy run FILE:CLASS --group {self.address} --listen {member} --joins {joins} --store FILE"
         if route is None:
-            raise GroupUnavailable(f"{member} does not answer", hint=f"start it first: {command}")
+            raise GroupUnavailable(f"{member} does not answer", hint=f"start it first, and then repeat this command: {command}")
         if has_other_address(next(iter(routes.values())).version, route.version):
             raise GroupMismatch(f"{member} cannot join, because it has another group address", hint=f"start it like the others: {command}")
         return route.partition
@@ -131,16 +160,19 @@ class OperatorClient:
     def _partition_to_leave(self, member: str, routes: Mapping[str, Route]) -> int:
         """Return the partition of a replica. Raise UsageError if the partition could not go on without it."""
         listing = [route for route in routes.values() if member in route.members or route.member == member]
+        # A store that waits for its admission has no vote, and may know only the first members.
+        voters = {other for other, route in routes.items() if NOT_ADMITTED not in route.started}
         if not listing:
             raise UsageError(f"no member that answers lists {member}", hint="`bloompy group status` shows the members")
-        route = max(listing, key=lambda route: route.leader == route.member)  # The leader knows the members best.
+        route = max(listing, key=lambda route: (route.leader == route.member, route.member in voters))  # The leader knows best.
         staying = [other for other in route.members if other != member]
         if not staying:
             raise UsageError(f"{member} is the last member of its partition", hint="add another replica first")
         # The change needs a majority of the new members. Without one, it would block the partition, and could not be taken back.
-        down = [other for other in staying if other not in routes]
+        down = [other for other in staying if other not in voters]
         if 2 * len(down) >= len(staying):
-            message = f"without {member}, partition {route.partition + 1} would have no majority, because {', '.join(down)} does not answer"
+            reason = " and ".join(f"{other} has a new store" if other in routes else f"{other} does not answer" for other in down)
+            message = f"without {member}, partition {route.partition + 1} would have no majority, because {reason}"
             raise UsageError(message, hint="first start or remove the members that are down")
         return route.partition
 

@@ -18,7 +18,7 @@ from bloompy.analysis.transient_collections import reads
 from bloompy.base.limits import Limits
 from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.engine.rows.tick_types import DurableChanges, PlainRow
-from bloompy.errors import StoreError, UsageError
+from bloompy.errors import UsageError
 from bloompy.groups.membership import Membership
 from bloompy.interfaces import Codec, Transport
 from bloompy.ir.nodes import Program
@@ -27,9 +27,10 @@ from bloompy.runtime.driver import Driver
 from bloompy.runtime.replica_protocol import ReplicaObserver
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.stores.rehearsal import rehearse_start
+from bloompy_paxos.replication.admission import Admission, OwnStore, is_application
 from bloompy_paxos.replication.determinism import check_deterministic
 from bloompy_paxos.replication.driver import ReplicaDriver
-from bloompy_paxos.replication.fencing import Stamp, StampingCodec
+from bloompy_paxos.replication.fencing import Stamp, StampingCodec, creation_mark, has_joined
 from bloompy_paxos.replication.input_logs.replay import InputReplay
 from bloompy_paxos.replication.keep_alive import KeepAlive
 from bloompy_paxos.replication.leading.inputs import Input, InputQueue, Item, input_from
@@ -78,6 +79,7 @@ class LogReplica:
     Attributes:
         state: what the group has committed.
         reader: applies the log to that state.
+        admission: decides at the leader which store may join.
         queue: the input that waits for a number.
         leader: runs the ticks, once the log has decided that this replica's term begins. Otherwise None.
         awaited: the collections in which callers at this replica have ever waited for a reply.
@@ -95,8 +97,10 @@ class LogReplica:
         # The log may put two chunks of a snapshot into one frame.
         self._piece_bytes = max(min(int(options.log_parameters.get("piece_bytes", PIECE_BYTES)), limits.frame_bytes // 4), 1)
         self._slot_bytes = min(self._piece_bytes, SLOT_BYTES)
-        members = membership.layout[membership.partition] if membership.is_founder else ()
-        parameters = {**options.log_parameters, "members": members, "piece_bytes": self._piece_bytes, "slot_bytes": self._slot_bytes}
+        founders = membership.layout[membership.partition]
+        self._founders = founders if membership.member in founders else ()  # those with which the log begins, or none if it joins
+        sizes = {"piece_bytes": self._piece_bytes, "slot_bytes": self._slot_bytes}
+        parameters = {**options.log_parameters, "members": self._founders, **sizes}
         self.log: Bloom = ReplicaLog(membership.member, seed=int(machine.batch({}, 0.0).rand * 2**32), clock=machine.clock, **parameters)
         self.log_machine = machine_of(self.log)
         # The log always takes all waiting messages, and saves ticks as a Paxos server does.
@@ -112,6 +116,7 @@ class LogReplica:
         declared = DeclaredTables(program_class, len(membership.layout), f"the store of {membership.member}", adopt)
         self.state = CommittedState(declared, self._rows)
         self.reader = LogReader(self.state, lambda: InputReplay(membership, adopt))
+        self.admission = Admission(self.log_machine, self.port, self.reader)
         self._about: PlainRow = ()  # the last row that the log's table `about` has got
         self._needs_checkpoint = False
 
@@ -150,10 +155,22 @@ class LogReplica:
         self.log_machine.restore({name: rows.get(name, []) for name in tables_of(ReplicaLog)})
         self.reader.load(rows, self._tell_observer)
         self._needs_checkpoint = stored_format(rows) != FORMAT
-        self._session = Session(self.port.value("life", self.log_machine.clock()), self.port.value("life", 0, column=1) + 1, 0)
+        self._begin_session(has_state=stored_format(rows) != 0)
         self._opens = 0 if self.reader.progress.version else self.reader.progress.seals
         self._check_own_store()
         self._show_rows()
+
+    def _begin_session(self, has_state: bool) -> None:
+        """Count this start. A new store decides here, once and for all, whether it founds the group or joins it."""
+        membership = self._membership
+        # `bloompy group restore` gives each first member a store with a state, which founds the new group whatever the options say.
+        joins = not self._founders or not (membership.is_founder or has_state)
+        created = self.port.value("life", creation_mark(self.log_machine.clock(), joins))
+        self._session = Session(created, self.port.value("life", 0, column=1) + 1, 0)
+        if has_joined(created):
+            self._founders = ()
+        last = self.reader.progress.sessions.get(membership.member)
+        self._own_store = OwnStore(membership.member, membership.address, self.port, self._session, last)
 
     def rehearse(self, leaders_versions: Collection[tuple[int, ...]]) -> None:
         """Take over for a trial, and undo it. So a version whose migration fails stops here, while the others still run the old one."""
@@ -169,6 +186,7 @@ class LogReplica:
     def log_codec(self, codec: Codec) -> Codec:
         """Return the codec for the log's driver."""
         self.stamping = StampingCodec(codec)
+        self.stamping.is_muted = self._own_store.is_muted
         return self.stamping
 
     def connect(self, driver: ReplicaDriver, log_driver: Driver, transport: Transport | None = None) -> None:
@@ -182,6 +200,8 @@ class LogReplica:
             self._keep_alive = KeepAlive(log_driver, transport, pulse_s, lambda: driver.members, lambda: self.leads)
         # This row is on disk before the log's first tick sends anything, so no later start can have the same session.
         self.port.stage("life", self._session[:2], "upsert")
+        if not self._founders:
+            self.port.stage("joining", (self._session.created,))
         self._tell_log()
         self._write_checkpoint()
         # The first input has no rows. It tells the group of this store, and opens a group that is sealed.
@@ -231,11 +251,7 @@ class LogReplica:
 
     def _check_own_store(self) -> None:
         """Raise StoreError if the log shows that this member once had another store, or a later state of this one."""
-        member = self._membership.member
-        last = self.reader.progress.sessions.get(member)
-        if last is not None and (last.created != self._session.created or last[:3] > self._session[:3]):
-            hint = f"run `bloompy group remove {member}`, and add a replica with another address; never restore an older copy of a store"
-            raise StoreError(f"{member} has lost its store, or has an older copy of it, so it has forgotten its votes", hint=hint)
+        self._own_store.check(self._session, self.reader.progress.sessions.get(self._membership.member))
 
     # -- input
 
@@ -249,9 +265,9 @@ class LogReplica:
         if leader is None:
             self._relay_input()
             return None
-        progress = self.state.progress
+        ballot = self.state.progress.term[:2]
         inbox, self._inbox = self._inbox, {}
-        inputs = [given for given in (*inbox.values(), self._input) if given and given.session.follows(progress.sessions.get(given.member))]
+        inputs = [given for given in (*inbox.values(), self._input) if given and self.admission.takes(given, ballot)]
         if not (inputs or self._should_seal):
             due = leader.next_entry_at(reading)
             if due is None or due > reading:
@@ -353,6 +369,9 @@ class LogReplica:
         driver = self._driver
         if driver.stopped:
             return
+        if self.stamping.is_muted:
+            self._own_store.unmute_if_admitted()
+            self.stamping.is_muted = self._own_store.is_muted
         # Several entries in a row cost much less than each one alone. So a follower lets them gather if nobody waits for them.
         if not self.leads and port.is_in_burst and self.stamping.stamp.founded and not (self.is_busy or driver.wants_rows):
             return
@@ -445,9 +464,11 @@ class LogReplica:
         state = self.state
         relayed, port.relayed = port.relayed, []
         for given in map(input_from, relayed):
-            if not given.session.follows(state.progress.sessions.get(given.member)):
+            last = state.progress.sessions.get(given.member)
+            waiting = self._inbox.get(given.member)
+            if not (given.session.follows(last) or is_application(given.session, last)):
                 port.stage("notify", (given.member,))  # A member that was removed gets no other heartbeats.
-            elif given.member not in self._inbox or given.session > self._inbox[given.member].session:
+            elif waiting is None or given.session.created != waiting.session.created or given.session > waiting.session:
                 self._inbox[given.member] = given
         if self._inbox and not port.read("ballot"):
             self._inbox = {}  # Only a candidate keeps input until it leads. The members offer it to each new leader.
@@ -458,6 +479,8 @@ class LogReplica:
         if self.leader is not None:
             self._should_seal |= "seal" in wishes and not state.progress.is_sealed
             self.leader.notice_clock(self.log_machine.clock())
+            if "admission" in wishes:
+                self.admission.clear(state.progress.term[:2], () if self._proposal is None else self._proposal.effects.notices)
         if "snapshot" in wishes and not self.reader.is_converting:
             with self._working(announce=True):
                 state.progress.slot = port.applied_slot
@@ -475,7 +498,7 @@ class LogReplica:
         state = self.state
         progress = self.reader.progress
         if not self.stamping.stamp.founded:
-            has_state = self._membership.is_founder or progress.slot > 0
+            has_state = bool(self._founders) or progress.slot > 0
             self.stamping.stamp = Stamp.of(progress.origin if has_state else None, port.value("founded", 0.0), self._session.created)
         is_sealed = not progress.version and progress.seals > 0
         offset_s = 0.0 if self.leader is None else self.leader.clock.offset_s

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from bloompy import Bloom, agg, channel, interface, module, param, row, rule, scratch, table
 from bloompy_paxos.quorums import LOWEST, both_reached
-from bloompy_paxos.rules.multipaxos import MultiPaxos
+from bloompy_paxos.rules.admission import Admissions
 from bloompy_paxos.timeouts_and_size_limits import DOUBLINGS, RESENT_BYTES, SELDOM
 
 LOG = "replica_log"
@@ -37,7 +37,7 @@ class ReplicaStatus(NamedTuple):
     offset_s: float = 0.0
 
 
-class Sequencer(MultiPaxos):
+class Sequencer(Admissions):
     """Brings the input of all members to a leader that can run it, and keeps the log until the replica has stored its effects."""
 
     # When this member's store was created, and how often the member has started.
@@ -45,7 +45,7 @@ class Sequencer(MultiPaxos):
     # The replica's version declares the tables with this `signature`, and `would_switch` if the group has others or none yet.
     # It cannot send snapshots while it converts a log of input. `details` is a `ReplicaStatus`.
     about = table("-> signature: int, would_switch: bool, has_snapshots: bool, details: tuple", default=(0, False, True, ()))
-    # The log asks the replica for a "snapshot", a "checkpoint" or a "seal", or to read its "clock".
+    # The log asks the replica for a "snapshot", a "checkpoint", a "seal" or the "admission" of a new member, or to read its "clock".
     wish = interface.output("what: str")
 
     # --- Input
@@ -237,6 +237,7 @@ class Sequencer(MultiPaxos):
         # The operator repeats an order until the status shows its effect. The empty session tells the replicas to skip the entry.
         self.reconfigure <= (("", o.number, (o.operation, o.argument), None) for o in self.order
                              if o.operation in ("add", "remove") and type(o.argument) is str)
+        self.wish <= ("admission" for p in self.pulse if self.barred)
         self.wish <= ("seal" for o in self.order(operation="seal") if self.leads)
         # The answer to "read" waits until this node has applied everything that was decided before.
         self.read <= (((o.client, o.number),) for o in self.order(operation="read"))

@@ -73,7 +73,7 @@ class Session(NamedTuple):
     """Identifies one input of a member. A later input of the same store is greater.
 
     Attributes:
-        created: when the member's store was created.
+        created: when the member's store was created. It is negative if the store has joined a running group.
         starts: how often the member had started.
         number: the number of the input since that start.
         awaited: the collections in which the member's callers wait for replies.
@@ -85,7 +85,7 @@ class Session(NamedTuple):
     awaited: tuple[str, ...] = ()
 
     def follows(self, last: Session | None) -> bool:
-        """Return whether this input is new, given the member's last one. Input from a member that has lost its store never is."""
+        """Return whether this input is new, given the member's last one. Input from another store never is."""
         return last is None or (self.created == last.created and self[:3] > last[:3])
 
 

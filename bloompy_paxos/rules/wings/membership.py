@@ -37,6 +37,8 @@ class MemberChanges(CatchUp):
     first = scratch("-> request")
     # While a change waits, the set of nodes that have recently answered a heartbeat.
     there = scratch("-> nodes")
+    # An address that the leader must not add yet. A subclass may fill this collection.
+    barred = scratch("node")
     # The waiting change, if the leader has not been able to propose it within `UNDERTAKING_S`.
     late = scratch("session, number, change, command, since")
 
@@ -56,6 +58,7 @@ class MemberChanges(CatchUp):
         # Second, a majority of the new members responds. Third, any node that is being added responds, has the state, and is at most
         # `window` slots behind. Without the last two conditions, the change could leave the group unable to decide anything.
         self.change <= ((r.change, ((r.session, r.number, encoded(r.command)),)) for r in self.reconfiguring for kind, address in [r.change]
+                        if address not in self.barred
                         for c in self.config if c.members == c.coming and is_majority(self.there.nodes, changed(c.members, r.change))
                         and (kind == "remove" or address in self.there.nodes
                              and self.peer[address].applied >= max(0, self.applied.slot - self.window)))
