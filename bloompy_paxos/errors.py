@@ -66,6 +66,10 @@ _REASONS: dict[str, tuple[str, str | None]] = {
         "the membership change did not start: the new replica has not caught up, or a majority of the new members is not running",
         "check with `bloompy paxos status` that they run, with the same `window`, then try again",
     ),
+    "EMSGSIZE": (
+        "it has taken effect, but its reply is too large for a frame",
+        "use smaller keys and values; the log of the replica has the size of the reply",
+    ),
     "ENOSPC": (
         "the disk of the leader is full, and no replica with room can take over",
         "free some space on the disks of the replicas, or delete data; a write that the client had to resend may still take effect",

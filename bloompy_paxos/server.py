@@ -15,6 +15,7 @@ from attrs import asdict, evolve, frozen
 
 from bloompy.errors import BloomError, UsageError
 from bloompy.runtime.node import Node
+from bloompy.runtime.oversized_replies import report_oversized_replies
 from bloompy.stores.main_file_creation import has_data
 from bloompy.stores.members.owner_file import OwnedStore, StoreOwner, tokens_in
 from bloompy.tools.serving.identity_files import MetadataFileFormat
@@ -99,7 +100,9 @@ def replica_server(
         identity.save(path)
 
     store = OwnedStore(path / STORE, replacing(identity.address), lambda: evolve(identity, started=True).save(path), check)
-    return replica_node(program, listen=listen, store=store, secret=secret, tls=tls)
+    node = replica_node(program, listen=listen, store=store, secret=secret, tls=tls)
+    report_oversized_replies(node, "reply")
+    return node
 
 
 def lost_store(directory: Path, address: str) -> LostStore:
