@@ -209,8 +209,13 @@ def members() -> None:
 @json_option
 def list_members(client: Client, as_json: bool) -> None:
     """List the members of the group. The exit status is 1 if no majority follows a leader."""
+    from bloompy_paxos.status import troubles_of
+
     statuses = client.status()
     leader = leader_of(statuses)
+    if leader is None:
+        for line in troubles_of(statuses):
+            click.echo(line, err=True)
     addresses = sorted(next((replica.members for replica in statuses if replica.address == leader), ()))
     if as_json:
         write_json(addresses)
