@@ -43,6 +43,7 @@ from bloompy.errors.evaluation import ParameterError as ParameterError
 from bloompy.errors.evaluation import RowError as RowError
 from bloompy.errors.evaluation import UnorderableValues as UnorderableValues
 from bloompy.errors.evaluation import UsageError as UsageError
+from bloompy.errors.nodes import AmbiguousReply as AmbiguousReply
 from bloompy.errors.nodes import AuthenticationError as AuthenticationError
 from bloompy.errors.nodes import CallTimeout as CallTimeout
 from bloompy.errors.nodes import CertificateError as CertificateError

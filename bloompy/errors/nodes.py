@@ -173,10 +173,10 @@ class GroupMismatch(BloomError):
 
 
 class RequestFailed(CallTimeout):
-    """A replicated group has told a `call` that no reply will come. Usually the request made its tick fail, and is a dead letter.
+    """The receiver has told a `call` that no reply will come. The reply is too large, or a replicated group has made a dead letter.
 
-    The message has the name and the text of the error at the group. The same request will probably fail again, so correct it first.
-    This is a `CallTimeout`, because that is what the caller of a single node gets. Catch it first if you retry after a timeout.
+    The message has the name and the text of the receiver's error. The same request will probably fail again, so correct it first.
+    This is a `CallTimeout`, because that is what a dead letter at a single node causes. Catch it first if you retry after a timeout.
     """
 
     code = "BLM411"
@@ -199,3 +199,25 @@ class NoMajority(CallTimeout):
     """
 
     code = "BLM413"
+
+
+class AmbiguousReply(CallTimeout):
+    """The reply to a `call` cannot be told from the reply to another call, because both have the same values in the matched columns.
+
+    Give the request and the reply a key column such as `no`, with another value in each call. If one reply answers several requests,
+    `send` all but one of them. The message says whether the request was sent.
+
+    Example:
+        from bloompy.sim import Simulation
+
+        class Client(Bloom):
+            pay = channel("@bank, client, amount")
+            paid = channel("@client, balance")
+
+        sim = Simulation(allow="undeliverable")
+        client = sim.add(Client, "c")
+        client.call("pay", ("slow", "c", 1), reply="paid", timeout_s=5)
+        client.call_sync("pay", ("slow", "c", 2), reply="paid", timeout_s=1)
+    """
+
+    code = "BLM414"

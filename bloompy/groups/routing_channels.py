@@ -6,6 +6,7 @@ from typing import Annotated, Any, NamedTuple
 
 import msgspec
 
+from bloompy.groups.call_channels import CALL_CHANNELS
 from bloompy.schema import parse_schema
 
 WHERE = "group:where"
@@ -16,6 +17,8 @@ TICKET = "group:ticket"
 """A client numbers the requests in the same frame, with a `Ticket`."""
 RECEIPT = "group:receipt"
 """A replica says what has become of such requests, with a `Receipt`."""
+ADDRESS = "group:address"
+"""The name of an item of `Route.keys`, and not a channel."""
 
 
 class Route(NamedTuple):
@@ -31,8 +34,10 @@ class Route(NamedTuple):
         members: the current members of that partition.
         keys: (name, column names, position of the partition key, indexes into that column) for each partitioned collection.
             A replica adds (`TICKET`, (), `step`, ()). Clients of earlier releases skip that item, but would reject another column.
+            If `asked` has another number of partitions than the group, it also adds (`ADDRESS`, (the group's address,), 0, ()).
         is_replica: whether the program is replicated.
         started: the replicas of that partition that have ever had an entry in its log.
+            A replica whose new store the group has not admitted yet adds the item "not admitted".
         version: the `ProgramVersion.summary` of the member.
     """
 
@@ -52,6 +57,11 @@ class Route(NamedTuple):
     def step(self) -> int | None:
         """The last tick that the replica knows to be committed, or None if the member takes no tickets."""
         return next((step for name, _, step, _ in self.keys if name == TICKET), None)
+
+    @property
+    def current_address(self) -> str:
+        """The address of the group, if `asked` is out of date and the member says so. Otherwise ""."""
+        return next((names[0] for name, names, _, _ in self.keys if name == ADDRESS and names), "")
 
 
 Number = Annotated[int, msgspec.Meta(ge=0, lt=2**62)]
@@ -95,7 +105,7 @@ class Receipt(msgspec.Struct, array_like=True):
 
     Attributes:
         step: the last committed tick of the partition.
-        outcome: `ANSWERED`, `FAILED`, `SEALED` or `UNFIT`.
+        outcome: `ANSWERED`, `FAILED`, `AMBIGUOUS`, `SEALED` or `UNFIT`.
         detail: for `ANSWERED`, the channel whose first rows in this frame are the replies. Otherwise the reason, for people.
         numbers: the numbers of the calls.
     """
@@ -108,6 +118,8 @@ class Receipt(msgspec.Struct, array_like=True):
 
 ANSWERED = "answered"
 FAILED = "failed"
+AMBIGUOUS = "ambiguous"
+"""A reply has come, but it may be that of another call."""
 SEALED = "sealed"
 UNFIT = "unfit"
 """The member has rejected some rows of the frame, so it cannot tell to which calls the others belong."""
@@ -132,5 +144,6 @@ ROUTING_CHANNELS = {
     ROUTE: parse_schema(_ROUTE_COLUMNS, _TYPES.__getitem__),
     TICKET: parse_schema("@member: str, client: str, ticket: bytes", _TYPES.__getitem__),
     RECEIPT: parse_schema("@client: str, receipt: bytes", _TYPES.__getitem__),
+    **CALL_CHANNELS,
 }
 """The schemas of the channels, by name."""

@@ -67,17 +67,20 @@ from bloompy.engine.machine import Machine
 from bloompy.engine.questions import ViewQuestion
 from bloompy.engine.rows.tick_types import Commit, DurableChanges, Expiry, PlainRow, Tick, TickBatch
 from bloompy.errors import IncompatibleVersion
+from bloompy.groups.call_channels import CALL_CHANNELS
 from bloompy.groups.routing_channels import ROUTE, ROUTING_CHANNELS, WHERE, Route
 from bloompy.interfaces import Clock, Codec, Store, StoreFull, TendedStore, Transport
 from bloompy.recording.recorder import Recorder
 from bloompy.runtime.batch_bisection import Bisection, InputUnit, split_into_units
+from bloompy.runtime.call_notices import CallNotices
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver_timers import Backoff, DelayedSync, TurnTimer
 from bloompy.runtime.erasure_and_full_disk import StoreMaintenance
 from bloompy.runtime.mailbox import Mailbox
 from bloompy.runtime.outbox import Outbox
 from bloompy.runtime.pending_asks import PendingAsks
-from bloompy.runtime.reply_matching import PendingCall, PendingCalls, ReplyFuture
+from bloompy.runtime.pending_call import PendingCall, ReplyFuture
+from bloompy.runtime.reply_matching import PendingCalls
 from bloompy.runtime.tick_coalescing import TickCoalescer
 
 if TYPE_CHECKING:
@@ -86,6 +89,8 @@ if TYPE_CHECKING:
     from bloompy.runtime.observing.self_monitor import SelfMonitor
 
 _LOG = traceback_logger("bloompy.node")
+_MAX_AFTER_INPUT = 10_000
+"""At most this many functions wait in `Driver.after_input`. A caller repeats a probe that gets no answer."""
 
 
 class TickFollower(Protocol):
@@ -155,8 +160,9 @@ class Driver:
         self.pending_asks = PendingAsks(machine)
         self.monitor: SelfMonitor | None = None
         self.replies: dict[str, Callable[[list[PlainRow], int], None]] = {}
-        self.outbox = Outbox(machine.program, machine.member, transport, codec, counters, self.mailbox.put, self.set_aside, recorder, clock)
-        self.calls.find_rejection = self.outbox.find_rejection
+        self.outbox = Outbox(machine.program, machine.member, transport, codec, counters, self.mailbox.put, self._unsent, recorder, clock)
+        self._notices = CallNotices(machine.program, self.calls, self.outbox, self.after_input)
+        self.calls.connect(self.outbox, clock, self._notices)
         self.hurries_calls = False
         self.follower: TickFollower | None = None
         self.run_callback: Callable[[Callable[[Any], object], Any], None] = run_callback
@@ -185,6 +191,7 @@ class Driver:
         self._first = True  # the first tick has not run yet; it runs even without input
         self._turn_scheduled = False
         self._transport_paused = False  # the mailbox is full, so the transport does not read
+        self._after_input: list[tuple[int, Callable[[], None]]] = []  # each function waits until `mailbox.taken` has reached its number
         self._turn_timer = TurnTimer(self, clock, self.turn)
         self._bisection = Bisection(machine, self._tick, self._queue_results, self.set_aside)
 
@@ -263,8 +270,10 @@ class Driver:
                 self._transport.pause()
 
     def _take_routing(self, channel: str, rows: list[PlainRow]) -> None:
-        """Pass a question for the route, or an answer, to the gate. A node outside any group has nothing to say."""
-        if self.gate is not None and channel == WHERE:
+        """Pass a question for the route, or an answer, to the gate. A node outside any group only takes notices about calls."""
+        if channel in CALL_CHANNELS:
+            self._notices.take(channel, rows)
+        elif self.gate is not None and channel == WHERE:
             self.gate.answer(rows)
         elif self.gate is not None and channel == ROUTE:
             for route in map(Route._make, rows):
@@ -281,6 +290,7 @@ class Driver:
     def refuse(self, peer: str, reason: str, error: Exception) -> None:
         """Count and log a frame or message that was rejected."""
         self.counters.refuse(peer, reason, error)
+        self.calls.note_refusal(peer, reason, error)
 
     # -- called by Python code
 
@@ -296,6 +306,12 @@ class Driver:
             self.wake()
         else:
             self.machine.stage(call.request, "insert", (call.row,))
+
+    def after_input(self, callback: Callable[[], None]) -> None:
+        """Call a function when ticks have read all input that this node has by now, and their results have left."""
+        if len(self._after_input) < _MAX_AFTER_INPUT:
+            self._after_input.append((self.mailbox.taken + self.mailbox.size, callback))
+        self.wake()
 
     def begin_asking(self, question: ViewQuestion, answer: ReplyFuture) -> None:
         """Let `answer` get the rows that match a question. Only an on-demand view has a scratch for questions, and needs a tick."""
@@ -335,7 +351,17 @@ class Driver:
         if self._stall_error is None:
             self.outbox.flush()
         if not self._backoff.is_active:
+            if self._after_input:
+                self._call_after_input()
             self._plan_next_turn()
+
+    def _call_after_input(self) -> None:
+        has_postponed_input = self._maintenance is not None and self._maintenance.shortage
+        if not (self._bisection.parts or self._unreleased_ticks or has_postponed_input):
+            due = [callback for number, callback in self._after_input if number <= self.mailbox.taken]
+            del self._after_input[: len(due)]
+            for callback in due:
+                callback()
 
     def _run_guarded(self, work: Callable[[], None]) -> None:
         """Call `work`. If it raises, stop the driver and report the error to `on_failure`."""
@@ -719,6 +745,13 @@ class Driver:
             _LOG.warning("not printed: %s", error)
 
     # -- dead letters
+
+    def _unsent(self, channel: str, row: PlainRow, error: Exception) -> None:
+        """Make a dead letter of a row that cannot be sent. Unless the row is the request of a call, its receiver may wait for it."""
+        if not self.calls.has_sent(channel, row):
+            self._notices.report_unsendable(channel, row, error)
+            self.wake()
+        self.set_aside(channel, row, error)
 
     def set_aside(self, channel: str, row: PlainRow, error: Exception) -> None:
         """Move a row to `dead_letter`, with its error.

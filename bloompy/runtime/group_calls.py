@@ -4,13 +4,14 @@ Each call in flight has a *caller*, which is a random number, and a number of it
 The group keeps the last number of each caller with its reply, so it answers a repeated request without running it.
 A later call uses a free caller again. So the group needs only as many records as a client has calls at once, like the slots of NFS 4.1.
 
-A reply comes with a `Receipt`. The client drops a reply that it has had before, since the next call may wait for an equal key.
+A reply comes with a `Receipt`, which names its call. The client drops a reply that it has had before.
 """
 
 from __future__ import annotations
 
+import logging
 import math
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from itertools import count
 from random import Random
 from typing import Protocol
@@ -20,11 +21,12 @@ import msgspec
 from attrs import define
 
 from bloompy.base.human_readable_text import printable
-from bloompy.errors import GroupSealed, RequestFailed
-from bloompy.groups.routing_channels import ANSWERED, RECEIPT, SEALED, TICKET, UNFIT, CallForm, Receipt, Route, Ticket
+from bloompy.errors import AmbiguousReply, GroupSealed, RequestFailed
+from bloompy.groups.routing_channels import AMBIGUOUS, ANSWERED, FAILED, RECEIPT, SEALED, TICKET, UNFIT, CallForm, Receipt, Route, Ticket
 from bloompy.interfaces import Clock, Timer, Unsendable
+from bloompy.runtime.call_lines import REMEDY
 from bloompy.runtime.group_routing import GroupRouter, RowsByAddress
-from bloompy.runtime.reply_matching import PendingCall
+from bloompy.runtime.pending_call import PendingCall, ReplyKey
 from bloompy.schema import PlainRow, Schema
 from bloompy.schema.column_matching import marked_names
 
@@ -36,6 +38,7 @@ FRESH_S = 5.0
 MAX_ABANDONED = 10_000
 """The client's program still gets the late replies to this many calls that have ended without one."""
 
+_LOG = logging.getLogger("bloompy.client")
 _encode_ticket = msgspec.msgpack.Encoder().encode
 _decode_receipt = msgspec.msgpack.Decoder(Receipt).decode
 
@@ -44,6 +47,10 @@ class Sender(Protocol):
     """What the calls need from their `Outbox`."""
 
     unsendable: Unsendable
+    name_reply: Callable[[ReplyKey, int, PlainRow], None]
+
+    def group_at(self, address: str) -> GroupRouter | None:
+        """Return the router for an address, or None if it is not that of a group."""
 
     def route_and_transmit(self, rows_by_address: RowsByAddress) -> None:
         """Send rows to nodes and groups at once."""
@@ -134,7 +141,7 @@ class GroupCalls:
         self._numbers = count(random.getrandbits(31))
         self._open: dict[int, _Call] = {}  # by number
         self._unsent: dict[int, _Call] = {}  # the open calls that the next flush must send
-        self._abandoned: dict[int, None] = {}  # the numbers of calls that have ended without a receipt, as an ordered set
+        self._abandoned: dict[int, ReplyKey] = {}  # the calls that have ended without a receipt, by number
         self._partitions: WeakKeyDictionary[GroupRouter, list[_Partition]] = WeakKeyDictionary()
         self._forms: dict[tuple[str, str], CallForm] = {}
         self._timer: Timer | None = None
@@ -147,7 +154,7 @@ class GroupCalls:
     def add(self, pending: PendingCall, router: GroupRouter) -> None:
         """Take a new call. The next `flush` sends it."""
         caller = self._free_callers.pop() if self._free_callers else next(self._new_callers)
-        number = next(self._numbers)
+        number = pending.number = next(self._numbers)
         call = _Call(self, pending, router, self._partitions_of(router), caller, number, self.clock.now())
         pending.carrier = self._open[number] = self._unsent[number] = call
 
@@ -161,7 +168,7 @@ class GroupCalls:
         """End a call, unless a receipt has ended it already."""
         if call.number in self._open:
             self._close(call)
-            self._abandoned[call.number] = None
+            self._abandoned[call.number] = call.pending.columns, call.pending.values
             if len(self._abandoned) > MAX_ABANDONED:
                 del self._abandoned[next(iter(self._abandoned))]
 
@@ -261,13 +268,34 @@ class GroupCalls:
     def learn(self, router: GroupRouter, route: Route) -> None:
         """Take a member's answer, which the router has seen already, and send the calls that have waited for it."""
         partitions = self._partitions_of(router)
-        # If our address of the group is out of date, members must pass our rows on. They do that only for rows without a ticket.
         is_current = route.partitions == len(partitions) and 0 <= route.partition < route.partitions
+        if not is_current and route.is_replica:
+            successor = self._outbox.group_at(route.current_address)
+            if successor is not None and successor is not router:
+                self._move_calls(router, successor)
+                return
+            if partitions[0].step is not None or partitions[0].heard_at == -math.inf:
+                message = "the group at %s has %d partitions, so a call may take effect twice; give the client the group's current address"
+                _LOG.warning(message, router.address, route.partitions)
+        # If our address of the group is out of date, members must pass our rows on. They do that only for rows without a ticket.
         for partition in [partitions[route.partition]] if is_current else partitions:
             partition.step = route.step if is_current else None
             partition.heard_at = self.clock.now()
             partition.has_leader = bool(route.leader)
         self.follow_routers()
+
+    def _move_calls(self, router: GroupRouter, successor: GroupRouter) -> None:
+        """Send the calls for an address that is out of date to the current address of its group."""
+        router.successor = successor
+        successor.successor = None  # The group may have got an earlier address back.
+        for call in [call for call in self._open.values() if call.router is router]:
+            if call.partition is None:
+                call.router = successor
+                call.partitions = self._partitions_of(successor)
+            else:
+                reason = "the group has got other partitions meanwhile, so it cannot tell whether the request has taken effect"
+                self._refuse(call, Receipt(0, FAILED, reason, [call.number]))
+        self.flush()
 
     def take_receipts(self, rows_by_channel: dict[str, list[PlainRow]]) -> None:
         """End the calls that the receipts of a frame name. Remove the receipts from the frame, and the replies that have come before."""
@@ -293,9 +321,10 @@ class GroupCalls:
         for number, row in zip(numbers, rows, strict=False):
             if (call := self._open.get(number)) is not None:
                 self._close(call)
+                self._outbox.name_reply((call.pending.columns, call.pending.values), number, row)
                 replies.append(row)
             elif number in self._abandoned:
-                del self._abandoned[number]
+                self._outbox.name_reply(self._abandoned.pop(number), number, row)
                 replies.append(row)
         return replies
 
@@ -307,10 +336,9 @@ class GroupCalls:
             return
         self._close(call)
         message = f"this call of {call.pending.request!r} gets no reply: {printable(receipt.detail)}"
-        error: Exception
         if receipt.outcome == SEALED:
-            error = GroupSealed(message, hint="restart one of its members to open the group again")
-        else:
-            error = RequestFailed(message, hint="the group's table dead_letter and the logs of its members say more")
-        if not call.pending.answer.done():
-            call.pending.answer.set_exception(error)
+            call.pending.fail(GroupSealed(message, hint="restart one of its members to open the group again"))
+        elif receipt.outcome != AMBIGUOUS:
+            call.pending.fail(RequestFailed(message, hint="the group's table dead_letter and the logs of its members say more"))
+        elif not call.pending.answer.done():  # The call is not settled, because its own reply may still come.
+            call.pending.answer.set_exception(AmbiguousReply(message, hint=REMEDY))

@@ -99,7 +99,9 @@ class GroupRouter:
         has_port: False if members can answer only over the sender's own connections.
 
     Attributes:
+        address: the address of the group.
         partitions: the number of partitions.
+        successor: the router for the group's current address, if ours has another number of partitions. Calls go there.
         may_take_tickets: whether calls to this group should go through `GroupCalls`.
     """
 
@@ -114,10 +116,11 @@ class GroupRouter:
         is_unreachable: Callable[[str], bool],
         has_port: bool = True,
     ) -> None:
-        self._address = address
+        self.address = address
         self.partitions = len(layout)
         # A group of partitions alone has no replicas. Members cannot answer a sender that has no address.
         self.may_take_tickets = bool(me) and (len(layout) == 1 or any(len(members) > 1 for members in layout))
+        self.successor: GroupRouter | None = None
         self._me = me
         self._schemas = schemas
         self._clock = clock
@@ -129,6 +132,11 @@ class GroupRouter:
         self._anywhere = self._partitions[0] if len(layout) == 1 else _Destination([member for members in layout for member in members])
         self._keys: dict[str, PartitionKey] | None = None
         self._destinations = {member: destination for destination in self._partitions for member in destination.members}
+
+    @property
+    def current(self) -> GroupRouter:
+        """The router for the latest address of the group."""
+        return self if self.successor is None else self.successor.current
 
     @property
     def is_waiting(self) -> bool:
@@ -172,7 +180,7 @@ class GroupRouter:
     def _ask(self, destination: _Destination, members: Iterable[str], outgoing: RowsByAddress) -> None:
         destination.was_asked = True
         for member in members:
-            outgoing.setdefault(member, {})[WHERE] = [(member, self._me, self._address)]
+            outgoing.setdefault(member, {})[WHERE] = [(member, self._me, self.address)]
 
     # -- for `GroupCalls`, which sends its rows itself
 
@@ -285,6 +293,8 @@ class GroupRouter:
             destination.chosen = route.leader or route.member
         if is_current:
             self.learn_keys(route.keys)
+            if self.partitions > 1 and not route.is_replica:
+                self.may_take_tickets = False
             if route.members:
                 own.members = route.members
                 self._destinations |= dict.fromkeys(route.members, own)

@@ -13,10 +13,12 @@ class Mailbox:
 
     Attributes:
         size: the number of rows in all chunks.
+        taken: the number of rows that have left the mailbox.
     """
 
     def __init__(self) -> None:
         self.size = 0
+        self.taken = 0
         self._chunks: deque[tuple[str, list[PlainRow]]] = deque()
 
     def __iter__(self) -> Iterator[tuple[str, list[PlainRow]]]:
@@ -42,4 +44,5 @@ class Mailbox:
             rows_by_channel.setdefault(channel, []).extend(rows)
             room -= len(rows)
         self.size -= limit - room
+        self.taken += limit - room
         return rows_by_channel

@@ -10,7 +10,7 @@ from bloompy.errors import GroupMismatch
 from bloompy.groups.addresses import Layout
 from bloompy.groups.membership import Membership
 from bloompy.groups.program_version import has_other_address
-from bloompy.groups.routing_channels import ROUTE, TICKET, WHERE, Route
+from bloompy.groups.routing_channels import ADDRESS, ROUTE, TICKET, WHERE, Route
 from bloompy.ir.nodes import Collection
 from bloompy.runtime.outbox import Outbox
 from bloompy.schema import PlainRow
@@ -77,11 +77,14 @@ class MemberGate:
         place = (membership.member, membership.partition, len(membership.layout))
         is_replica = membership.shape.create_replica is not None
         keys = (*membership.partition_keys, (TICKET, (), self.step(), ())) if is_replica else membership.partition_keys
-        known = (self.leader, self.members, keys, is_replica, self.started())
+        started = self.started()
         for _, sender, asked in questions:
             # A param may be a secret, so a user does not get the checksum of the params. Only a user's address has a name before "@".
             version = () if sender.rpartition("@")[0] else membership.version.summary
-            self._outbox.forward(sender, ROUTE, [(sender, asked, *place, *known, version)])
+            layout = self._outbox.layout_of(asked)
+            is_outdated = is_replica and layout is not None and len(layout) != len(membership.layout)
+            items = (*keys, (ADDRESS, (membership.address,), 0, ())) if is_outdated else keys
+            self._outbox.forward(sender, ROUTE, [(sender, asked, *place, self.leader, self.members, items, is_replica, started, version)])
 
     def check_peers(self, call_later: Callable[[float, Callable[[], None]], object]) -> None:
         """Ask another partition for its keys, again and again until `verify` gets the answer.

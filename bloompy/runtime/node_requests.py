@@ -11,7 +11,7 @@ from typing import Any
 
 from bloompy.errors import UsageError
 from bloompy.runtime.driver import Driver
-from bloompy.runtime.reply_matching import ReplyFuture
+from bloompy.runtime.pending_call import ReplyFuture
 from bloompy.schema import PlainRow
 
 

@@ -12,12 +12,13 @@ from bloompy.interfaces import Clock, Codec, Transport, Unsendable
 from bloompy.ir.program import Program
 from bloompy.runtime.counters import Counters
 from bloompy.schema import PlainRow
+from bloompy.transports.addresses import owner_of
 
 if TYPE_CHECKING:  # clients use an outbox too, and should not have to import the code that runs programs
     from bloompy.recording.recorder import Recorder
     from bloompy.runtime.group_calls import GroupCalls
     from bloompy.runtime.group_routing import GroupRouter, RowsByAddress
-    from bloompy.runtime.reply_matching import PendingCall
+    from bloompy.runtime.pending_call import PendingCall, ReplyKey
 
 _MAX_ROUTERS = 1_000
 """An outbox remembers the routes to at most this many groups."""
@@ -39,7 +40,9 @@ class Outbox:
 
     Attributes:
         local_receivers: the receivers in the same event loop, which need no frames. Maps each address to a function that takes the rows.
+        layout_of: returns the members of a group, or None for the address of a single node.
         routers: the router for each group to which rows have gone, by the group's address.
+        name_reply: gets the key and the number of a call, and the row that a group has named as its reply.
         is_closed: whether `close` has been called.
     """
 
@@ -63,9 +66,10 @@ class Outbox:
         self._schemas = program.schemas
         self._clock = clock
         # The addresses of a simulation are names, so its transport says which of them are groups.
-        self._layout_of: Callable[[str], Layout | None] = getattr(transport, "layout_of", layout_of)
+        self.layout_of: Callable[[str], Layout | None] = getattr(transport, "layout_of", layout_of)
         self.routers: dict[str, GroupRouter] = {}
         self._group_calls: GroupCalls | None = None  # created by the first call to a replicated group
+        self.name_reply: Callable[[ReplyKey, int, PlainRow], None] = lambda key, number, row: None
         self.is_closed = False
         self._me = me
         self._alias = me  # another address of this node
@@ -77,6 +81,11 @@ class Outbox:
         self._recorder = recorder
         self._queued: dict[str, dict[str, list[PlainRow]]] = {}  # by address, then by channel
         self.local_receivers: dict[str, Callable[[Mapping[str, list[PlainRow]]], None]] = {}
+
+    @property
+    def me(self) -> str:
+        """The address at which others can answer this node."""
+        return self._me
 
     def call_itself(self, name: str, return_address: str) -> None:
         """Give a node without a port two addresses: a name that only it knows, and the address at which others can answer."""
@@ -105,8 +114,8 @@ class Outbox:
     def add_call(self, call: PendingCall) -> None:
         """Queue the request of a call. If it goes to a replicated group, repeat it until the call ends; it takes effect once."""
         address = call.row[self._address_columns[call.request] or 0]
-        layout = self._layout_of(address) if type(address) is str else None
-        if layout is None or not (router := self.router_for(address, layout)).may_take_tickets:
+        router = self.group_at(address) if type(address) is str else None
+        if router is None or not router.may_take_tickets:
             self.add(call.request, (call.row,))
             return
         if self._group_calls is None:
@@ -115,7 +124,40 @@ class Outbox:
             assert self._clock is not None
             # A simulation must be repeatable, so its transport has a seed.
             self._group_calls = GroupCalls(self, self._me, self._schemas, self._clock, getattr(self._transport, "seed", None))
-        self._group_calls.add(call, router)
+        self._group_calls.add(call, router.current)
+
+    def partition_of(self, call: PendingCall) -> int:
+        """Return the index of the partition that gets a request, or 0 if it goes to no group."""
+        address_column = self._address_columns.get(call.request)
+        router = None if address_column is None else self.routers.get(call.row[address_column])
+        return 0 if router is None else router.current.partition_of(call.request, call.row)
+
+    def member_at(self, address: object, partition: int) -> str | None:
+        """Return the node that now gets the rows for an address, or None if that is this node. A member of a group must answer soon."""
+        if type(address) is not str or address in (self._me, self._alias):
+            return None
+        if (router := self.group_at(address)) is None:
+            return address
+        partition = min(partition, router.current.partitions - 1)
+        router.current.watch(partition, needs_route=False)
+        return router.current.chosen_in(partition)
+
+    def runs_earlier_release(self, address: str) -> bool:
+        """Return whether a node is known to run a release that lacks the channels of `call_channels.py`."""
+        runs_earlier_release = getattr(self._transport, "runs_earlier_release", None)
+        return runs_earlier_release is not None and bool(runs_earlier_release(address))
+
+    def may_notify(self, address: object) -> bool:
+        """Return whether a row to this address may be the reply to a call there, and the caller would take a notice from this node."""
+        if type(address) is not str or address in (self._me, self._alias) or self.layout_of(address) is not None:
+            return False
+        is_server = not owner_of(self._me) and not getattr(self._transport, "return_key", b"")
+        return is_server and not self.runs_earlier_release(address)
+
+    def group_at(self, address: str) -> GroupRouter | None:
+        """Return the router for an address, or None if it is not that of a group."""
+        layout = self.layout_of(address)
+        return None if layout is None else self.router_for(address, layout)
 
     def find_rejection(self, call: PendingCall) -> tuple[str, BloomError] | None:
         """Return the address and the error of a failed handshake that explains why a call has no reply, or None."""
@@ -123,7 +165,7 @@ class Outbox:
         address_column = self._address_columns.get(call.request)
         if not rejections or address_column is None or type(address := call.row[address_column]) is not str:
             return None
-        layout = self._layout_of(address)
+        layout = self.layout_of(address)
         if layout is not None and call.carrier is not None and not call.carrier.lack_of_majority():
             return None  # Other members have taken the call.
         members = [address] if layout is None else [member for partition in layout for member in partition]
@@ -143,14 +185,14 @@ class Outbox:
 
     def route_and_transmit(self, rows_by_address: RowsByAddress) -> None:
         """Send rows to nodes and groups at once. The queued rows stay queued."""
-        if any(map(self._layout_of, rows_by_address)):
+        if any(map(self.layout_of, rows_by_address)):
             self._route(rows_by_address)
         self.transmit(rows_by_address)
 
     def _route(self, rows_by_address: RowsByAddress) -> None:
         """Move the rows for groups to the addresses of their members."""
         for address in list(rows_by_address):
-            if (layout := self._layout_of(address)) is not None:
+            if (layout := self.layout_of(address)) is not None:
                 self.router_for(address, layout).route(rows_by_address.pop(address).items(), rows_by_address)
         if self._me not in self.local_receivers:
             for channel, rows in rows_by_address.pop(self._me, {}).items():
@@ -174,6 +216,9 @@ class Outbox:
             self.routers[address] = GroupRouter(
                 address, layout, me, self._schemas, clock, self.transmit, lambda member: bool(trouble(member)), has_port
             )
+            # A user's address may name only one replica of each partition. A simulation always names all.
+            if self.layout_of is layout_of:
+                self.routers[address].may_take_tickets = bool(me)
         return self.routers[address]
 
     @property

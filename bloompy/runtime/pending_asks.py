@@ -7,7 +7,7 @@ from typing import Any
 from bloompy.engine.machine import Machine
 from bloompy.engine.questions import ViewQuestion
 from bloompy.engine.rows.tick_types import PlainRow, TickBatch
-from bloompy.runtime.reply_matching import ReplyFuture
+from bloompy.runtime.pending_call import ReplyFuture
 
 
 class PendingAsks:

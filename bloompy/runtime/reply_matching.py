@@ -2,6 +2,7 @@
 
 Requests have no separate ids. A *correlation column* is a key column of the request whose name also occurs in the reply collection.
 A row is the reply to a request if both have the same values in all correlation columns.
+If that holds for several requests, `call_lines.py` lets them take turns.
 """
 
 from __future__ import annotations
@@ -9,16 +10,18 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Callable, Iterable
-from typing import Any, Protocol, TypeAlias
+from typing import Any, Protocol
 
 from attrs import define
 
-from bloompy.errors import BloomError, CallTimeout, NoMajority, UsageError
+from bloompy.base.human_readable_text import printable
+from bloompy.errors import AmbiguousReply, CallTimeout, NoMajority, UsageError
+from bloompy.interfaces import Clock
 from bloompy.ir.program import Collection, Program
+from bloompy.runtime.call_lines import REMEDY, CallLines, Prober
+from bloompy.runtime.outbox import Outbox
+from bloompy.runtime.pending_call import PendingCall, ReplyColumns, ReplyFuture, short_repr
 from bloompy.schema import PlainRow
-
-_Columns: TypeAlias = tuple[str, tuple[int, ...]]
-"""The name of a reply collection, and the positions of the correlation columns in it."""
 
 NO_MAJORITY_HINT = "`bloompy group status` shows which members run; a request that was sent may still take effect"
 
@@ -30,61 +33,11 @@ _MAX_UNMATCHED_ROWS = 3
 """How many of the latest unmatched reply rows are kept. A timeout error shows them, to help find a wrong key."""
 
 
-class ReplyFuture(Protocol):
-    """The part of a future that a call needs. Both asyncio and the simulator provide it."""
-
-    def done(self) -> bool:
-        """Return whether the future has a result or an error."""
-
-    def set_result(self, result: Any, /) -> None:
-        """Complete the future with a reply."""
-
-    def set_exception(self, exception: BaseException, /) -> None:
-        """Complete the future with an error."""
-
-
 class HasInsertedRows(Protocol):
     """A source of possible replies: a tick of a node, or the rows that a client has received."""
 
     def inserted_into(self, collection: str) -> Iterable[PlainRow]:
         """Return the new rows of a collection."""
-
-
-class CallCarrier(Protocol):
-    """Takes care of one call to a replicated group."""
-
-    def lack_of_majority(self) -> str:
-        """Return why the group seems to have no majority, or "" if nothing points to that."""
-
-    def end(self) -> None:
-        """Take note that the caller no longer waits."""
-
-
-@define(eq=False)
-class PendingCall:
-    """One request that is in flight.
-
-    Attributes:
-        request: the name of the collection to which the request went.
-        row: the request itself.
-        columns: the reply collection, and the positions of the correlation columns in it.
-        values: the values that the reply must have in these columns.
-        answer: the future that gets the first matching reply.
-        positions: the positions of the correlation columns in the request.
-        begun: how many unmatched rows had arrived before this call began.
-        is_held: whether the request cannot have run yet, so that no row is its reply.
-        carrier: takes care of the call, if it goes to a replicated group.
-    """
-
-    request: str
-    row: PlainRow
-    columns: _Columns
-    values: tuple[Any, ...]
-    answer: ReplyFuture
-    positions: tuple[int, ...]
-    begun: int
-    is_held: bool = False
-    carrier: CallCarrier | None = None
 
 
 @define
@@ -101,44 +54,51 @@ class _Deadlines:
 class PendingCalls:
     """All requests of a node or client that are in flight.
 
-    In asyncio, use `reply_to`. Elsewhere, call `expect` before sending the request, and `forget` when the wait is over.
+    Call `connect` first. In asyncio, use `reply_to`. Elsewhere, call `expect` and `begin`, and `forget` when the wait is over.
     The node or client passes all new rows to `resolve`.
 
     Attributes:
+        lines: the calls, by the replies for which they wait.
         idle_timers: how many timers may outlast their calls. A simulation allows none, because it would wait for them.
         is_lone: whether the latest calls of `reply_to` came one at a time.
-        find_rejection: returns the address and the error of a failed handshake that keeps a call from its receiver, or None.
     """
 
     def __init__(self, program: Program) -> None:
         self._program = program
         self.idle_timers = 0
         self.is_lone = False
-        self.find_rejection: Callable[[PendingCall], tuple[str, BloomError] | None] = lambda call: None
+        self.lines = CallLines(program)
         self._open_calls = 0
         self._lone_calls = 0  # how many calls in a row have begun while no other was open
-        # The calls in flight, by their correlation columns and then by the values in these columns.
-        self._waiting: dict[_Columns, dict[tuple[Any, ...], list[PendingCall]]] = {}
+        self._unanswered: set[PendingCall] = set()
         # The latest reply rows that matched no call. Each has a serial number, taken from `_unmatched_count`.
-        self._unmatched_rows: dict[_Columns, deque[tuple[int, PlainRow]]] = {}
+        self._unmatched_rows: dict[ReplyColumns, deque[tuple[int, PlainRow]]] = {}
         self._unmatched_count = 0
+        self._last_refusal = 0, ""  # the serial number of the last message that was rejected, and a description
         self._deadlines: dict[float, _Deadlines] = {}  # by timeout
         # The cache of `correlation`, by (request, reply).
-        self._correlations: dict[tuple[str, str], tuple[_Columns, tuple[int, ...]]] = {}
+        self._correlations: dict[tuple[str, str], tuple[ReplyColumns, tuple[int, ...]]] = {}
+
+    def connect(self, outbox: Outbox, clock: Clock, prober: Prober) -> None:
+        """Connect the calls to the parts of their node or client."""
+        self._outbox = outbox
+        self.lines.clock = clock
+        self.lines.prober = prober
+        outbox.name_reply = self.lines.name_reply
 
     def __bool__(self) -> bool:
         """Return whether any call is waiting."""
-        return any(self._waiting.values())
+        return bool(self._unanswered)
 
     async def reply_to(self, request: str, row: PlainRow, reply: str, timeout_s: float, send: Callable[[PendingCall], object]) -> Any:
-        """Register a call, send its request by calling `send`, and return the reply.
+        """Register a call, send its request by calling `send` when its turn has come, and return the reply.
 
         Raises:
             CallTimeout: if no reply came within `timeout_s` seconds.
             Exception: any error of `expect` or `send`, or the error that made the request fail.
         """
         loop = asyncio.get_running_loop()
-        call = self.expect(request, row, reply, loop.create_future())
+        call = self.expect(request, row, reply, loop.create_future(), send)
         deadline = loop.time() + timeout_s
         deadlines = self._deadlines.get(timeout_s)
         if deadlines is None:
@@ -148,7 +108,7 @@ class PendingCalls:
         self._open_calls += 1
         self.is_lone = self._lone_calls > 2
         try:
-            send(call)
+            self.begin(call)
             return await call.answer  # type: ignore[misc]  # this is the asyncio future created above
         finally:
             self._open_calls -= 1
@@ -169,70 +129,89 @@ class PendingCalls:
                 call.answer.set_exception(self.late(call, timeout_s))
         del self._deadlines[timeout_s]
 
-    def expect(self, request: str, row: PlainRow, reply: str, answer: ReplyFuture) -> PendingCall:
-        """Register a call. The future `answer` will get the first row of `reply` that has the key values of the request `row`.
+    def expect(self, request: str, row: PlainRow, reply: str, answer: ReplyFuture, send: Callable[[PendingCall], object]) -> PendingCall:
+        """Make a call. The future `answer` will get the row of `reply` that has the key values of the request `row`.
 
         Raises:
             UsageError: if a collection does not exist, or `reply` has none of the key columns of `request`.
         """
         columns, positions = self.correlation(request, reply)
         values = tuple([row[i] for i in positions])
-        call = PendingCall(request, row, columns, values, answer, positions, self._unmatched_count)
-        self._waiting.setdefault(columns, {}).setdefault(values, []).append(call)
-        return call
+        return PendingCall(request, row, columns, values, answer, positions, self._unmatched_count, send)
+
+    def begin(self, call: PendingCall) -> None:
+        """Send the request of a call, now or when no other request can get the same reply. Raise any error of sending it now."""
+        is_its_turn = self.lines.join(call)
+        self._unanswered.add(call)
+        if is_its_turn:
+            try:
+                call.send(call)
+            except Exception:
+                call.is_settled = True
+                self.forget(call)
+                raise
 
     def forget(self, call: PendingCall) -> None:
         """Remove a call, whether or not it was answered."""
         carrier, call.carrier = call.carrier, None
         if carrier is not None:
             carrier.end()
-        waiting = self._waiting.get(call.columns, {})
-        calls = waiting.get(call.values, [])
-        if call in calls:
-            calls.remove(call)
-        if not calls:
-            waiting.pop(call.values, None)
+        self._unanswered.discard(call)
+        self.lines.leave(call)
 
     def resolve(self, tick: HasInsertedRows) -> None:
         """Complete the calls whose replies are among the new rows."""
-        for columns, waiting in self._waiting.items():
-            if waiting:
+        answered = []
+        for columns, lines in self.lines.by_columns.items():
+            if lines:
                 reply, indexes = columns
                 make_row = self._program.by_name[reply].schema.row.make
                 for row in tick.inserted_into(reply):
-                    calls = waiting.pop(tuple([row[i] for i in indexes]), None)
-                    if calls is None:
+                    line = lines.get(tuple([row[i] for i in indexes]))
+                    if line is None:
                         self._unmatched_count += 1
                         self._unmatched_rows.setdefault(columns, deque(maxlen=_MAX_UNMATCHED_ROWS)).append((self._unmatched_count, row))
                         continue
-                    for call in calls:
-                        if call.is_held:
-                            waiting.setdefault(call.values, []).append(call)
-                        elif not call.answer.done():
-                            call.answer.set_result(make_row(row))
+                    for call in self.lines.take_reply(line, row):
+                        answered.append((call, make_row(row)))
+        # In a simulation, a result may start the next call at once. That call must not see the other rows of this tick.
+        for call, row in answered:
+            self._unanswered.discard(call)
+            if not call.answer.done():
+                call.answer.set_result(row)
+
+    def note_refusal(self, peer: str, reason: str, error: Exception) -> None:
+        """Take note of a rejected message, which may have been a reply. The calls that wait now will mention it if they time out."""
+        if self._unanswered and reason in ("oversized", "malformed", "unfit"):
+            self._unmatched_count += 1
+            self._last_refusal = self._unmatched_count, printable(f"a message from {peer} was rejected here: {error!s:.500}")
 
     def late(self, call: PendingCall, timeout_s: float) -> CallTimeout:
         """Return the error for a call that timed out.
 
         The error lists the unmatched rows that arrived during the call, and says how they differ from the expected reply.
         """
+        if obstacle := self.lines.obstacle(call):
+            return self._ambiguity(call, obstacle, timeout_s)
         reply, indexes = call.columns
         names = [self._program.by_name[reply].schema.names[i] for i in indexes]
         near_misses = []
         for number, row in self._unmatched_rows.get(call.columns, ()):
             if number > call.begun:
                 differing = [
-                    f"{name} is {_short_repr(row[i])}, not {_short_repr(value)}"
+                    f"{name} is {short_repr(row[i])}, not {short_repr(value)}"
                     for name, i, value in zip(names, indexes, call.values, strict=True)
                     if row[i] != value
                 ]
-                near_misses.append(f"{_short_repr(row)}, whose {' and '.join(differing)}")
-        message = f"no answer to {call.request!r} {_short_repr(call.row)} came in {reply!r} within {timeout_s:g} s"
-        if (rejection := self.find_rejection(call)) is not None:
+                near_misses.append(f"{short_repr(row)}, whose {' and '.join(differing)}")
+        message = f"no answer to {call.request!r} {short_repr(call.row)} came in {reply!r} within {timeout_s:g} s"
+        if (rejection := self._outbox.find_rejection(call)) is not None:
             address, cause = rejection
             error = CallTimeout(f"{message}: the handshake with {address} fails: {cause.message}", hint=cause.hint)
             error.__cause__ = cause
             return error
+        if (refusal := self._last_refusal)[0] > call.begun:
+            message += f"; meanwhile {refusal[1]}"
         if call.carrier is not None and (lack := call.carrier.lack_of_majority()):
             return NoMajority(f"{message}: {lack}", hint=NO_MAJORITY_HINT)
         if near_misses:
@@ -242,25 +221,40 @@ class PendingCalls:
             )
         return CallTimeout(message, hint="check that the other node runs; it may have done the work, so retry with the same key")
 
+    def _ambiguity(self, call: PendingCall, obstacle: str, timeout_s: float) -> AmbiguousReply:
+        reply, indexes = call.columns
+        names = ", ".join(self._program.by_name[reply].schema.names[i] for i in indexes)
+        return AmbiguousReply(
+            f"{call.request!r} {short_repr(call.row)} was not sent within {timeout_s:g} s: it has waited for the reply to "
+            f"{obstacle}, because both replies in {reply!r} would have the same {names}",
+            hint=REMEDY,
+        )
+
     def fail(self, request: str, row: PlainRow, error: Exception) -> None:
         """Raise the error in all callers that have sent this row to the collection `request`."""
-        for call in self._all():
-            if call.request == request and call.row == row and not (call.is_held or call.answer.done()):
-                call.answer.set_exception(error)
+        for call in self.in_flight():
+            if call.request == request and call.row == row:
+                call.fail(error)
+
+    def has_sent(self, request: str, row: PlainRow) -> bool:
+        """Return whether a row is the request of a call in flight."""
+        return any(call.request == request and call.row == row for call in self.in_flight())
+
+    def in_flight(self) -> list[PendingCall]:
+        """Return the calls whose requests may have run."""
+        return [call for line in self.lines.all() for call in line.sent if not call.is_held]
 
     def close(self, error: Exception) -> None:
         """Raise the error in all callers that still wait."""
-        for call in self._all():
-            if not call.answer.done():
-                call.answer.set_exception(error)
-        self._waiting.clear()
+        calls = [call for line in self.lines.all() for call in (*line.sent, *(line.queued or ()))]
+        self.lines.close()
+        self._unanswered.clear()
+        for call in calls:
+            call.fail(error)
         while self._deadlines:
             self._deadlines.popitem()[1].timer.cancel()
 
-    def _all(self) -> list[PendingCall]:
-        return [call for waiting in self._waiting.values() for calls in waiting.values() for call in calls]
-
-    def correlation(self, request: str, reply: str) -> tuple[_Columns, tuple[int, ...]]:
+    def correlation(self, request: str, reply: str) -> tuple[ReplyColumns, tuple[int, ...]]:
         """Return the positions of the correlation columns, as ((reply collection, positions in the reply), positions in the request)."""
         correlation = self._correlations.get((request, reply))
         if correlation is None:
@@ -272,6 +266,8 @@ class PendingCalls:
                     f"{reply!r} ({reply_schema}) has no key column of {request!r} ({request_schema})",
                     hint="give the reply the key columns of the request, with the same names",
                 )
+            # In the order of the reply, so that requests with another order of their columns get into the same line.
+            positions = tuple(sorted(positions, key=lambda i: reply_schema.index[request_schema.columns[i].name]))
             columns = (reply, tuple(reply_schema.index[request_schema.columns[i].name] for i in positions))
             correlation = self._correlations[request, reply] = (columns, positions)
         return correlation
@@ -285,11 +281,3 @@ class PendingCalls:
         if name not in self._program.by_name:
             raise UsageError(f"{self._program.name} has no collection {name!r}", hint=f"it has {', '.join(self._program.by_name)}")
         return self._program.by_name[name]
-
-
-def _short_repr(value: Any) -> str:
-    """Return the `repr` of a value for an error message, cut to 200 characters."""
-    try:
-        return f"{value!r:.200}"
-    except ValueError:  # Python refuses to print an integer of more than 4,300 digits
-        return "(a row that cannot be printed)" if isinstance(value, tuple) else "(a number that cannot be printed)"

@@ -241,10 +241,10 @@ class SimNode:
         collection = calls.collection(request)
         plain = collection.schema.check(request, row)
         answer = Answer()
-        call = calls.expect(request, plain, reply, answer)
+        call = calls.expect(request, plain, reply, answer, host.front.begin_call)
         if sim.notes.is_on:
             sim.notes.node("operation", host, f"{request}{shown(plain)}")
-        host.front.begin_call(call)
+        calls.begin(call)
         timer = sim.agenda.at(sim.now + timeout_s, lambda: answer.set_exception(calls.late(call, timeout_s)))
 
         def finish_call() -> None:

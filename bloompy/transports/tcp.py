@@ -168,6 +168,11 @@ class TcpTransport(TcpTransportBase):
         peer = self.outgoing.get(address)
         return None if peer is None else peer.greeting
 
+    def runs_earlier_release(self, address: str) -> bool:
+        """Return whether this node is connected to a peer whose release is older than 0.3.0."""
+        peer = self.outgoing.get(address)
+        return peer is not None and peer.is_open and not peer.is_watchable
+
     def dialed_as(self, address: str) -> str:
         """Return the address by which this node has reached the server that calls itself `address`, as through a forwarded port."""
         if address in self.outgoing and self.outgoing[address].brings_answers:

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import Any, TypeAlias
 
 from bloompy.errors import AuthenticationError
+from bloompy.groups.call_channels import PROBE
 from bloompy.groups.routing_channels import TICKET, WHERE
 from bloompy.interfaces import Codec
 from bloompy.ir.program import Program
@@ -26,8 +27,8 @@ def check_frame(program: Program, codec: Codec, allows: Allows, user: Subject, f
         raise AuthenticationError(f"{user} sent what only servers may send, or what no node takes: {error}")
 
     for channel, rows in codec.decode(frame, reject):
-        # A user may ask a group's member for the route, and number its calls, if the answer goes to that user.
-        if channel in (WHERE, TICKET) and all(user.owns(sender) for _, sender, _ in rows):
+        # A user may ask a group's member for the route, number its calls, and ask about them, if the answer goes to that user.
+        if channel in (WHERE, TICKET, PROBE) and all(user.owns(sender) for _, sender, *_ in rows):
             continue
         if channel not in program.by_name:
             raise AuthenticationError(f"{user} may not send this row of {channel!r}")

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Protocol
 
@@ -33,7 +34,8 @@ from bloompy.interfaces import Timer
 from bloompy.ir.nodes import Collection
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.member_gate import MemberGate
-from bloompy.runtime.reply_matching import NO_MAJORITY_HINT, PendingCall, ReplyFuture
+from bloompy.runtime.pending_call import PendingCall, ReplyFuture
+from bloompy.runtime.reply_matching import NO_MAJORITY_HINT
 from bloompy.transports.decode_limits import MAX_PARTS
 from bloompy_paxos.replication.admission import Admission
 from bloompy_paxos.replication.fencing import HARMLESS, NOT_ADMITTED, WHILE_MUTED, Stamp, StampingCodec, has_joined, stamp_of
@@ -265,6 +267,15 @@ class ReplicaDriver(Driver):
             must_park = collection.kind == "table" and self._replica.state.lacks(collection.name)
             self._replica.queue.add_staged(collection.name, operation, rows, must_park)
         return True
+
+    def after_input(self, callback: Callable[[], None]) -> None:
+        """Call a function when the group has committed all input that this replica has by now, and its results have left."""
+        with self.machine.lock, suppress(TransportError):  # If the queue is full, the caller repeats its probe.
+            self._replica.queue.add_barrier(lambda: self._call_after_results(callback))
+        self.wake()
+
+    def _call_after_results(self, callback: Callable[[], None]) -> None:
+        self._clock.call_soon(callback)
 
     def begin_call(self, call: PendingCall) -> None:
         """Send or insert the request of a call, and ask the leader for the rows among which the reply will be."""

@@ -22,7 +22,7 @@ from bloompy.errors import UsageError
 from bloompy.groups.membership import Membership
 from bloompy.interfaces import Codec, Transport
 from bloompy.ir.nodes import Program
-from bloompy.program import Bloom, machine_of
+from bloompy.program import machine_of
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.replica_protocol import ReplicaObserver
 from bloompy.stores.durable_table_schemas import tables_of
@@ -101,7 +101,7 @@ class LogReplica:
         self._founders = founders if membership.member in founders else ()  # those with which the log begins, or none if it joins
         sizes = {"piece_bytes": self._piece_bytes, "slot_bytes": self._slot_bytes}
         parameters = {**options.log_parameters, "members": self._founders, **sizes}
-        self.log: Bloom = ReplicaLog(membership.member, seed=int(machine.batch({}, 0.0).rand * 2**32), clock=machine.clock, **parameters)
+        self.log = ReplicaLog(membership.member, seed=int(machine.batch({}, 0.0).rand * 2**32), clock=machine.clock, **parameters)
         self.log_machine = machine_of(self.log)
         # The log always takes all waiting messages, and saves ticks as a Paxos server does.
         self.log_limits = evolve(limits, tick_rows=Limits().tick_rows, linger_s=LINGER_S, idle_linger_s=IDLE_LINGER_S)
@@ -351,7 +351,7 @@ class LogReplica:
             self.port.stage("resign", ("it has other tables",))
             return
         arguments = (self._membership, self._codecs, self._limits.tick_rows, self.state, self._driver.run_tick)
-        self.leader = Leader(*arguments, self.options.callbacks_at_all, self.observer)
+        self.leader = Leader(*arguments, self.options.callbacks_at_all, self.observer, self.log.keep_s)
 
     # -- following the log
 

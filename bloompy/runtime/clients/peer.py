@@ -12,11 +12,15 @@ from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import NodeStopped, UsageError, WireError
 from bloompy.explainer.observer_protocol import ANSWER, IntrospectionReceiver
 from bloompy.explainer.observer_protocol import PROGRAM as QUESTIONS
+from bloompy.groups.call_channels import CALL_CHANNELS
 from bloompy.ir.program import Collection, Program
+from bloompy.runtime.asyncio_clock import LoopClock
+from bloompy.runtime.call_notices import CallNotices
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.observing.activity import client_answer
 from bloompy.runtime.outbox import Outbox
-from bloompy.runtime.reply_matching import IDLE_TIMERS, PendingCall, PendingCalls
+from bloompy.runtime.pending_call import PendingCall
+from bloompy.runtime.reply_matching import IDLE_TIMERS, PendingCalls
 from bloompy.schema import parse_schema
 from bloompy.schema.column_matching import column_order, keeps_positions, marked_names
 from bloompy.transports.frame_codec import FrameCodec
@@ -82,7 +86,8 @@ class ProtocolPeer:
         self._outbox = Outbox(
             self._program, self.address, self._transport, self._codec, self.counters, self._deliver_soon, self._report_unsendable
         )
-        self._calls.find_rejection = self._outbox.find_rejection
+        self._notices = CallNotices(self._program, self._calls, self._outbox, self._loop.call_soon)
+        self._calls.connect(self._outbox, LoopClock(self.counters.clock), self._notices)
         if hasattr(self._transport, "on_hang_up"):
             self._transport.on_hang_up = partial(self._hung_up, self._transport.on_hang_up)
         # An observer may send introspection questions to any address, so a client must handle them, too.
@@ -187,8 +192,13 @@ class ProtocolPeer:
             letters = self._outbox.received(peer, letters)
         for channel, rows in letters:
             self.counters.rows_received += len(rows)
-            if channel in self._program.by_name:  # The codec also accepts the routing channels.
-                self._deliver(channel, rows)
+            self._take(channel, rows)
+
+    def _take(self, channel: str, rows: list[PlainRow]) -> None:
+        if channel in self._program.by_name:
+            self._deliver(channel, rows)
+        elif channel in CALL_CHANNELS:  # The codec also accepts the routing channels.
+            self._notices.take(channel, rows)
 
     def _hung_up(self, earlier_callback: Callable[[str], object], address: str) -> None:
         """Tell the transport's earlier callback and the outbox that the connection of a node has ended."""
@@ -210,11 +220,12 @@ class ProtocolPeer:
     def refuse(self, peer: str, reason: str, error: Exception) -> None:
         """Count and log a frame or message that was rejected. The transport calls this."""
         self.counters.refuse(peer, reason, error)
+        self._calls.note_refusal(peer, reason, error)
 
     def _receive_directly(self, rows_by_channel: Mapping[str, list[PlainRow]]) -> None:
         """Deliver rows, given by channel, from the node that `connect_directly` has connected."""
         for channel, rows in rows_by_channel.items():
-            self._deliver(channel, rows)
+            self._take(channel, rows)
 
     def _deliver_soon(self, channel: str, rows: list[PlainRow]) -> None:
         """Deliver rows that this peer has sent to its own address, in the next turn of the event loop."""

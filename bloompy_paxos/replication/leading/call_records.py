@@ -4,14 +4,20 @@ The table `CALLS` has one record for each caller: (caller, number of its last ca
 the ticks, so it survives whatever they survive. The kind is one of these:
 
 - `_WAITING`: no reply has been sent yet. The data say which message will be the reply.
-- `_FAILED`: no reply will come. The data are the reason.
+- `_FAILED`, `_AMBIGUOUS`: no reply will come. The data are the reason.
+- `_ERASED`: the client has not asked for a while, so the data are gone. They may have had a value that the program has deleted since.
 - Any other number: the checksum of a channel and its columns. The data are the reply.
 
 The group forgets idle callers. It then cannot tell whether a call that began before has run, so it refuses such a call.
+
+Several calls may wait for the same values in their replies. Their requests then get separate ticks, so prompt replies cannot be mixed up
+(`analysis/prompt_replies.py`). If a later reply fits different requests, none of them gets it.
 """
 
 from __future__ import annotations
 
+import math
+from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
@@ -21,8 +27,9 @@ from zlib import crc32
 
 import msgspec
 
+from bloompy.analysis.prompt_replies import replies_are_prompt
 from bloompy.errors import WireError
-from bloompy.groups.routing_channels import FAILED, CallForm, Ticket
+from bloompy.groups.routing_channels import AMBIGUOUS, FAILED, CallForm, Ticket
 from bloompy.ir.nodes import Program
 from bloompy.schema import Key, PlainRow
 from bloompy.schema.column_matching import column_order, marked_names
@@ -39,13 +46,19 @@ IDLE_S = 3_600.0
 MAX_CALLERS = 100_000
 MAX_RECORD_BYTES = 64_000_000
 """If the records exceed this size or `MAX_CALLERS`, the group forgets the older half."""
+MIN_KEEP_S = 10.0
+"""A group keeps a reply for at least this long after its client has last asked, even if its log keeps entries for less."""
 
 _WAITING = -1
 _FAILED = -2
+_AMBIGUOUS = -3
+_ERASED = -4
 _NUMBER, _STEP, _KIND, _DATA = range(1, 5)
 
 UNSENDABLE_REPLY = "the request has taken effect, but its reply cannot be sent"
 _FORGOTTEN = "the group has forgotten this client, or was restored, so it cannot tell whether the request has taken effect"
+_NO_LONGER_KEPT = "the request has run, but the group has not heard from this client for `keep_s`, and has erased the outcome"
+_SAME_REPLY = "the request has run, and a reply has come; but another request of this client waits for a reply with the same values"
 _OUTDATED = "the request has taken effect, but the version that leads the group now has other columns for its reply"
 
 _decode_waiting = msgspec.msgpack.Decoder(tuple[str, CallForm, Rows]).decode
@@ -77,20 +90,32 @@ class Outcomes:
 
 
 class _Matcher(NamedTuple):
-    """Finds the calls of one form to which a message is the reply.
+    """Finds the calls to which a message is the reply, among those that match the same columns of one channel.
 
     Attributes:
-        of_request, of_reply: return the values that must be equal.
+        of_reply: returns the values in these columns.
         calls: the waiting calls, by their client and these values.
     """
 
-    of_request: Callable[[PlainRow], Any]
     of_reply: Callable[[PlainRow], Any]
     calls: dict[tuple[str, Any], list[_Call]]
 
 
+class _Form(NamedTuple):
+    """How this program answers the calls of one `CallForm`.
+
+    Attributes:
+        of_request: returns the values that the reply to a request must have.
+        is_prompt: whether the reply comes in the tick of its request, or never.
+    """
+
+    matcher: _Matcher
+    of_request: Callable[[PlainRow], Any]
+    is_prompt: bool
+
+
 class _Call(msgspec.Struct, eq=False):
-    """A call that waits for its reply. `matcher` is None if this program sends no message that could be that reply."""
+    """A call that waits for its reply. `answered_by` is None if this program sends no message that could still be that reply."""
 
     caller: int
     number: int
@@ -98,41 +123,56 @@ class _Call(msgspec.Struct, eq=False):
     client: str
     form: CallForm
     row: PlainRow
-    matcher: _Matcher | None
+    answered_by: _Form | None
 
 
 class CallRecords:
-    """The calls of a partition, during one term. For each entry, call `admit`, `take_replies` and `fail` as needed, and then `finish`."""
+    """The calls of a partition, during one term. For each entry, call `admit`, `take_replies` and `fail` as needed, and then `finish`.
 
-    def __init__(self, state: CommittedState, program: Program, codecs: RowCodecs) -> None:
+    Args:
+        state, program, codecs: those of the leader.
+        keep_s: the outcome of a call is erased between one and two times this long after its client has last asked.
+
+    Attributes:
+        erasure_at: when an entry must erase old outcomes, by the group's time. It is infinite while no record has any data.
+    """
+
+    def __init__(self, state: CommittedState, program: Program, codecs: RowCodecs, keep_s: float) -> None:
         self._state = state
         self._records = state.tables.read(CALLS)
+        self._program = program
         self._codecs = codecs
         self._channels = {collection.name: collection.schema for collection in program.collections if collection.kind == "channel"}
         self._kinds = {name: crc32(repr((name, marked_names(schema))).encode()) for name, schema in self._channels.items()}
-        self._matchers: dict[str, dict[tuple[tuple[int, int], ...], _Matcher]] = {}  # by the reply's channel, and the matched columns
-        self._matcher_for = lru_cache(maxsize=1_000)(self._find_matcher)
+        self._matchers: dict[str, dict[tuple[int, ...], _Matcher]] = {}  # by the reply's channel, and the matched columns
+        self._form_for = lru_cache(maxsize=1_000)(self._find_form)
         self._waiting: dict[int, _Call] = {}  # by caller
         self._admitted: dict[int, _Call] = {}  # the calls of the current entry, by caller
+        self._postponed: dict[tuple[str, Any], deque[_Call]] = {}  # the calls that need a later tick, by their client and values
         self._changed: dict[Key, PlainRow | None] = {}  # the records that the current entry writes
         self._size_bytes = 0  # at least the size of all records
+        self._keep_s = max(keep_s, MIN_KEEP_S)
+        self.erasure_at = math.inf
+        # The callers that were heard since the last erasure. A new leader cannot know them, so it takes all.
+        self._heard: set[Key] = {caller for caller, _, _, kind, _ in self._records.values() if kind != _ERASED}
         for caller, number, step, kind, data in self._records.values():
             self._size_bytes += len(data)
             if kind == _WAITING:
                 client, form, request = _decode_waiting(data)
                 with suppress(WireError):  # This version lacks the request's channel, so it sends no reply either.
-                    self._wait(_Call(caller, number, step, client, form, codecs.decode(request)[0], self._matcher_for(form)))
+                    self._wait(_Call(caller, number, step, client, form, codecs.decode(request)[0], self._form_for(form)))
 
-    def _find_matcher(self, form: CallForm) -> _Matcher | None:
+    def _find_form(self, form: CallForm) -> _Form | None:
         try:
             request_order = column_order(form.request_columns, marked_names(self._channels[form.request]))
             reply_order = column_order(form.reply_columns, marked_names(self._channels[form.reply]))
-            matched = tuple((request_order.index(in_request), reply_order.index(in_reply)) for in_request, in_reply in form.matched)
-            request_positions, reply_positions = zip(*matched, strict=True)
+            matched = sorted((reply_order.index(in_reply), request_order.index(in_request)) for in_request, in_reply in form.matched)
+            reply_positions, request_positions = zip(*matched, strict=True)
         except (LookupError, ValueError, WireError):  # For example, the client derives the reply itself, or gets it from another node.
             return None
-        matcher = _Matcher(itemgetter(*request_positions), itemgetter(*reply_positions), {})
-        return self._matchers.setdefault(form.reply, {}).setdefault(matched, matcher)
+        matcher = self._matchers.setdefault(form.reply, {}).setdefault(reply_positions, _Matcher(itemgetter(*reply_positions), {}))
+        names = [self._channels[form.reply].names[position] for position in reply_positions]
+        return _Form(matcher, itemgetter(*request_positions), replies_are_prompt(self._program, form.request, form.reply, names))
 
     # -- requests
 
@@ -153,8 +193,10 @@ class CallRecords:
                 outcomes.refuse(client, FAILED, _FORGOTTEN, [number])
             elif record is None or record[_NUMBER] < number:
                 positions.append(position)
-            elif record[_NUMBER] == number and record[_KIND] != _WAITING:
-                self._answer_again(record, client, ticket.form.reply, outcomes)
+            elif record[_NUMBER] == number:
+                self._heard.add(caller)
+                if record[_KIND] != _WAITING:
+                    self._answer_again(record, client, ticket.form.reply, outcomes)
         return positions
 
     def _answer_again(self, record: PlainRow, client: str, channel: str, outcomes: Outcomes) -> None:
@@ -165,37 +207,77 @@ class CallRecords:
                 if reply[self._channels[channel].address or 0] == client:
                     outcomes.answer(client, channel, number, reply, len(data))
                 return
-        outcomes.refuse(client, FAILED, data.decode() if kind == _FAILED else _OUTDATED, [number])
+        reason = data.decode() if kind in (_FAILED, _AMBIGUOUS) else _NO_LONGER_KEPT if kind == _ERASED else _OUTDATED
+        outcomes.refuse(client, AMBIGUOUS if kind == _AMBIGUOUS else FAILED, reason, [number])
 
     def admit(self, arrival: Arrival, step: int, outcomes: Outcomes) -> list[PlainRow]:
-        """Return the requests that must run, from the tick `step` on, and wait for their replies."""
+        """Return the requests that must run, from the tick `step` on, and wait for their replies. Others wait for `admit_postponed`."""
         _, rows, client, ticket = self.unknown(arrival, outcomes)
         assert ticket is not None
         form = ticket.form
-        matcher = self._matcher_for(form)
-        admitted = self._admitted
+        answered_by = self._form_for(form)
+        return [
+            row
+            for caller, number, row in zip(ticket.callers, ticket.numbers, rows, strict=True)
+            if self._admit(_Call(caller, number, step, client, form, row, answered_by))
+        ]
+
+    def admit_postponed(self, step: int) -> list[tuple[str, PlainRow]]:
+        """Do the same as `admit` for the next calls that need a tick of their own. Return the channel and the row of each request."""
         requests = []
-        for caller, number, row in zip(ticket.callers, ticket.numbers, rows, strict=True):
-            if caller not in admitted or admitted[caller].number < number:
-                call = admitted[caller] = _Call(caller, number, step, client, form, row, matcher)
-                self._wait(call)
-                requests.append(row)
+        for key, calls in list(self._postponed.items()):
+            while calls:
+                call = calls.popleft()
+                call.step = step
+                if self._admit(call):
+                    requests.append((call.form.request, call.row))
+                    break
+            if not calls:
+                del self._postponed[key]
         return requests
 
-    def _wait(self, call: _Call) -> None:
+    def _admit(self, call: _Call) -> bool:
+        """Return whether a request must run now. It must not if it is a copy, or if a call in the same tick waits for the same reply."""
+        earlier = self._admitted.get(call.caller)
+        if earlier is not None and earlier.number >= call.number:
+            return False
+        if (form := call.answered_by) is not None:
+            key = call.client, form.of_request(call.row)
+            if (rivals := form.matcher.calls.get(key)) and rivals[-1].step == call.step:
+                self._postponed.setdefault(key, deque()).append(call)
+                return False
         if call.caller in self._waiting:
-            self._stop_waiting(call.caller)  # The client has given up its previous call.
+            self._give_up(self._waiting[call.caller])
+        self._admitted[call.caller] = call
+        self._wait(call)
+        return True
+
+    def _give_up(self, call: _Call) -> None:
+        """Free the record of a call that its client has given up. If its reply may still come, no other call must take that."""
+        # A request whose tick has not run yet gets a reply even from a prompt program.
+        if call.answered_by is None or (call.answered_by.is_prompt and self._admitted.get(call.caller) is not call):
+            self._stop_waiting(call.caller)
+            return
+        del self._waiting[call.caller]
+        call.caller = ~(((call.caller << 31) + call.number) % 2**62)  # No client has a negative caller.
+        self._waiting[call.caller] = self._admitted[call.caller] = call
+
+    def _wait(self, call: _Call) -> None:
         self._waiting[call.caller] = call
-        if (matcher := call.matcher) is not None:
-            matcher.calls.setdefault((call.client, matcher.of_request(call.row)), []).append(call)
+        if (form := call.answered_by) is not None:
+            rivals = form.matcher.calls.setdefault((call.client, form.of_request(call.row)), [])
+            # The tick of the last rival is over. If its reply is prompt, it will get none.
+            if rivals and (last := rivals[-1]).answered_by is not None and last.answered_by.is_prompt:
+                rivals.pop().answered_by = None
+            rivals.append(call)
 
     def _stop_waiting(self, caller: int) -> None:
         call = self._waiting.pop(caller, None)
-        if call is not None and (matcher := call.matcher) is not None:
-            key = call.client, matcher.of_request(call.row)
-            matcher.calls[key].remove(call)
-            if not matcher.calls[key]:
-                del matcher.calls[key]
+        if call is not None and (form := call.answered_by) is not None:
+            key = call.client, form.of_request(call.row)
+            form.matcher.calls[key].remove(call)
+            if not form.matcher.calls[key]:
+                del form.matcher.calls[key]
 
     # -- replies
 
@@ -210,9 +292,18 @@ class CallRecords:
         kind = self._kinds[channel]
         encode_rows = self._codecs.of_rows(channel).typed.encode
         others = dict(enumerate(rows))
-        for _, of_reply, calls in self._matchers[channel].values():
+        for of_reply, calls in self._matchers[channel].values():
+            ambiguous = set()
             for position, row in enumerate(rows) if calls else ():
-                for call in calls.pop((row[address], of_reply(row)), ()):
+                key = row[address], of_reply(row)
+                rivals = calls.pop(key, ())
+                if len(rivals) > 1 and len({(call.form.request, call.row) for call in rivals}) > 1:
+                    self._refuse_rivals(rivals, outcomes)
+                    ambiguous.add(key)
+                if key in ambiguous:
+                    others.pop(position, None)  # As a plain message, the row could overtake the refusal, and end one of the calls.
+                    continue
+                for call in rivals:
                     del self._waiting[call.caller]
                     try:
                         data = encode_rows((row,))
@@ -223,6 +314,12 @@ class CallRecords:
                         outcomes.answer(call.client, channel, call.number, row, len(data))
                         others.pop(position, None)
         return list(others.values())
+
+    def _refuse_rivals(self, rivals: Sequence[_Call], outcomes: Outcomes) -> None:
+        for call in rivals:
+            del self._waiting[call.caller]
+            self._changed[call.caller] = (call.caller, call.number, call.step, _AMBIGUOUS, _SAME_REPLY.encode())
+            outcomes.refuse(call.client, AMBIGUOUS, _SAME_REPLY, [call.number])
 
     def fail(self, channel: str, row: PlainRow, error: Exception, outcomes: Outcomes) -> None:
         """End the calls whose request has become a dead letter."""
@@ -248,6 +345,11 @@ class CallRecords:
             if call.caller in self._waiting:
                 data = encode((call.client, call.form, self._codecs.encode(call.form.request, (call.row,))))
                 changed[call.caller] = (call.caller, call.number, call.step, _WAITING, data)
+        self._heard.update(changed)
+        if now >= self.erasure_at:
+            self._erase_unheard(changed, now)
+        elif self.erasure_at == math.inf and self._heard:
+            self.erasure_at = now + self._keep_s
         self._size_bytes += sum([len(record[_DATA]) for record in changed.values() if record])
         progress = self._state.progress
         forgetting = progress.forgetting
@@ -263,6 +365,15 @@ class CallRecords:
                 if step > forgetting.horizon:
                     forgetting = forgetting._replace(horizon=step)
         return changed, None if forgetting is progress.forgetting else forgetting
+
+    def _erase_unheard(self, changed: dict[Key, PlainRow | None], now: float) -> None:
+        """Erase the data of the callers that were not heard since the last erasure. Their numbers stay, so no request runs again."""
+        heard, self._heard = self._heard, set()
+        for caller, number, step, kind, _ in self._records.values():
+            if kind != _ERASED and caller not in heard:
+                changed[caller] = (caller, number, step, _ERASED, b"")
+                self._stop_waiting(caller)
+        self.erasure_at = now + self._keep_s if heard else math.inf
 
     def _last_step_of_surplus(self) -> int:
         """Return the tick up to which calls must be forgotten to keep the limits, or 0."""

@@ -59,6 +59,7 @@ class Leader(InputTicks):
         run_tick: runs a tick on the machine.
         shows_all: whether the followers need all new rows, because they run callbacks.
         observer: is told of each tick.
+        keep_s: as for `CallRecords`.
 
     Attributes:
         clock: tells the group's time.
@@ -75,12 +76,13 @@ class Leader(InputTicks):
         run_tick: Callable[[TickBatch, Commit], Tick],
         shows_all: bool = False,
         observer: ReplicaObserver | None = None,
+        keep_s: float = math.inf,
     ) -> None:
         super().__init__(membership, codecs, tick_rows)
         program = self.machine.program
         assert isinstance(state.tables, MachineTables)
         self.clock = GroupClock(membership.member)
-        self.calls = CallRecords(state, program, codecs)
+        self.calls = CallRecords(state, program, codecs, keep_s)
         self.has_started = False
         self._state = state
         self._tables = state.tables
@@ -108,14 +110,18 @@ class Leader(InputTicks):
             return None
         if not self.has_started or self.is_unfinished:
             return reading
-        if (due := self.machine.next_timer()) is None:
+        erasure_at = self.calls.erasure_at
+        if (due := self.machine.next_timer()) is None and erasure_at == math.inf:
             return None
         now = self.clock.now(reading, self._state.progress.ticks.now)
-        due = max(due, self._quiet_until)
+        due = math.inf if due is None else max(due, self._quiet_until)
         if due <= now:
             if self._idle_timers.need_entry(now):
                 return reading
             due = self._quiet_until = self.machine.next_timer_after(now) or math.inf
+        if erasure_at <= now:
+            return reading
+        due = min(due, erasure_at)
         # After rounding, the time without the offset may not be ahead of the clock.
         return None if due == math.inf else max(due - self.clock.offset_s, reading + 1e-6)
 
@@ -303,6 +309,10 @@ class Leader(InputTicks):
                 self._add_dead_letter(part.rows.collection, (part.rows.columns, part.rows.data), error)
         self._run_input()
         self._questions = {}
+        while requests := self.calls.admit_postponed(self.machine.step + 1):
+            for channel, row in requests:
+                self.mailbox.put(channel, [row])
+            self._run_input()
 
     def _unpack(self, part: Part) -> None:
         name = part.rows.collection

@@ -1,0 +1,23 @@
+"""The channels on which a caller and the receiver of its request talk about calls. Every node knows them; no rule sees them."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from bloompy.schema import parse_schema
+
+PROBE = "call:probe"
+"""A caller misses the reply to a request, and asks whether it can still come. `matched` names the correlation columns of the reply."""
+PROBED = "call:probed"
+"""The receiver has read all earlier input, and sent its replies. With `is_prompt`, its rules never answer in a later tick."""
+UNSENT = "call:unsent"
+"""A node could not send a row of `reply`. `digests` has (name, hash of the value) for its small columns, to find the call."""
+
+_TYPES: dict[str, Any] = {"str": str, "int": int, "bool": bool, "Texts": tuple[str, ...], "Digests": tuple[tuple[str, int], ...]}
+
+CALL_CHANNELS = {
+    PROBE: parse_schema("@server: str, client: str, number: int, request: str, reply: str, matched: Texts", _TYPES.__getitem__),
+    PROBED: parse_schema("@client: str, number: int, is_prompt: bool", _TYPES.__getitem__),
+    UNSENT: parse_schema("@client: str, reply: str, digests: Digests, reason: str", _TYPES.__getitem__),
+}
+"""The schemas of the channels, by name."""

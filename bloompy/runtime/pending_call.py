@@ -1,0 +1,87 @@
+"""`PendingCall`, one request that waits for its reply, and what it needs from others."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, Protocol, TypeAlias
+
+from attrs import define
+
+from bloompy.schema import PlainRow
+
+ReplyColumns: TypeAlias = tuple[str, tuple[int, ...]]
+"""The name of a reply collection, and the positions of the correlation columns in it."""
+ReplyKey: TypeAlias = tuple[ReplyColumns, tuple[Any, ...]]
+"""The correlation columns of a reply, and its values in them."""
+
+
+class ReplyFuture(Protocol):
+    """The part of a future that a call needs. Both asyncio and the simulator provide it."""
+
+    def done(self) -> bool:
+        """Return whether the future has a result or an error."""
+
+    def set_result(self, result: Any, /) -> None:
+        """Complete the future with a reply."""
+
+    def set_exception(self, exception: BaseException, /) -> None:
+        """Complete the future with an error."""
+
+
+class CallCarrier(Protocol):
+    """Takes care of one call to a replicated group."""
+
+    def lack_of_majority(self) -> str:
+        """Return why the group seems to have no majority, or "" if nothing points to that."""
+
+    def end(self) -> None:
+        """Take note that the caller no longer waits."""
+
+
+@define(eq=False)
+class PendingCall:
+    """One request that waits for its reply.
+
+    Attributes:
+        request: the name of the collection to which the request goes.
+        row: the request itself.
+        columns: the reply collection, and the positions of the correlation columns in it.
+        values: the values that the reply must have in these columns.
+        answer: the future that gets the reply.
+        positions: the positions of the correlation columns in the request.
+        begun: how many unmatched rows and rejected messages had arrived before this call began.
+        send: sends or inserts the request.
+        is_held: whether the request cannot have run yet, so that no row is its reply.
+        is_settled: whether the reply has come, or certainly never will.
+        own_reply: the row that a group has named as the reply, until the client's tick has read it.
+        number: the number on its ticket, if it goes to a replicated group. Later calls have greater ones.
+        carrier: takes care of the call, if it goes to a replicated group.
+    """
+
+    request: str
+    row: PlainRow
+    columns: ReplyColumns
+    values: tuple[Any, ...]
+    answer: ReplyFuture
+    positions: tuple[int, ...]
+    begun: int
+    send: Callable[[PendingCall], object]
+    is_held: bool = False
+    is_settled: bool = False
+    own_reply: PlainRow | None = None
+    number: int = 0
+    carrier: CallCarrier | None = None
+
+    def fail(self, error: Exception) -> None:
+        """Raise an error in the caller, because no reply will come."""
+        self.is_settled = True
+        if not self.answer.done():
+            self.answer.set_exception(error)
+
+
+def short_repr(value: Any) -> str:
+    """Return the `repr` of a value for an error message, cut to 200 characters."""
+    try:
+        return f"{value!r:.200}"
+    except ValueError:  # Python refuses to print an integer of more than 4,300 digits
+        return "(a row that cannot be printed)" if isinstance(value, tuple) else "(a number that cannot be printed)"
