@@ -22,6 +22,8 @@ _RETRY_POLICY = ClientRetryPolicy(
     silent_s=math.inf, search_s=math.inf, searches=0, slow_search_s=math.inf, repeat_s=1.0, longest_repeat_s=4.0, watch_s=0.025
 )  # fmt: skip
 """The retry policy. The client never searches for another server. If the JobTracker has standbys, the outbox finds their leader."""
+_ASSUMED_BYTES_PER_S = 1_000_000
+"""The client expects a job to reach the JobTracker at this rate, and does not resend it earlier."""
 
 
 class AsyncJobTrackerRpc(ClientSession):
@@ -78,6 +80,11 @@ class AsyncJobTrackerRpc(ClientSession):
     def number_of(self, row: Any) -> int:
         """Return the request number (`reqid`) in the row of a request or reply."""
         return int(row[2])
+
+    def transfer_time_s(self, request: SessionRequest) -> float:
+        """Return the minimum time before a retry, which grows with the code and data of a job."""
+        _, values, _ = request.content
+        return sum(len(value) for value in values if isinstance(value, bytes)) / _ASSUMED_BYTES_PER_S
 
     def unanswered(self, request: SessionRequest) -> Exception:
         """Return the error for a request that has timed out. The JobTracker may have received the request anyway."""

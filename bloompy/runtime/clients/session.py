@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import os
 import secrets
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping, Sequence
@@ -20,7 +21,7 @@ from typing import TYPE_CHECKING, Any, Self
 
 from attrs import define, field, frozen
 
-from bloompy.errors import BloomError, CertificateError, IncompatibleVersion, NodeStopped
+from bloompy.errors import BloomError, CertificateError, ClientClosed, IncompatibleVersion, NodeStopped
 from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.not_running import ended_by
@@ -28,6 +29,7 @@ from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
 from bloompy.transports.greeting import Greeting
 from bloompy.transports.tcp import TcpTransport
+from bloompy.transports.transfer_watch import TransferWatch
 
 if TYPE_CHECKING:
     from bloompy.runtime.node import Node
@@ -35,6 +37,12 @@ if TYPE_CHECKING:
 _LOG = logging.getLogger("bloompy.client")
 QUIET_S = 1.0
 """By default, a client logs a warning after this many seconds without an answer."""
+_LARGE_S = 0.02
+"""Requests count as large if their `transfer_time_s` adds up to this."""
+_SLOW_LINK_FACTOR = 5
+"""While large requests are on their way, the client waits up to this many times their `transfer_time_s`. The server may also hang."""
+_LONGEST_DEFERRAL_S = 15.0
+"""Arriving replies defer the retry of a request for at most this long. They may all belong to other requests."""
 
 
 @frozen
@@ -74,6 +82,7 @@ class SessionRequest:
         deadline: the deadline, by the clock of the event loop.
         patience_s: how long after `sent` the request is resent.
         sent: when the request was last sent.
+        transfer_s: its `transfer_time_s`, or None until the request is late. Measuring walks through the whole content.
     """
 
     number: int
@@ -83,6 +92,7 @@ class SessionRequest:
     deadline: float
     patience_s: float
     sent: float = 0.0
+    transfer_s: float | None = None
 
 
 @define
@@ -152,6 +162,8 @@ class ClientSession(ABC):
             self._peer.listen(channel, self._answered)
         self._peer.on_unsendable(self._fail_unsendable)
         self._patience = patience
+        self._transfers = TransferWatch(transport)
+        self._process = 0  # the id of the process that has entered the session
         self._session = secrets.token_hex(16)
         self._next = 1  # the number of the next request
         self._waiting: dict[int, SessionRequest] = {}  # by number, oldest first
@@ -164,12 +176,15 @@ class ClientSession(ABC):
 
     async def __aenter__(self) -> Self:
         self._loop = asyncio.get_running_loop()
+        self._process = os.getpid()
         await self._peer.__aenter__()
         if self.host is not None:
             self._peer.connect_directly(self.host)
         return self
 
     async def __aexit__(self, *exception: Any) -> None:
+        if self._is_in_forked_child():
+            return  # The parent still uses the sockets, and shares the selector of its event loop with this process.
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
@@ -229,9 +244,18 @@ class ClientSession(ABC):
         return self._transport.trouble(replica)
 
     def check_running(self) -> None:
-        """Raise NodeStopped if this client is closed, or was not entered."""
+        """Raise NodeStopped if this client is closed, or was not entered. Raise ClientClosed in a forked child process."""
         if not self._peer.is_running:
             raise self._peer.not_running_error(self.named())
+        self.check_process()
+
+    def check_process(self) -> None:
+        """Raise ClientClosed in a forked child process, which shares its connections with the parent."""
+        if self._is_in_forked_child():
+            raise ClientClosed(f"this client of {self.named()} belongs to the parent process", hint="create a new one after the fork")
+
+    def _is_in_forked_child(self) -> bool:
+        return self._process not in (0, os.getpid())
 
     # -- sending requests
 
@@ -328,6 +352,7 @@ class ClientSession(ABC):
 
         A request fails when it is past its deadline, or when the handshake has failed with every replica.
         If the target has been silent for too long, try the next replica. Otherwise resend the overdue requests.
+        Do neither while a slow link still carries a request or a reply.
         """
         now = self._loop.time()
         self._troubles |= {replica: trouble for replica in self.replicas if (trouble := self._transport.trouble(replica))}
@@ -336,7 +361,10 @@ class ClientSession(ABC):
         if all(replica in self._handshakes.errors for replica in self.replicas):
             self._fail_each(self._handshake_error, list(self._waiting.values()))
             self._handshakes.errors.clear()  # a later request gets new handshakes
-        self._fail_each(self.unanswered, [request for request in self._waiting.values() if now >= request.deadline])
+        expired = [request for request in self._waiting.values() if now >= request.deadline]
+        self._fail_each(self._handshake_error if expired and self._is_locked_out() else self.unanswered, expired)
+        if self._is_link_busy(now):
+            return
         if (
             self._silent_since is not None
             and now - self._silent_since >= self._silence_s()
@@ -346,10 +374,35 @@ class ClientSession(ABC):
         else:
             self._resend_overdue(now)
 
+    def _is_link_busy(self, now: float) -> bool:
+        """Return whether retries must wait, because a large reply or request is on its way."""
+        if self._transfers.is_reply_arriving(now):
+            return all(now - request.sent < _LONGEST_DEFERRAL_S for request in self._waiting.values())
+        late_s = min(self._patience.silent_s, self._patience.repeat_s)
+        late = [request for request in self._waiting.values() if request.needs_leader and now - request.sent >= late_s]
+        transfer_s = sum(map(self._cached_transfer_s, late))
+        if transfer_s < _LARGE_S:
+            return False
+        last_sent = max(request.sent for request in late)
+        if now - last_sent >= _SLOW_LINK_FACTOR * transfer_s:
+            return False
+        # After the requests have arrived, the service still needs time to commit them.
+        return now - self._transfers.last_seen_leaving(self.target, last_sent, now) < self._cached_transfer_s(late[0]) + late_s
+
+    def _cached_transfer_s(self, request: SessionRequest) -> float:
+        if request.transfer_s is None:
+            request.transfer_s = self.transfer_time_s(request)
+        return request.transfer_s
+
+    def _is_locked_out(self) -> bool:
+        """Return whether most replicas reject this client's handshake, and it cannot reach the others."""
+        rejecting = self._transport.rejections.keys() & self.replicas
+        return 2 * len(rejecting) > len(self.replicas) and all(map(self.trouble, self.replicas))
+
     def _handshake_error(self, request: SessionRequest) -> Exception:
-        """Return the error for a request when the handshake has failed with every replica."""
+        """Return the error for a request when the handshake has failed with every replica that runs."""
         for replica in self.replicas:
-            error = self._handshakes.errors[replica]
+            error = self._handshakes.errors.get(replica) or self._transport.rejections.get(replica)
             if isinstance(error, CertificateError | IncompatibleVersion):
                 kind: type[BloomError] = type(error)
                 return kind(f"{replica}: {error.message}", hint=error.hint)
