@@ -34,6 +34,8 @@ PREFIX_BYTES = 4
 LENGTH_BYTES = 8
 GREETING_S = 10.0
 """During the handshake, the other end must answer within this time."""
+_PIECE_BYTES = 256 << 10
+"""A timeout applies to a whole `sendall`. So a message leaves in pieces, and a slow link has the timeout for each of them."""
 
 
 class ExecutorConnection:
@@ -46,20 +48,24 @@ class ExecutorConnection:
         serves: whether this is the executor's end.
         owner: for a worker with TLS, the user that the executor's certificate must name. If `owner` is "", the certificate must be a
             server's certificate.
+        patience_s: how long the other end may be silent, also in the handshake. With None, only the handshake has a limit, `GREETING_S`.
 
     Raises:
         OSError: the connection broke. BloomError: the handshake failed, or a tag is wrong. The methods raise both, too.
     """
 
-    def __init__(self, connection: socket.socket, secret: ClusterSecret, name: str, *, serves: bool, owner: str = "") -> None:
+    def __init__(
+        self, connection: socket.socket, secret: ClusterSecret, name: str, *, serves: bool, owner: str = "", patience_s: float | None = None
+    ) -> None:
         self._connection: socket.socket | BlockingTlsSocket = connection
+        self._socket = connection
         self._reader: BinaryIO = connection.makefile("rb")
         self._tag_bytes = TAG_BYTES if secrets_in(secret) else 0
         try:
-            connection.settimeout(GREETING_S)
+            connection.settimeout(patience_s or GREETING_S)
             # Calls and results are small, and would otherwise wait for a delayed ACK.
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            # Reads have no timeout, so only keepalive notices a machine that has vanished.
+            # The executor reads without a timeout. Keepalive frees its thread if a machine has vanished, by default after two hours.
             connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
             if tls := tls_in(secret):
                 self._reader.close()
@@ -69,16 +75,22 @@ class ExecutorConnection:
                 self._authenticator = self._handshake_as_server(ServerHandshake(secret or None, ""), name)
             else:
                 self._authenticator = self._handshake_as_client(ClientHandshake(secret or None, name))
-            # There is no timeout from here on, because a call may take any amount of time.
-            connection.settimeout(None)
+            # The executor has no timeout from here on, because a call may take any amount of time.
+            connection.settimeout(patience_s)
         except BaseException:
             self.close()
             raise
 
+    def set_patience(self, patience_s: float) -> None:
+        """Change how long the other end may be silent. After a TimeoutError, the connection cannot be used any more."""
+        self._socket.settimeout(patience_s)
+
     def send(self, content: bytes) -> None:
         """Send a message."""
         length = len(content).to_bytes(LENGTH_BYTES, "big")
-        self._connection.sendall(b"".join((self._authenticator.tag(length), length, self._authenticator.tag(content), content)))
+        message = b"".join((self._authenticator.tag(length), length, self._authenticator.tag(content), content))
+        for begin in range(0, len(message), _PIECE_BYTES):
+            self._connection.sendall(message[begin : begin + _PIECE_BYTES])
 
     def receive(self) -> bytes:
         """Wait for the next message."""

@@ -23,6 +23,8 @@ if TYPE_CHECKING:
     from bloompy_mr.jobs.status import JobStatus
 
 _log = logging.getLogger("bloompy.client")
+LATE_OUTCOME_S = 60.0
+"""After a job has succeeded, its outcomes may take this long to arrive. Then their connections count as dead, and the calls run again."""
 
 
 class _CallBatch(NamedTuple):
@@ -45,6 +47,7 @@ class CallBatches:
         self._name = name
         self._priority = priority
         self._jobs: dict[int, _CallBatch] = {}
+        self._succeeded_at: dict[int, float] = {}  # for the jobs that have succeeded while outcomes were in flight
         # The last known reason why the oldest job is waiting. It is remembered so that a reason is not logged again and again.
         self._obstacle = ""
 
@@ -63,6 +66,7 @@ class CallBatches:
     def watch(self) -> list[CallState]:
         """Poll all jobs, and return the calls of the jobs that have ended. The caller must resubmit the calls that are not over."""
         self.tidy()
+        self._succeeded_at = {jobid: since for jobid, since in self._succeeded_at.items() if jobid in self._jobs}
         return [call for jobid in list(self._jobs) for call in self._poll(jobid)]
 
     def tidy(self) -> None:
@@ -90,9 +94,11 @@ class CallBatches:
         if not status.over:
             self._warn(status)
             return []
-        if status.status == "SUCCEEDED" and any(call.connections for call in self._jobs[jobid].calls):
-            # Some outcomes are still in flight, so keep the job and wait for them. A call is retried only if its connection breaks.
-            return []
+        if status.status == "SUCCEEDED" and any(call.connections and not call.over for call in self._jobs[jobid].calls):
+            # Some outcomes are still in flight, so keep the job and wait for them.
+            succeeded_at = self._succeeded_at.setdefault(jobid, time.monotonic())
+            if time.monotonic() - succeeded_at < LATE_OUTCOME_S:
+                return []
         calls = self._jobs.pop(jobid).calls
         for call in self._blamed(status, calls):
             call.fail(status.failure())

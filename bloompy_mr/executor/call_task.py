@@ -15,7 +15,7 @@ from attrs import frozen
 from bloompy.errors import BloomError
 from bloompy_mr.credentials import ClusterSecret
 from bloompy_mr.errors import ClusterError
-from bloompy_mr.executor.authenticated_worker_connection import GREETING_S, ExecutorConnection
+from bloompy_mr.executor.executor_link import ExecutorLink
 from bloompy_mr.executor.serialization import outcome_of
 from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs.work_interface import TaskContext, Work
@@ -42,9 +42,8 @@ class ExecutorWork(Work):
     def write(self, split: Split, out: BinaryIO, task: TaskContext) -> None:
         """Run a call, unless it was cancelled or another attempt has finished it."""
         with self._explaining_connection_errors():
-            connection = _connection_to(self, task.cluster_secret)
-            connection.send(b"%d" % split.start)
-            call = connection.receive()
+            link = _link_to(self, task.cluster_secret)
+            call = link.fetch(split.start)
         if not call:
             return
         task.progress.set(0.0, "MAP")
@@ -54,7 +53,7 @@ class ExecutorWork(Work):
             # The call has forked, and this is the child. Only the parent may use the connection.
             os._exit(1)
         with self._explaining_connection_errors():
-            connection.send(outcome)
+            link.deliver(split.start, outcome)
 
     def map(self, split: Split, path: Path, task: TaskContext) -> None:
         """Fail. This method is never called, because these jobs have no reduce tasks."""
@@ -76,7 +75,6 @@ class ExecutorWork(Work):
 
 
 @cache
-def _connection_to(work: ExecutorWork, secret: ClusterSecret) -> ExecutorConnection:
-    """Return the connection that all calls of this worker process share. If it breaks, the attempt fails, which ends the process."""
-    connection = socket.create_connection((work.host, work.port), GREETING_S)
-    return ExecutorConnection(connection, secret, work.session, serves=False, owner=work.owner)
+def _link_to(work: ExecutorWork, secret: ClusterSecret) -> ExecutorLink:
+    """Return the link that all calls of this worker process share."""
+    return ExecutorLink((work.host, work.port), secret, work.session, work.owner)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import threading
 from collections import deque
 from collections.abc import Callable, Iterator
@@ -11,6 +12,7 @@ from functools import partial
 from typing import Any
 
 from bloompy.base.traceback_logger import traceback_logger
+from bloompy.errors import ClientClosed
 
 _log = traceback_logger("bloompy.client")
 
@@ -92,10 +94,26 @@ class CallFuture(Future[Any]):
         super().__init__()
         self._runner = runner
         self._on_done = on_done
+        self._process = os.getpid()
         self._completing_thread: int | None = None
         # A bound method would form a reference cycle, which would keep a large result in memory until the next garbage collection.
         super().add_done_callback(CallFuture._report_done)  # type: ignore[arg-type]  # The argument is always this future.
         runner.expect_future()
+
+    def result(self, timeout: float | None = None) -> Any:
+        """Wait for the call, and return its result or raise its exception."""
+        self._check_process()
+        return super().result(timeout)
+
+    def exception(self, timeout: float | None = None) -> BaseException | None:
+        """Wait for the call, and return its exception, or None."""
+        self._check_process()
+        return super().exception(timeout)
+
+    def _check_process(self) -> None:
+        """Raise ClientClosed in a forked child process, unless the future is done. Only the parent would get the outcome."""
+        if os.getpid() != self._process and not self.done():
+            raise ClientClosed("this future belongs to the parent process", hint="wait for it before the fork, or in the parent")
 
     def add_done_callback(self, fn: Callback) -> None:
         """Call `fn` with this future when it is done."""
