@@ -80,6 +80,15 @@ def write_back(file: int, start: int, length: int) -> None:
         os.posix_fadvise(file, start, length, _FADV_DONTNEED)
 
 
+def unacknowledged_bytes(connection: int) -> int:
+    """Return how many bytes a TCP socket has taken that its peer has not acknowledged. Only Linux tells; elsewhere, return 0."""
+    if sys.platform != "linux":
+        return 0
+    import termios  # It has the number of SIOCOUTQ, which tcp(7) describes, under the name TIOCOUTQ.
+
+    return int.from_bytes(fcntl.ioctl(connection, termios.TIOCOUTQ, bytes(4)), sys.byteorder)
+
+
 def cores() -> int:
     """Return how many processor cores this process may use."""
     return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1

@@ -105,6 +105,7 @@ class AsyncFileWriter(ABC):
 
     async def discard(self) -> None:
         """Close the file, and drop the data that was not flushed. A new file is removed."""
+        self._client._metadata.check_process()
         async with self._lock:
             self._error = None  # the caller knows that the file is incomplete, so a later `close` need not raise
             if not self._is_closed:
@@ -118,6 +119,7 @@ class AsyncFileWriter(ABC):
         if error is None:
             await self.close()
             return
+        self._client._metadata.check_process()
         async with self._lock:
             if not self._is_closed:
                 await self._abort(error)
@@ -125,6 +127,7 @@ class AsyncFileWriter(ABC):
     @asynccontextmanager
     async def _operation(self) -> AsyncIterator[ChunkAppender]:
         """Take the lock, open the file if necessary, and yield its appender. Any error in the `with` block aborts the write."""
+        self._client._metadata.check_process()  # A forked child would mix its bytes into the parent's connection to the DataNodes.
         async with self._lock:
             if self._error is not None:
                 reason = str(self._error) or type(self._error).__name__

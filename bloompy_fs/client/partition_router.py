@@ -66,6 +66,10 @@ class PartitionRouter:
     async def __aexit__(self, *exception: Any) -> None:
         await self._stack.aclose()
 
+    def check_process(self) -> None:
+        """Raise ClientClosed in a forked child process."""
+        self._partitions[0].check_process()
+
     def connect_directly(self, namenode: Node[Any]) -> None:
         """Bypass the network for a NameNode that runs in this event loop. Call this before `async with`."""
         for partition in self._partitions:

@@ -157,6 +157,7 @@ class ReadOperations(AdminOperations, NamespaceOperations):
                     async for block in blocks:
                         offset, length = offset + len(block), length - len(block)
                         yield block
+                        self._metadata.check_process()  # A forked child would take bytes out of the parent's connection.
                 return
             except ReplicaFailed as error:
                 if length < length_at_last_failure:  # this attempt made progress, so the time limits start again

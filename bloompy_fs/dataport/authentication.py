@@ -125,7 +125,12 @@ class AuthenticatedStream(TlsStream):
         if tls is not None and client_has_tls:
             encryption = TlsSession(tls.current().server, server_side=True)
             self.shake_hands(encryption, "the client")
-            return tls.user_at(encryption.session)
+            try:
+                return tls.user_at(encryption.session)
+            except CertificateError as rejection:
+                self._receive_part()  # the client's hello; closing with unread bytes would reset the connection, and lose the refusal
+                self._send_part(refusal(rejection))
+                raise
         # Drain the input first. Closing a socket with unread bytes resets the connection, and the client would miss the refusal.
         self._receive(_SMALL_BYTES, flags=0)
         error = CertificateError(f"only the {'client' if client_has_tls else 'DataNode'} uses TLS", hint=_BOTH_OR_NEITHER)

@@ -43,6 +43,7 @@ class ChainReceiver(BlockReceiver):
             timeout_s = self._served.timeout_s * remaining_hops / (remaining_hops + 1)
             self._next_node = hop.node
             self._next = ChainSender(timeout_s)
+            self._next.stream.waits_for_slow_peer = False  # The writer cannot see that progress, and would give up this DataNode.
             self._stream.leads_to(self._next.stream)
             with self._dropping_next_on_error():
                 self._next.begin(self._writer.chunk, chain[place:], self._served.secret, base, self._writer.length)

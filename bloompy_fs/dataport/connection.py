@@ -17,11 +17,17 @@ from typing import Any, TypeVar
 import anyio
 from anyio import to_thread
 
+from bloompy.base.os_compat import unacknowledged_bytes
 from bloompy.errors import BloomError
 from bloompy.transports.addresses import split_address
 
 _TIMEVAL = struct.Struct("@ll")
 _BACKLOG = 1_024
+_RECEIVE_STEPS = 10
+"""A receive waits for its timeout in this many steps.
+
+A `recv` that has got some bytes returns them only when its time is over. In a single step, the next one would wait as long again.
+"""
 T = TypeVar("T")
 
 
@@ -50,7 +56,12 @@ class DataConnection:
     Args:
         timeout_s: how long a send or receive may go without progress.
         connection: a socket that is already connected. Without one, call `open` first.
+
+    Attributes:
+        waits_for_slow_peer: whether a receive keeps waiting while the peer still takes what this end has sent earlier.
     """
+
+    waits_for_slow_peer = True
 
     def __init__(self, timeout_s: float, connection: socket.socket | None = None) -> None:
         self._timeout_s = timeout_s
@@ -88,10 +99,11 @@ class DataConnection:
         Unlike Python's timeouts, kernel timeouts let a single `recv` wait for all requested bytes.
         """
         connection.settimeout(None)
-        seconds = int(self._timeout_s)
-        for option in (socket.SO_RCVTIMEO, socket.SO_SNDTIMEO):
+        # By socket(7), a call that reaches its limit returns what it has transferred. If that is nothing, it fails with EAGAIN.
+        for option, limit_s in ((socket.SO_RCVTIMEO, self._timeout_s / _RECEIVE_STEPS), (socket.SO_SNDTIMEO, self._timeout_s)):
+            seconds = int(limit_s)
             # The limit is at least one microsecond, because zero would disable the timeout.
-            limit = _TIMEVAL.pack(seconds, max(1, int((self._timeout_s - seconds) * 1e6)))
+            limit = _TIMEVAL.pack(seconds, max(1, int((limit_s - seconds) * 1e6)))
             connection.setsockopt(socket.SOL_SOCKET, option, limit)
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # A small header or reply must not wait for a delayed ACK.
 
@@ -125,14 +137,27 @@ class DataConnection:
         return data
 
     def _receive(self, count: int, flags: int = socket.MSG_WAITALL) -> bytes:
-        """Receive up to `count` bytes with one system call. Raise TimeoutError on a timeout, and ConnectionResetError on EOF."""
-        try:
-            data = self.connection.recv(count, flags)
-        except BlockingIOError:
-            raise self._late() from None
+        """Receive between one and `count` bytes. Raise TimeoutError on a timeout, and ConnectionResetError on EOF."""
+        data = self._patiently(self.connection.recv, count, flags)
         if not data and count:
             raise ConnectionResetError("the other side closed the connection")
         return data
+
+    def _patiently(self, receive: Callable[..., T], *arguments: Any) -> T:
+        """Call a receiving method of the socket until it returns. Raise TimeoutError if the peer makes no progress for the timeout."""
+        silent_steps = 0
+        backlog_bytes = 0
+        while silent_steps < _RECEIVE_STEPS:
+            try:
+                return receive(*arguments)
+            except BlockingIOError:
+                silent_steps += 1
+            if self.waits_for_slow_peer:
+                # The kernel buffers megabytes. Over a slow link, the peer cannot answer before they have arrived.
+                earlier_bytes, backlog_bytes = backlog_bytes, unacknowledged_bytes(self.connection.fileno())
+                if backlog_bytes < earlier_bytes:
+                    silent_steps = 0
+        raise self._late()
 
     def _late(self) -> TimeoutError:
         """Return the error to raise when the peer has not responded in time."""
@@ -146,7 +171,7 @@ class DataConnection:
 
     def begins_with(self, data: bytes) -> bool:
         """Return whether the next incoming bytes equal `data`, without consuming them."""
-        return self.connection.recv(len(data), socket.MSG_PEEK | socket.MSG_WAITALL) == data
+        return self._patiently(self.connection.recv, len(data), socket.MSG_PEEK | socket.MSG_WAITALL) == data
 
     async def ready(self) -> None:
         """Wait in the event loop until the socket is readable. Raise TimeoutError if that takes longer than the timeout."""

@@ -49,6 +49,7 @@ class DownstreamPipeline:
 
     def __init__(self, source: PacketStream, asked: dict[str, Any], timeout_s: float) -> None:
         self.stream = PacketStream(timeout_s)
+        self.stream.waits_for_slow_peer = False  # The writer cannot see that progress, and would give up this DataNode.
         self._is_lost = False
         self._targets = asked["targets"]
         if self:

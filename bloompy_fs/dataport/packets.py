@@ -136,10 +136,7 @@ class PacketStream(DataConnection):
             # The buffer grows only as data arrives, so a peer cannot claim much memory by merely announcing a large packet.
             if self._end == len(self._room):
                 self._move(min(count, 2 * len(self._room)))
-            try:
-                received_bytes = connection.recv_into(self._room[self._end :])
-            except BlockingIOError:
-                raise self._late() from None
+            received_bytes = self._patiently(connection.recv_into, self._room[self._end :])
             if not received_bytes:
                 raise ConnectionResetError("the other side closed the connection")
             self._end += received_bytes

@@ -54,6 +54,11 @@ LONG_BYTES = 4 << 20
 """A fetched run that is longer than this goes to a file, if the caller provides one."""
 IDLE_TIMEOUT_S = 5.0
 """The server closes a connection that sends no request for this long, so that idle or unauthenticated connections do not block others."""
+SEND_TIMEOUT_S = 60.0
+"""The server waits this long for room in a connection to a reduce task.
+
+The kernel reports room only after a third of its buffer has left, which can be more than a megabyte. So a slow link needs this long.
+"""
 MAX_ANSWERS = 64
 """The server sends at most this many runs at once. Further requests wait."""
 PIECE_BYTES = 1 << 20
@@ -111,18 +116,20 @@ class ShuffleServer:
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if self._tls is None:
             with connection.makefile("wb") as out:
-                self._answer_requests(connection, out, admission, None)
+                self._answer_requests(connection, out, admission, None, connection.settimeout)
             return
         from bloompy_mr.data.tls_socket import BlockingTlsSocket
 
         encrypted = BlockingTlsSocket(connection, self._tls.current().server, "the caller", server_side=True)
         with io.BufferedWriter(encrypted) as out:
-            self._answer_requests(encrypted, out, admission, self._tls.user_at(encrypted.session))
+            self._answer_requests(encrypted, out, admission, self._tls.user_at(encrypted.session), connection.settimeout)
 
-    def _answer_requests(self, connection: Stream, out: BinaryIO, admission: ConnectionSlot, user: Subject | None) -> None:
+    def _answer_requests(
+        self, connection: Stream, out: BinaryIO, admission: ConnectionSlot, user: Subject | None, set_timeout: Callable[[float], None]
+    ) -> None:
         """Send the nonce, and answer requests until the client disconnects or sends a wrong HMAC.
 
-        `user` is None unless the client has presented a user's certificate.
+        `user` is None unless the client has presented a user's certificate. `set_timeout` sets that of the underlying socket.
         """
         nonce = secrets.token_bytes(NONCE_BYTES)
         connection.sendall(nonce)
@@ -140,9 +147,11 @@ class ShuffleServer:
                     self._answer_user(out, user, *_REQUEST.unpack(request))
                     continue
                 admission.proved()
+                set_timeout(SEND_TIMEOUT_S)
                 with self.slots:
                     self._answer(out, *_REQUEST.unpack(request))
             out.flush()
+            set_timeout(IDLE_TIMEOUT_S)
 
     def _answer_user(self, out: BinaryIO, user: Subject, jobid: int, taskid: int, n: int, reduce: int) -> None:
         """Answer a request from a user, who may read only the logs of the user's own jobs."""
@@ -272,7 +281,10 @@ class ShuffleFetcher:
             link.send([request])
         elif self._announced[address].popleft() != request:
             raise EOFError("the next answer is that of another request")
-        (length,) = _LENGTH.unpack(_receive(connection, _LENGTH.size))
+        try:
+            (length,) = _LENGTH.unpack(_receive(connection, _LENGTH.size))
+        except EOFError as error:
+            raise EOFError(f"{error} without an answer, as a TaskTracker does if it has another secret") from None
         if length == _ABSENT:
             return _NOTHING
         if long is None or length <= LONG_BYTES:
@@ -296,11 +308,20 @@ class ShuffleFetcher:
         try:
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # A small request must not wait for a delayed ACK.
             stream = self._secured(connection, host, address)
-            link = self._open[address] = _ShuffleConnection(stream, secret, _receive(stream, NONCE_BYTES))
+            link = self._open[address] = _ShuffleConnection(stream, secret, self._receive_nonce(stream))
         except BaseException:
             connection.close()
             raise
         return link
+
+    def _receive_nonce(self, stream: Stream) -> bytes:
+        """Read the server's first message. The protocol has no refusal, so a server that rejects our certificate closes instead."""
+        try:
+            return _receive(stream, NONCE_BYTES)
+        except EOFError as error:
+            if self._tls is None:
+                raise
+            raise EOFError(f"{error} after the TLS handshake, as a TaskTracker does if this certificate is revoked") from None
 
     def _secured(self, connection: socket.socket, host: str, address: str) -> Stream:
         """Wrap a connection in TLS if the cluster uses TLS, and check that the peer has a server's certificate."""
