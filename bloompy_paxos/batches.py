@@ -12,12 +12,14 @@ Each command is encoded separately when it is proposed. So a command that cannot
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Sized
 from typing import Any, TypeAlias
 
 from msgspec import Raw, ValidationError
 from msgspec.msgpack import Decoder
 
 from bloompy.transports.value_codec import ENCODER, PlainValue, unpack
+from bloompy_paxos.timeouts_and_size_limits import LARGE_COMMAND_BYTES
 
 Command: TypeAlias = tuple[str, int, bytes]
 """A command with its identity: (session of the client, number of the request, encoded command)."""
@@ -27,6 +29,7 @@ NO_OP: tuple[float, bytes, int, tuple[Any, ...]] = (0.0, b"", 0, ())
 
 _PLAIN: Decoder[Any] = Decoder(tuple[tuple[str, int, PlainValue], ...])
 _COMMANDS: Decoder[tuple[tuple[str, int, Any], ...]] = Decoder(tuple[tuple[str, int, Any], ...])
+_ENCODED: Decoder[tuple[tuple[str, int, Raw], ...]] = Decoder(tuple[tuple[str, int, Raw], ...])
 
 
 def batch_of(commands: tuple[Command, ...], most: int, most_bytes: int) -> tuple[Command, ...]:
@@ -44,6 +47,17 @@ def value_of(time: float, commands: tuple[Command, ...], change: tuple[Any, ...]
     """Return the value of a slot with these commands. If a resent command occurs twice, only the last copy is kept."""
     distinct = {(session, number): data for session, number, data in commands}
     return time, ENCODER.encode([(*name, Raw(data)) for name, data in distinct.items()]), len(distinct), change
+
+
+def large_names(commands: Iterable[tuple[str, int, Sized]]) -> tuple[tuple[str, int], ...]:
+    """Return the (session, number) of the large ones among encoded commands."""
+    return tuple([(session, number) for session, number, data in commands if len(data) >= LARGE_COMMAND_BYTES])
+
+
+def large_commands(value: tuple[float, bytes, int, tuple[Any, ...]]) -> tuple[tuple[str, int], ...]:
+    """Return the (session, number) of the large commands in the value of a slot."""
+    _, data, count, _ = value
+    return large_names(_ENCODED.decode(data)) if count else ()
 
 
 def commands_of(value: tuple[float, bytes, int, tuple[Any, ...]]) -> tuple[tuple[str, int, Any], ...]:

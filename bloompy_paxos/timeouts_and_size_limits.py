@@ -35,6 +35,15 @@ COMMITTED_BYTES_PER_S = 1_000_000
 
 Before the client tries the next replica, it waits at least for the size of its command divided by this rate.
 """
+SLOW_LINK_S = 1.0
+"""A link counts as slow for this long after a slow transfer on it has last made progress."""
+SLOWEST_BYTES_PER_S = 10_000
+"""While a link counts as slow, a replica waits for a piece of a snapshot, or for the commit of its input, as long as this rate needs.
+
+Other traffic can keep a link busy for ever. So the wait needs a limit, in case a message was lost.
+"""
+LARGE_COMMAND_BYTES = 1_000
+"""While a link is slow, the leader ignores the retry of an undecided command that has at least this size."""
 MOST_HELD = 20_000
 """The maximum number of extra slots kept for a replica that is receiving a snapshot.
 

@@ -76,6 +76,7 @@ class Machine:
     Attributes:
         member: the address at which the node listens. It differs from `me` only in a group, where `me` is the group's address.
         given_params: the names of the params that the instance's constructor has received.
+        resent_channels, transfer_inputs: the collections that the class and its modules name in `__resent__` and `__transfers__`.
         step: the number of committed ticks.
         now: the time of the last committed tick, in seconds.
         lock: held during each tick and each read, so that other threads never see half a tick.
@@ -103,6 +104,8 @@ class Machine:
         self.me = me
         self.member = me
         self.given_params: tuple[str, ...] = ()
+        self.resent_channels: tuple[str, ...] = ()
+        self.transfer_inputs: tuple[str, ...] = ()
         self.clock = clock
         self.step = 0
         self.now = 0.0

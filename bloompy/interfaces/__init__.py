@@ -5,13 +5,15 @@ A simulation runs the same node with simulated parts. A *frame* is a block of by
 
 from bloompy.interfaces.clock import Clock, Timer
 from bloompy.interfaces.store import ERASE_S, Store, StoreFull, TendedStore
-from bloompy.interfaces.transport import Codec, Letters, Receiver, Refuse, Transport, Unsendable
+from bloompy.interfaces.transport import PROGRESS_S, Codec, FlowTransport, Letters, Receiver, Refuse, Transport, Unsendable
 
 __all__ = [
     "Clock",
     "Codec",
     "ERASE_S",
+    "FlowTransport",
     "Letters",
+    "PROGRESS_S",
     "Receiver",
     "Refuse",
     "Store",

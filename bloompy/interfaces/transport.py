@@ -16,6 +16,9 @@ Refuse: TypeAlias = Callable[[str, Exception], None]
 Unsendable: TypeAlias = Callable[[str, PlainRow, Exception], None]
 """A function that is called with (channel, row, error) for each row that cannot be put into a frame."""
 
+PROGRESS_S = 0.025
+"""A `FlowTransport` reports the progress of a slow transfer at about this interval. It is well below any useful election timeout."""
+
 
 class Codec(Protocol):
     """Converts rows to frames, and back."""
@@ -72,3 +75,19 @@ class Transport(Protocol):
 
     async def close(self) -> None:
         """Wait briefly for the queued frames to be sent, then close all connections."""
+
+
+class FlowTransport(Transport, Protocol):
+    """A transport that also knows which frames are still on their way."""
+
+    def watch_transfers(self, on_progress: Callable[[str], object]) -> None:
+        """Call a function with the address of a peer whenever a slow transfer with that peer, in either direction, makes progress.
+
+        Call this before the first frame leaves. It works only with peers whose transports watch their transfers too.
+        """
+
+    def track_last_frame(self, address: str) -> Callable[[], bool] | None:
+        """Return a function that says whether the last frame for an address is still in flight. A lost frame is not.
+
+        Return None if that frame is not worth tracking, because few bytes are in flight, or if the transport cannot track it.
+        """

@@ -8,6 +8,7 @@ Begin with `Bloom._compile` and `Bloom.__init__` in `bloom.py`, which call these
 - `assembly.py`: compiles the rule methods, and assembles collections, rules and inner modules into a program.
 - `param_values.py`: computes and checks the values of params.
 - `instance_setup.py`: gives an instance its collections, and gives its rules access to Python variables and helper methods.
+- `flow_declarations.py`: finds the collections for which an instance wants flow control.
 - `impure_rules.py`: warns if these variables and methods lead to the clock or to random numbers.
 
 `bloom.py` imports the steps, so they cannot import `Bloom`. Functions that need that class get it through an argument called `root`.

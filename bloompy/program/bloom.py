@@ -51,6 +51,7 @@ from bloompy.program.class_body import (
     prepare_members,
     reserved_names,
 )
+from bloompy.program.flow_declarations import named_collections
 from bloompy.program.impure_rules import warn_if_impure
 from bloompy.program.inheritance import DECLARATIONS, Declaration, check_mixins, merge_declarations
 from bloompy.program.instance_setup import ModuleHandle as ModuleHandle
@@ -257,6 +258,8 @@ class Bloom:
             make_evaluator = _with_input_recording(make_evaluator)
         machine = Machine(program, make_environment, make_evaluator, me, seed, clock)
         machine.given_params = tuple(parameters)
+        machine.resent_channels = named_collections(cls, "__resent__", "channel")
+        machine.transfer_inputs = named_collections(cls, "__transfers__", "input")
         # Write to `__dict__` directly, because `__setattr__` rejects the names of collections and params.
         self.__dict__["_machine"] = machine
         for name, attribute in instance_attributes(cls, machine, params).items():

@@ -58,7 +58,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from bloompy.base.limits import Limits
 from bloompy.base.traceback_logger import traceback_logger
@@ -69,13 +69,14 @@ from bloompy.engine.rows.tick_types import Commit, DurableChanges, Expiry, Plain
 from bloompy.errors import IncompatibleVersion
 from bloompy.groups.call_channels import CALL_CHANNELS
 from bloompy.groups.routing_channels import ROUTE, ROUTING_CHANNELS, WHERE, Route
-from bloompy.interfaces import Clock, Codec, Store, StoreFull, TendedStore, Transport
+from bloompy.interfaces import Clock, Codec, FlowTransport, Store, StoreFull, TendedStore, Transport
 from bloompy.recording.recorder import Recorder
 from bloompy.runtime.batch_bisection import Bisection, InputUnit, split_into_units
 from bloompy.runtime.call_notices import CallNotices
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver_timers import Backoff, DelayedSync, TurnTimer
 from bloompy.runtime.erasure_and_full_disk import StoreMaintenance
+from bloompy.runtime.flow_control import FlowControl, RowsByChannel
 from bloompy.runtime.mailbox import Mailbox
 from bloompy.runtime.outbox import Outbox
 from bloompy.runtime.pending_asks import PendingAsks
@@ -178,6 +179,10 @@ class Driver:
         self._limits = limits
         self._on_failure = on_failure
         self._commit: Commit | None = self._write if store is not None else None
+        self._flow_control: FlowControl | None = None
+        # The user's program in a group must not get input that differs between the members. The log of a replica has no `membership`.
+        if (machine.resent_channels or machine.transfer_inputs) and membership is None and hasattr(transport, "watch_transfers"):
+            self._flow_control = FlowControl(machine, cast(FlowTransport, transport), clock, self.wake)
 
         # Names of collections. `_undelayed_tables` are the durable tables whose changes need an fsync before messages leave.
         collections = machine.program.collections
@@ -560,18 +565,21 @@ class Driver:
         self._count_tick(tick.now)
         self._tick_sent = bool(tick.sent)
         self._unreleased_ticks.append(tick)
+        sent: RowsByChannel = tick.sent
+        if sent and self._flow_control is not None and not self._flow_control.channels.isdisjoint(sent):
+            sent = self._flow_control.admit(sent)
         # Early rows may skip the fsync of their own tick, but not that of an earlier tick.
         # If no earlier tick needs an fsync, the outbox has no rows that must wait, so it is safe to flush it.
         may_send_early = self._needs_sync and not self._earlier_tick_needs_sync
         # This is a list in the order of the tick. The order of a set would depend on the hash seed, and so would simulated runs.
-        early_channels = [name for name in tick.sent if name in self._early_channels] if may_send_early and self._early_channels else []
+        early_channels = [name for name in sent if name in self._early_channels] if may_send_early and self._early_channels else []
         if early_channels:
             self.leaving()
             for channel in early_channels:
-                self.outbox.add(channel, tick.sent[channel])
+                self.outbox.add(channel, sent[channel])
             self.outbox.flush()
         # The outbox passes rows for this node straight to the mailbox, and holds all others until `_release` flushes it.
-        for channel, rows in tick.sent.items():
+        for channel, rows in sent.items():
             if channel not in self._stdio and channel not in early_channels:
                 self.outbox.add(channel, rows)
         if self._store is None:
@@ -715,6 +723,8 @@ class Driver:
                     self.replies[channel](rows, tick.step)
         if ticks:
             self.outbox.flush()
+            if self._flow_control is not None and self._flow_control.leaving:
+                self._flow_control.note_sent()
             if self.follower is not None:
                 self.follower.release_results()
         if ticks and self.pending_asks.answered:

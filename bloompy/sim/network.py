@@ -281,6 +281,10 @@ class Network:
             self._links[source, destination] = link
         return link
 
+    def existing_link(self, source: str, destination: str) -> Link | None:
+        """Return a link, or None if it does not exist yet. Unlike `link`, this never draws a random number."""
+        return self._links.get((source, destination))
+
     def latency_s(self, source: str, destination: str) -> float:
         """Return the latency of a link, or the default if the link does not exist yet. Unlike `link`, this never draws a random number."""
         link = self._links.get((source, destination))
@@ -390,7 +394,7 @@ class Network:
         now = self.agenda.now
         frame = SimFrame(self._frame_count, source, destination, link.sent, data, crc32(data), now, channels)
         self.record("send", frame, "")
-        is_cut = self._is_cut(source, destination, now)
+        is_cut = self.is_cut(source, destination, now)
         if self.on_send is not None and not is_cut:
             self.on_send(frame, link)
         if is_cut:
@@ -438,7 +442,7 @@ class Network:
 
     def _arrive(self, frame: SimFrame) -> None:
         """Deliver a frame, unless a partition separates its nodes now. The partition may have begun while the frame was in flight."""
-        if self._is_cut(frame.source, frame.destination, self.agenda.now):
+        if self.is_cut(frame.source, frame.destination, self.agenda.now):
             self.lose(frame, "partition")
         else:
             self._deliver(frame)
@@ -540,7 +544,7 @@ class Network:
         self.partitions.append(partition)
         self.history.append(partition)
 
-    def _is_cut(self, source: str, destination: str, now: float) -> bool:
+    def is_cut(self, source: str, destination: str, now: float) -> bool:
         """Return whether any partition blocks a frame from `source` to `destination` at this time."""
         return any(partition.cuts(source, destination, now) for partition in self.partitions) if self.partitions else False
 

@@ -40,6 +40,7 @@ from bloompy.sim.coroutines.running_node import RunningNode
 from bloompy.sim.disk import Disk, DiskStore
 from bloompy.sim.network import SimFrame
 from bloompy.sim.node_transport import SimCodec, SimTransport
+from bloompy.sim.slow_transfers import SlowTransfers
 from bloompy.sim.tasks import Task
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.transports.frame_codec import FrameCodec
@@ -345,6 +346,19 @@ class SimHost:
         self.send_count += 1
         self.crash_point("send", self.send_count)
         self.sim.network.send(self.address, address, frame, transport.channels)
+
+    def slow_transfers(self) -> SlowTransfers:
+        """Return a new follower of the queues of this node's links. It reports to the transports at both ends."""
+        hosts = self.sim.hosts
+
+        def report(address: str, peer: str) -> None:
+            for listener in hosts[address].transport.transfer_listeners:
+                listener(peer)
+
+        def is_running(address: str) -> bool:
+            return address in hosts and hosts[address].up and hosts[address].paused_until(self.sim.now) is None
+
+        return SlowTransfers(self.sim.network, self.address, report, is_running)
 
     def post(self, address: str, rows: Mapping[str, Sequence[PlainRow]]) -> None:
         """Send messages that no simulated tick has derived, such as the recorded messages of an incident.

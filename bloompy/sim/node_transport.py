@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Protocol
 
 from bloompy.base.limits import Limits
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.interfaces import Letters, Receiver, Refuse, Unsendable
+from bloompy.sim.slow_transfers import SlowTransfers
 from bloompy.transports.frame_codec import FrameCodec
 
 
@@ -19,6 +20,9 @@ class TransportHost(Protocol):
 
     def send_frame(self, transport: SimTransport, address: str, frame: bytes) -> None:
         """Give a frame from a transport to the network."""
+
+    def slow_transfers(self) -> SlowTransfers:
+        """Return a new follower of the queues of this node's links."""
 
 
 class SimCodec:
@@ -47,6 +51,8 @@ class SimTransport:
         self.receiver: Receiver | None = None
         self.channels: Collection[str] = ()  # the channels of the frames that `send` gets next; `SimCodec` sets this
         self.layout_of = layouts.get  # tells the outbox which addresses are groups
+        self.transfer_listeners: list[Callable[[str], object]] = []  # the arguments of `watch_transfers`
+        self._transfers: SlowTransfers | None = None
         self._node = node
         self._paused = False
         self._waiting: list[tuple[str, bytes]] = []  # (sender, frame)
@@ -67,6 +73,17 @@ class SimTransport:
     def send(self, address: str, frame: bytes) -> None:
         """Send a frame through the node's host."""
         self._node.send_frame(self, address, frame)
+        if self._transfers is not None:
+            self._transfers.note_sent(address)
+
+    def watch_transfers(self, on_progress: Callable[[str], object]) -> None:
+        """Do what `FlowTransport.watch_transfers` describes."""
+        self._transfers = self._transfers or self._node.slow_transfers()
+        self.transfer_listeners.append(on_progress)
+
+    def track_last_frame(self, address: str) -> Callable[[], bool] | None:
+        """Do what `FlowTransport.track_last_frame` describes."""
+        return None if self._transfers is None else self._transfers.track_last_frame(address)
 
     def take(self, source: str, frame: bytes) -> None:
         """Pass an arriving frame to the receiver, or queue it while the transport is paused."""

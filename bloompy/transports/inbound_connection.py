@@ -6,7 +6,7 @@ The peer is called the caller. A connection goes through these phases:
 2. Waiting for the caller's hello, which is answered with a welcome (`authentication_handshake.py`).
 3. Waiting for the caller's proof, which is answered with `ACCEPTED`.
 4. Receiving frames. This end sends only invitations, the answers for a client without a port (`return_paths.py`), and reports
-   on connections (`link_reports.py`).
+   on connections (`link_reports.py`, `transfer_progress.py`).
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from __future__ import annotations
 import asyncio
 import ssl
 from contextlib import suppress
+from functools import partial
 from typing import cast
 
 from bloompy.errors import AuthenticationError, BloomError, CertificateError, IncompatibleVersion, TransportError
@@ -27,6 +28,7 @@ from bloompy.transports.stream_framing import FrameReader, enable_keepalive, lim
 from bloompy.transports.tcp_shared_state import TcpTransportBase
 from bloompy.transports.tls import TLS
 from bloompy.transports.tls_session import HANDSHAKE, TlsSession, certificate_error
+from bloompy.transports.transfer_progress import SUBSCRIPTION, ProgressReporter
 
 _TLS_MISMATCH_HINT = "give --tls DIRECTORY (in Python tls=…) to both sides, or to neither"
 _FULL_HINT = "close clients that you do not need, or raise the limits of the server"
@@ -67,6 +69,7 @@ class InboundConnection(asyncio.Protocol):
         self._questions = 0
         self._sent_back = 0
         self._is_replaced = False  # the peer runs, but has given this connection up
+        self._reporter: ProgressReporter | None = None  # serves the peer's subscription, if it has one
         self.peer = "?"
         self.address = ""
 
@@ -108,6 +111,10 @@ class InboundConnection(asyncio.Protocol):
                     self._welcome(frame)
                 if self._transport.is_closing():
                     return
+            if (reporter := self._reporter) is not None:
+                is_within_frame = not (data and self._reader.is_between_frames)  # TLS gives no plaintext for a part of a record.
+                if is_within_frame or reporter.arrived_bytes >= reporter.alert_bytes:
+                    reporter.note_bytes(is_within_frame)
         except AuthenticationError as error:
             self._end("unauthenticated", error)
         except IncompatibleVersion as error:
@@ -122,6 +129,8 @@ class InboundConnection(asyncio.Protocol):
         """Free the connection's resources. If the peer had authenticated and has an address, report that it has hung up."""
         self._deadline.cancel()
         self._slot.left()
+        if self._reporter is not None:
+            self._reporter.stop()
         self._owner.incoming.pop(self, None)
         if self._authenticator is not None and self.address:
             self._owner.release(self.address)
@@ -257,6 +266,8 @@ class InboundConnection(asyncio.Protocol):
             self._take_question(link_reports.decode_question(frame))
             return
         self._owner.frame_no = self._frame_no = self._frame_no + 1
+        if self._reporter is not None:
+            self._reporter.arrived_bytes += len(frame)
         for check in self._owner.frame_checks:
             check(self.address, self._handshake.peer, frame)
         if self._user is None or self._is_allowed(self._user, frame):
@@ -309,6 +320,9 @@ class InboundConnection(asyncio.Protocol):
         if question.line == self._handshake.line:
             self._owner.loop.call_soon(self._report_unless_frames_follow, self._frame_no)
             return
+        if question.line == SUBSCRIPTION:
+            self._subscribe()
+            return
         # Only the caller knows the id, unless it has travelled in clear. Still, a user must not end the connection of anybody else.
         established = (other for other in self._owner.incoming if other._authenticator is not None and other._user == self._user)
         asked = next((other for other in established if other._handshake.line == question.line), None)
@@ -317,6 +331,13 @@ class InboundConnection(asyncio.Protocol):
         elif asked is not None:
             asked._is_replaced = True
             asked.close()
+
+    def _subscribe(self) -> None:
+        """Report the progress of this connection from now on, if this node watches transfers. The first report confirms that."""
+        if self._owner.transfers is not None and self._reporter is None:
+            is_client = self._user is not None or not self._owner.is_server(self.address, self._handshake.peer)
+            self._reporter = ProgressReporter(self._owner.transfers, self.address, is_client, partial(self.send_back, 0))
+            self._reporter.report(is_slow=False)
 
     def _report_unless_frames_follow(self, frame_no: int) -> None:
         """Answer a question about this connection, if that question is the last thing that has arrived.

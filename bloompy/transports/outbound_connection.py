@@ -4,7 +4,8 @@
 After the handshake, they are written directly. An established connection is never reopened. When it ends, the transport discards the
 `OutboundConnection`, and creates a new one for the next frame.
 
-The peer sends only invitations back, its answers if this node has no port (`return_paths.py`), and reports (`link_reports.py`).
+The peer sends only invitations back, its answers if this node has no port (`return_paths.py`), and reports (`link_reports.py`,
+`transfer_progress.py`).
 """
 
 from __future__ import annotations
@@ -16,12 +17,13 @@ import random
 import socket
 import ssl
 from collections import deque
+from collections.abc import Callable
 from contextlib import suppress
 from typing import cast
 
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import AuthenticationError, BloomError, CertificateError, IncompatibleVersion, TransportError, WireError
-from bloompy.transports import link_reports
+from bloompy.transports import link_reports, transfer_progress
 from bloompy.transports.addresses import owner_of, split_address
 from bloompy.transports.authentication_handshake import (
     ACCEPTED,
@@ -41,6 +43,7 @@ from bloompy.transports.stream_framing import FrameReader, enable_keepalive, lim
 from bloompy.transports.tcp_shared_state import TcpTransportBase
 from bloompy.transports.tls import TLS
 from bloompy.transports.tls_session import TlsSession, certificate_error
+from bloompy.transports.transfer_progress import BULK_BYTES, CONFIRMED_BYTES, SUBSCRIPTION, decode_progress
 
 _LOG = traceback_logger("bloompy.transports")
 _FIRST_DELAY_S = 0.02
@@ -89,6 +92,8 @@ class OutboundConnection(asyncio.Protocol):
         self._asked_after: int | None = None  # the last frame before the question whose report is missing
         self._next_report: asyncio.Future[LinkReport | None] | None = None  # for a question about another connection
         self._has_sent_all = False
+        self._sent_bytes = 0  # the total size of the frames that `send` has accepted
+        self._arrived_bytes: int | None = None  # how many of those bytes the peer has confirmed; None unless it reports progress
         self._reset_handshake()
 
     # -- sending
@@ -102,6 +107,7 @@ class OutboundConnection(asyncio.Protocol):
             self._owner.drop(self.address, 1, "its queue is full")
             return
         self._owner.frame_no = self._frame_no = self._frame_no + 1
+        self._sent_bytes += len(frame)
         if self._authenticator is None or transport is None:
             self._queued.append(frame)
             self._queued_bytes += len(frame)
@@ -109,6 +115,14 @@ class OutboundConnection(asyncio.Protocol):
             self._write(self._authenticator.close(self._for_peer(frame)))
         else:
             self._owner.drop(self.address, 1, "the connection ended")
+
+    def track_last_frame(self) -> Callable[[], bool] | None:
+        """Return a function that says whether the last frame so far is in flight, or None if few bytes are."""
+        end = self._sent_bytes
+        if end - (self._arrived_bytes or 0) < BULK_BYTES:
+            return None
+        # The peer confirms no less than `CONFIRMED_BYTES` at once, so it may never confirm the last few bytes.
+        return lambda: self._arrived_bytes is not None and end - self._arrived_bytes >= CONFIRMED_BYTES and self.is_open
 
     def _for_peer(self, frame: bytes) -> bytes:
         """Return the frame in a form that this peer understands. The column names are removed if the peer's release cannot read them."""
@@ -278,6 +292,10 @@ class OutboundConnection(asyncio.Protocol):
             owner.receive(self._peer_name, numbered[NUMBER_BYTES:])
         elif not number and numbered.startswith(MARK, NUMBER_BYTES):
             self._take_report(link_reports.decode_report(numbered[NUMBER_BYTES:]))
+        elif not number and numbered.startswith(transfer_progress.MARK, NUMBER_BYTES):
+            self._arrived_bytes, is_slow = decode_progress(numbered[NUMBER_BYTES:])
+            if is_slow and owner.transfers is not None:
+                owner.transfers.note_progress(self.address)
         elif not number and not self._is_client:
             owner.invited(Invitation.decode(numbered[NUMBER_BYTES:]))
         elif number:
@@ -420,6 +438,9 @@ class OutboundConnection(asyncio.Protocol):
             self.hold(self._owner.paused)
         elif not self._handshake.is_two_way:
             self._owner.met_earlier_release(self._transport.get_extra_info("sockname")[0])
+        if self._owner.transfers is not None and self.is_watchable:
+            # The subscription comes before all frames, so that both ends count the same bytes.
+            self.write_question(LinkQuestion(SUBSCRIPTION))
         for frame in self._queued:
             self._write(authenticator.close(self._for_peer(frame)))
         self._queued.clear()

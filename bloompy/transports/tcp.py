@@ -37,6 +37,7 @@ from bloompy.transports.revocations import Revocations
 from bloompy.transports.tcp_shared_state import TcpTransportBase, ignore
 from bloompy.transports.tls import TLS
 from bloompy.transports.tls_renewal import LOOK_S, TlsRenewal
+from bloompy.transports.transfer_progress import TransferTracker
 
 _FLUSH_S = 1.0
 """How many seconds `close` waits for queued frames to leave."""
@@ -154,6 +155,24 @@ class TcpTransport(TcpTransportBase):
             self.frame_no = number
         elif (peer := self._connect_to(address)) is not None:
             peer.send(frame)
+
+    def watch_transfers(self, on_progress: Callable[[str], object] = ignore) -> None:
+        """Do what `FlowTransport.watch_transfers` describes. A client may leave the function out, and read `has_slow_transfer`."""
+        self.transfers = self.transfers or TransferTracker()
+        self.transfers.listeners.append(on_progress)
+
+    def track_last_frame(self, address: str) -> Callable[[], bool] | None:
+        """Do what `FlowTransport.track_last_frame` describes."""
+        peer: OutboundConnection | None = self.outgoing.get(address)
+        return None if peer is None else peer.track_last_frame()
+
+    @property
+    def has_slow_transfer(self) -> bool:
+        """Whether a slow transfer is running, so that a retry would only add to it. It needs `watch_transfers`.
+
+        For a client, that is a request on its way, or a transfer between the servers after it has sent them bulk data.
+        """
+        return self.transfers is not None and self.transfers.is_recent
 
     def trouble(self, address: str) -> str:
         """Return why this node cannot reach a peer now, or "" if no problem is known."""

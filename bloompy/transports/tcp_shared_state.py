@@ -21,6 +21,7 @@ from bloompy.transports.credentials import GivenTLS, Secret, credentials_of
 from bloompy.transports.descriptor_budget import BUDGET
 from bloompy.transports.greeting import FIRST_VERSION, Greeting
 from bloompy.transports.return_paths import Invitation, ReturnPaths
+from bloompy.transports.transfer_progress import TransferTracker
 
 _LOG = logging.getLogger("bloompy.transports")
 _MAX_GIVEN_UP = 1_000
@@ -46,6 +47,7 @@ class TcpTransportBase:
         given_up: for each address that we stopped trying to reach, the last error. The entry is removed when a new attempt begins.
         rejections: the errors of those addresses whose last handshake has failed because of credentials or versions.
         return_paths: the ways back to peers that have connected to this node.
+        transfers: what the node knows about its slow transfers, or None if nobody watches them.
         return_key: the key of this node's return address, or b"" if it has none.
         door: the admission control of the listening port.
         serves: whether this node is a server. A client admits peers without checking its connection limit.
@@ -76,6 +78,7 @@ class TcpTransportBase:
         self.given_up: dict[str, str] = {}
         self.rejections: dict[str, BloomError] = {}
         self.return_paths = ReturnPaths(self.limits, self.drop)
+        self.transfers: TransferTracker | None = None
         self.return_key = b""
         for_servers = self.limits.connections // 10
         self.door = AdmissionControl(self.limits.connections + for_servers, for_servers)

@@ -74,6 +74,8 @@ class Proposer(Acceptor, Log):
 
     # --- Phase 2
 
+    # A command that is already waiting or proposed in this ballot, so that a copy needs no slot. `wings/slow_links.py` fills it.
+    undecided = scratch("session, number")
     # All commands that need a slot: first those in `waiting`, then those that the program proposes in this tick.
     queue = scratch("ballot -> commands")
     # A membership change that the leader may propose now, and the command that asked for it. `wings/membership.py` fills it.
@@ -148,7 +150,7 @@ class Proposer(Acceptor, Log):
     @rule
     def batches(self) -> None:
         # Only the leader takes new commands. It puts them at the end of its queue.
-        incoming = sorted((p.session, p.number, encoded(p.command)) for p in self.propose if self.leads)
+        incoming = sorted((p.session, p.number, encoded(p.command)) for p in self.propose if self.leads and p not in self.undecided)
         self.queue <= (row(b, commands=(*self.waiting[b].commands, *incoming)) for b in self.leads)
         # A new batch must wait until all slots with reported votes are proposed, and until the window has room.
         # The batch may be empty in two cases. It may carry only a membership change. Or it may just fill a slot, so that the log reaches

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from bloompy import Bloom, agg, channel, interface, module, param, row, rule, scratch, table
 from bloompy_paxos.quorums import LOWEST, both_reached
 from bloompy_paxos.rules.admission import Admissions
-from bloompy_paxos.timeouts_and_size_limits import DOUBLINGS, RESENT_BYTES, SELDOM
+from bloompy_paxos.timeouts_and_size_limits import DOUBLINGS, RESENT_BYTES, SELDOM, SLOWEST_BYTES_PER_S
 
 LOG = "replica_log"
 """The prefix of the log's collections."""
@@ -39,6 +39,8 @@ class ReplicaStatus(NamedTuple):
 
 class Sequencer(Admissions):
     """Brings the input of all members to a leader that can run it, and keeps the log until the replica has stored its effects."""
+
+    __resent__ = (*Admissions.__resent__, "relay")
 
     # When this member's store was created, and how often the member has started.
     life = table("-> created: float, starts: int", durable=True)
@@ -107,9 +109,13 @@ class Sequencer(Admissions):
     # An order that this member answers in this tick.
     answering = scratch("client, number")
 
-    def relay_wait_s(self, size_bytes: int) -> float:
-        """Return how long a follower waits before it repeats an input. A large input waits longer."""
-        return float(self.pulse_s * min(1 + size_bytes // RESENT_BYTES, 2 * SELDOM))
+    def relay_wait_s(self, size_bytes: int, is_link_slow: bool) -> float:
+        """Return how long a follower waits before it repeats an input. A large input waits longer, above all on a slow link.
+
+        There the input may have arrived, while the entry with its effects is still on its way back.
+        """
+        transfer_s = size_bytes / SLOWEST_BYTES_PER_S if is_link_slow else 0.0
+        return float(self.pulse_s * min(1 + size_bytes // RESENT_BYTES, 2 * SELDOM) + transfer_s)
 
     @rule
     def founding(self) -> None:
@@ -124,7 +130,8 @@ class Sequencer(Admissions):
         open_inputs = (row(u) for u in self.unconfirmed if u.number not in self.withdraw)
         self.offer <= (s for s in self.submit if s.number not in self.withdraw)
         self.offer <= (row(u) for u in open_inputs if u.ballot != self.following.ballot)
-        self.offer <= (row(u) for p in self.pulse for u in open_inputs if not 0 <= p.time - u.time < self.relay_wait_s(len(u.data)))
+        self.offer <= (row(u) for p in self.pulse for u in open_inputs
+                       if not 0 <= p.time - u.time < self.relay_wait_s(len(u.data), self.following.leader in self.slow_link))
         self.unconfirmed <+- (row(o, ballot=self.following.ballot, time=self.now) for o in self.offer)
         self.unconfirmed <- (u for w in self.withdraw for u in self.unconfirmed(w.number))
         self.relay <~ ((f.leader, o.data) for o in self.offer for f in self.following if f.leader not in ("", self.me))

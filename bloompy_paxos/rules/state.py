@@ -69,6 +69,8 @@ class ReplicatedState(Snapshots, Service, state=("answered", "session", "adoptio
     __leading__ = "log.leading"
     __known__ = {"": "log.config"}
     __requests__ = {"request": ("reply", "{kind} {command}")}
+    # A follower forwards each retry of a client.
+    __resent__ = "request"
 
     # The addresses of the founding members. For a replica that you will add later, pass ().
     members: tuple[str, ...] = param(())

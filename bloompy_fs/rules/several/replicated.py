@@ -53,6 +53,8 @@ class ReplicatedNameNode(
     __leading__ = "log.leading"
     __requests__ = {"request": ("response", "{op} {path}"), "passed": ("response", "{op} {path}")}
     __known__ = {"NameNode": "log.config", "DataNode": "datanode"}
+    # A follower forwards each retry of a client.
+    __resent__ = "passed"
 
     # The next eight params are passed on to `MultiPaxos`.
     # The addresses of the first members of the group.

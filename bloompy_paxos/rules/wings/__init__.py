@@ -4,6 +4,7 @@ The core (`acceptor.py`, `proposer.py`, `learner.py` and `election.py`) elects l
 
 Each of the following files has one class, which inherits from the class in the file before it:
 
+- `slow_links`: keeps the leader while heartbeats wait behind bulk data.
 - `transfer`: sends snapshots to replicas that are far behind.
 - `room`: makes a leader step down when its disk is full.
 - `truncation`: deletes old log entries.

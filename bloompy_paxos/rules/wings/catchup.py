@@ -46,7 +46,9 @@ class CatchUp(Truncation):
         # A heartbeat of the current leader says how far the log is decided.
         # Ignore the heartbeat if this node has voted for the next unapplied slot in the leader's ballot.
         # The learner then takes the value from that vote.
-        self.ahead <= ((h.leader, h.slot) for h in self.hail if h in self.sign and not self.vote(self.applied.slot + 1, ballot=h.ballot))
+        # On a slow link, the heartbeat often arrives in one tick with the proposal. A fetch would bring a copy of all that is in flight.
+        self.ahead <= ((h.leader, h.slot) for h in self.hail if h in self.sign and not self.vote(self.applied.slot + 1, ballot=h.ballot)
+                       and not (h.leader in self.slow_link and self.p2a(ballot=h.ballot, slot=self.applied.slot + 1)))
         # A new leader may be behind an acceptor that has promised its ballot.
         self.ahead <= ((x.acceptor, x.applied) for p in self.pulse for x in self.promise(ballot=self.ballot.ballot))
         # Fetch entries from a node that is ahead, unless the next slot is already in the log or a newer snapshot is arriving.

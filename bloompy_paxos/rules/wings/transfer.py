@@ -13,12 +13,12 @@ its first row.
 """
 
 from bloompy import agg, invariant, row, rule, scratch, table
-from bloompy_paxos.rules.election import Election
+from bloompy_paxos.rules.wings.slow_links import SlowLinks
 from bloompy_paxos.snapshot_chunks import piece_of, rows_of, state_of
-from bloompy_paxos.timeouts_and_size_limits import LONGEST_S, PATIENCE_S, SELDOM
+from bloompy_paxos.timeouts_and_size_limits import LONGEST_S, PATIENCE_S, SELDOM, SLOWEST_BYTES_PER_S
 
 
-class SnapshotTransfer(Election):
+class SnapshotTransfer(SlowLinks):
     """Takes, sends, receives and restores snapshots. Every replica can be a sender and a receiver."""
 
     # The last slot that this replica has deleted from its log. Restoring a snapshot also sets this slot (see `truncation.py`).
@@ -59,6 +59,10 @@ class SnapshotTransfer(Election):
     # Receiver: a snapshot whose pieces this node deletes in this tick.
     done = scratch("stamp")
 
+    def piece_patience_s(self, is_link_slow: bool) -> float:
+        """Return how long a piece may take to arrive, before its snapshot is given up."""
+        return PATIENCE_S + (self.piece_bytes / SLOWEST_BYTES_PER_S if is_link_slow else 0.0)
+
     @rule
     def taking(self) -> None:
         # Take a snapshot when a replica needs one, unless `kept` already holds one. All receivers share that snapshot.
@@ -94,6 +98,9 @@ class SnapshotTransfer(Election):
         # As long as the snapshot is kept, `truncation.py` keeps a longer log, so that the receiver can catch up afterwards.
         self.needed <+- (self.now for d in self.demand)
         self.needed <+- (self.now for m in self.fetch if m.first <= self.applied.slot - self.keep)
+        # On a slow link, the receiver cannot ask for more until the first piece has arrived.
+        self.needed <+- (self.now for t in self.transferring for s in self.piece_sent(t.node)
+                         if 0 <= self.now - s.time <= self.piece_patience_s(True))
         # Delete the snapshot when no replica has needed it for a while: `PATIENCE_S` plus the duration of the transfer.
         # The extra time lets the receiver restore the snapshot. Also delete the snapshot if the log no longer has the entries that follow
         # it.
@@ -131,9 +138,10 @@ class SnapshotTransfer(Election):
         self.founded <+- (row(s) for s in snapshot)
 
         # Delete the pieces of a snapshot once it is no longer ahead of this node's state, for example because it was restored.
-        # Also delete them if the sender has been silent for `PATIENCE_S`.
+        # Also delete them if the sender has been silent for `PATIENCE_S`. A slow link gets more time.
         self.done <= (row(s) for p in self.pulse for s in self.arriving if s not in self.taken
-                      and (s.slot <= self.applied.slot or not 0 <= p.time - s.time <= PATIENCE_S))
+                      and (s.slot <= self.applied.slot
+                           or not 0 <= p.time - s.time <= self.piece_patience_s(s.source in self.slow_link)))
         self.arriving <- self.done
         self.arrived <- (r for d in self.done for r in self.arrived(stamp=d.stamp))
 

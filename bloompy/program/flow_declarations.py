@@ -1,0 +1,25 @@
+"""Reads the class attributes `__resent__` and `__transfers__`, with which a program asks for `bloompy/runtime/flow_control.py`."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from bloompy.declarations.inner_programs import ModuleDeclaration
+from bloompy.errors import UsageError
+
+
+def named_collections(cls: type[Any], attribute: str, kind: str) -> tuple[str, ...]:
+    """Return the full names of the collections that a class and its modules name in an attribute. It holds one name or a tuple of names.
+
+    Raises:
+        UsageError: a name is not that of a collection of this kind.
+    """
+    declared = getattr(cls, attribute, ())
+    names = list(declared) if isinstance(declared, tuple) else [declared]
+    for name in names:
+        if not isinstance(name, str) or getattr(cls.program_ir.by_name.get(name), "kind", "") != kind:
+            raise UsageError(f"{cls.__qualname__}.{attribute} names {name!r:.80}, but the class has no such {kind}")
+    for module_name, declaration in cls._declared.items():
+        if isinstance(declaration, ModuleDeclaration):
+            names += [f"{module_name}.{name}" for name in named_collections(declaration.program, attribute, kind)]
+    return tuple(names)
