@@ -282,7 +282,7 @@ class Node(NodeLifecycle, Generic[P]):
                 An input, scratch or table of this node gets the row in the next tick.
             row: the request. If the channel has a column for the client's address, give `node.address` there.
             reply: the name of the collection in which the reply will appear. The reply is the first new row that matches the request in the
-                request's key columns. Columns are matched by name.
+                request's key columns. Columns are matched by name. Different requests that would get the same reply take turns.
             timeout_s: how many seconds to wait.
 
         Returns:
@@ -291,6 +291,7 @@ class Node(NodeLifecycle, Generic[P]):
         Raises:
             CallTimeout: if no reply came in time. The request may or may not have been served. A replicated group runs it at most once,
                 and may give the reason as one of the subclasses `RequestFailed`, `GroupSealed` and `NoMajority`.
+            AmbiguousReply: if the reply cannot be told from that to another call. This is a `CallTimeout`, too.
             UsageError: if the two collections have no key columns in common.
             RowError: if the row does not fit the collection.
             any error that made the request's tick fail at this node, or that prevented the row from being sent.

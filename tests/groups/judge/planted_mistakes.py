@@ -8,6 +8,8 @@ import textwrap
 from typing import NamedTuple
 from unittest.mock import patch
 
+from bloompy.runtime.call_lines import CallLines
+from bloompy.runtime.group_calls import GroupCalls
 from bloompy_paxos.replication.driver import ReplicaDriver
 from bloompy_paxos.replication.leading.call_records import CallRecords
 from bloompy_paxos.replication.leading.group_clock import GroupClock
@@ -74,3 +76,13 @@ MISTAKES = {
     "a newer follower ignores deletions": Mistake(ForeignTable.decode, "moved[conversion.key(old_key)] = None", "pass"),
     "a switch does not write converted rows": Mistake(Leader._choose_tables, "table.number not in state.codecs", "False"),
 }
+
+CALL_MISTAKES = {
+    "different requests share a reply": Mistake(CallLines._may_share_reply, "if line.queued:", "return True\n    if False:"),
+    "the reply to an ended call ends the next one": Mistake(
+        GroupCalls._new_replies, "self._outbox.name_reply(self._abandoned.pop(number), number, row)", "pass"
+    ),
+    "calls with one key share a tick": Mistake(CallRecords._admit, "rivals[-1].step == call.step", "False"),
+    "an outdated address loses the tickets": Mistake(GroupCalls.learn, "not is_current and route.is_replica", "False"),
+}
+"""Mistakes on the way between a caller and a group, for `call_runs.py`."""
