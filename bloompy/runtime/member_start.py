@@ -99,9 +99,11 @@ class MemberStart:
             return
         routes = [route for route in self.routes.values() if route.partition == membership.partition]
         if self._joins is not None:
-            if not routes:
-                message = f"{member} is one of the first members of {membership.address}, and cannot join while no other member answers"
-                raise GroupMismatch(message, hint="start the others first; the first start of a new group needs no --joins")
+            # Most likely somebody has given --joins to the members of a new group, which would then wait for each other for ever.
+            if len(membership.layout[membership.partition]) > 1 and not routes and not self._adopt:
+                message = f"{member} is one of the first members of {membership.address}, and cannot join while none of the others answers"
+                hint = "a new group needs no --joins; otherwise start the others first, or add --adopt if the group no longer has them"
+                raise GroupMismatch(message, hint=hint)
             return
         best_informed = max(routes, key=lambda route: (route.leader == route.member, route.step or 0), default=None)
         if best_informed is not None and member not in best_informed.members:

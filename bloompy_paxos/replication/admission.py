@@ -70,7 +70,7 @@ class OwnStore:
             message = f"{member} has lost its store, or has an older copy of it, so it has forgotten its votes"
             hint = (
                 f"give it its latest store; if that is lost, run `bloompy group remove {member} --group {self._group}`, "
-                f"start it with an empty store and --joins, and run `bloompy group add {member} --group {self._group}`"
+                f"start it with an empty store, and run `bloompy group add {member} --group {self._group}`"
             )
             raise StoreError(message, hint=hint)
 
