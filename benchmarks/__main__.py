@@ -22,6 +22,7 @@ NAMES = [
     "explaining", "local_jobs", "replicated_log", "large_values", "recording", "least_log", "replicated_namenode",  # processes
     "groups",
     "deploys",
+    "silent_links",
     "servers",
     "files", "hdfs_file", "hdfs_names", "hdfs_fixture", "appended_lines", "formats", "tls", "backups",
     "linearizability", "exploration", "model_checkers", "provenance", "lineage", "schedules", "campaign_speed", "campaign_cores",

@@ -49,6 +49,7 @@ DEAR = [
     "replicated_log",
     "groups",
     "deploys",
+    "silent_links",
     "servers",
     "tls",
     "explaining",
