@@ -80,6 +80,7 @@ class ChainSender:
         self._packet_number = 0  # the sequence number of the last packet sent
         self._unsent = b""  # written data that does not fill a block yet
         self._has_reply = False  # whether the DataNode's reply to the write request has been read
+        self._has_ended = False  # whether the last packet was sent
 
     def begin(self, chunk: int, chain: Sequence[ChainHop], secret: Secret, base: int = -1, length: int = 0, ticket: bytes = b"") -> None:
         """Connect to the first DataNode of `chain`, and ask it to write `chunk`.
@@ -115,6 +116,7 @@ class ChainSender:
     def send(self, data: Buffer, sums: bytes, is_last: bool = False, syncs: bool = False) -> None:
         """Send `data` with its checksums as the next packet. `is_last` ends the chunk, and `syncs` requests an fsync."""
         self._packet_number += 1
+        self._has_ended = is_last
         self.stream.pass_on(packet_head(self._packet_number, self._next_offset, len(data), sums, is_last, syncs), data)
         self._next_offset += len(data)
 
@@ -134,7 +136,9 @@ class ChainSender:
 
     def wait(self) -> None:
         """Send a heartbeat, so that the DataNodes do not time out while there is nothing to write."""
-        self.stream.pass_on(_HEARTBEAT)
+        # On a slow link, this call may have waited for the last flush. The DataNode would then take a heartbeat for a new request.
+        if not self._has_ended:
+            self.stream.pass_on(_HEARTBEAT)
 
 
 def _block_header(chunk: int, base: int, length: int = 0, ticket: bytes = b"") -> dict[str, Any]:

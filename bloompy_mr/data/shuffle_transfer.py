@@ -284,7 +284,7 @@ class ShuffleFetcher:
         try:
             (length,) = _LENGTH.unpack(_receive(connection, _LENGTH.size))
         except EOFError as error:
-            raise EOFError(f"{error} without an answer, as a TaskTracker does if it has another secret") from None
+            raise EOFError(f"{error} without an answer; the TaskTracker has another secret, or is stopping") from None
         if length == _ABSENT:
             return _NOTHING
         if long is None or length <= LONG_BYTES:
@@ -321,7 +321,7 @@ class ShuffleFetcher:
         except EOFError as error:
             if self._tls is None:
                 raise
-            raise EOFError(f"{error} after the TLS handshake, as a TaskTracker does if this certificate is revoked") from None
+            raise EOFError(f"{error} after the TLS handshake; this certificate is revoked, or the TaskTracker is stopping") from None
 
     def _secured(self, connection: socket.socket, host: str, address: str) -> Stream:
         """Wrap a connection in TLS if the cluster uses TLS, and check that the peer has a server's certificate."""
