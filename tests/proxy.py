@@ -22,6 +22,11 @@ class Link:
     silent: set[str] = field(default_factory=set)
     carried_bytes: dict[str, int] = field(default_factory=lambda: dict.fromkeys(DIRECTIONS, 0))
 
+    def close(self):
+        for end in (self.caller, self.listener):
+            with suppress(OSError), end:
+                end.shutdown(socket.SHUT_RDWR)
+
 
 class Proxy:
     """Forwards a free port of this machine to `target`. Use it in a `with` block.
@@ -61,9 +66,7 @@ class Proxy:
 
     def close_links(self):
         for link in self.links:
-            for end in (link.caller, link.listener):
-                with suppress(OSError), end:
-                    end.shutdown(socket.SHUT_RDWR)
+            link.close()
 
     def stop_listening(self):
         self._is_listening = False

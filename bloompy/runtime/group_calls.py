@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import logging
 import math
+from collections import Counter
 from collections.abc import Callable, Mapping
 from itertools import count
 from random import Random
@@ -22,8 +23,10 @@ from attrs import define
 
 from bloompy.base.human_readable_text import printable
 from bloompy.errors import AmbiguousReply, GroupSealed, RequestFailed
+from bloompy.groups.call_channels import PROBE
 from bloompy.groups.routing_channels import AMBIGUOUS, ANSWERED, FAILED, RECEIPT, SEALED, TICKET, UNFIT, CallForm, Receipt, Route, Ticket
 from bloompy.interfaces import Clock, Timer, Unsendable
+from bloompy.runtime.bulk_repeats import BULK_BYTES, BulkProbes
 from bloompy.runtime.call_lines import REMEDY
 from bloompy.runtime.group_routing import GroupRouter, RowsByAddress
 from bloompy.runtime.pending_call import PendingCall, ReplyKey
@@ -33,6 +36,10 @@ from bloompy.schema.column_matching import marked_names
 REPEAT_S = 0.2
 """A client repeats a request after this long. Later pauses are half as long as the call has taken, up to `LONGEST_REPEAT_S`."""
 LONGEST_REPEAT_S = 2.0
+LATE_REPEAT_S = 5.0
+"""A client repeats bulk data after this long if the group has committed it or lost it, and may answer in a later tick."""
+SLOWEST_BYTES_PER_S = 50_000
+"""Bulk data keeps a member from answering. So a client stays with a silent member for as long as the data would take at this rate."""
 FRESH_S = 5.0
 """If a client has heard nothing from a partition for this long, it asks for the route before it sends a new call. See `Ticket.since`."""
 MAX_ABANDONED = 10_000
@@ -47,10 +54,14 @@ class Sender(Protocol):
     """What the calls need from their `Outbox`."""
 
     unsendable: Unsendable
+    last_frame_bytes: int
     name_reply: Callable[[ReplyKey, int, PlainRow], None]
 
     def group_at(self, address: str) -> GroupRouter | None:
         """Return the router for an address, or None if it is not that of a group."""
+
+    def runs_earlier_release(self, address: str) -> bool:
+        """Return whether a node is known to run a release that answers no probes."""
 
     def route_and_transmit(self, rows_by_address: RowsByAddress) -> None:
         """Send rows to nodes and groups at once."""
@@ -67,12 +78,14 @@ class _Partition:
         step: its last committed tick, or None if it takes no tickets.
         heard_at: when the client heard that.
         has_leader: whether the member that said it knew a leader.
+        leader: the last leader that a member has named.
     """
 
     index: int
     step: int | None = None
     heard_at: float = -math.inf
     has_leader: bool = False
+    leader: str = ""
 
 
 @define(eq=False)
@@ -84,6 +97,8 @@ class _Call:
         partition, member: where the request has last gone. They are None and "" before it is first sent.
         since: as in `Ticket`.
         repeat_at: when to send the request again.
+        size_bytes: its share of its last frame. That is 0 if the frame cannot be on its way any more.
+        sent_at: when that frame left.
         goes_alone: whether the request needs a frame of its own.
     """
 
@@ -98,6 +113,8 @@ class _Call:
     member: str = ""
     since: int = 0
     repeat_at: float = 0.0
+    size_bytes: int = 0
+    sent_at: float = 0.0
     goes_alone: bool = False
 
     def owner(self) -> _Partition:
@@ -145,6 +162,7 @@ class GroupCalls:
         self._partitions: WeakKeyDictionary[GroupRouter, list[_Partition]] = WeakKeyDictionary()
         self._forms: dict[tuple[str, str], CallForm] = {}
         self._timer: Timer | None = None
+        self._probes = BulkProbes(self._send_probe)
 
     @property
     def is_waiting(self) -> bool:
@@ -231,7 +249,10 @@ class GroupCalls:
         error = self._outbox.transmit_together(member, frame)
         if error is None:
             repeat_at = now + min(max((now - first.began_at) / 2, REPEAT_S), LONGEST_REPEAT_S)
+            size_bytes = self._outbox.last_frame_bytes // len(calls)
             for call in calls:
+                call.size_bytes = size_bytes
+                call.sent_at = now
                 call.member = member
                 call.repeat_at = repeat_at
         elif len(calls) > 1:
@@ -252,15 +273,62 @@ class GroupCalls:
     def _repeat(self) -> None:
         now = self.clock.now()
         self._timer = self.clock.call_at(now + REPEAT_S / 2, self._repeat) if self._open else None
-        # A time that is too far ahead means that the clock was set back.
-        self._unsent |= {number: call for number, call in self._open.items() if not 0 < call.repeat_at - now <= LONGEST_REPEAT_S}
+        if not self._open:
+            self._probes.clear()
+        staying = self._in_bulk(now)
+        probed: dict[tuple[str, CallForm], list[int]] = {}
+        for number, call in self._open.items():
+            # A time that is too far ahead means that the clock was set back.
+            if 0 < call.repeat_at - now <= (LONGEST_REPEAT_S if call.size_bytes else LATE_REPEAT_S):
+                continue
+            if number in staying and call.partition is not None:
+                call.router.watch(call.partition.index, needs_route=False)
+                probed.setdefault((call.member, self._form_of(call.pending)), []).append(number)
+            else:
+                self._unsent[number] = call
+        for (member, form), numbers in probed.items():
+            self._probes.ask(member, form, numbers, now)
         self.flush()
 
-    def follow_routers(self) -> None:
+    def _in_bulk(self, now: float) -> set[int]:
+        """Return the numbers of the calls whose requests may still be on their way, as a part of bulk data."""
+        sizes: Counter[str] = Counter()
+        for call in self._open.values():
+            sizes[call.member] += call.size_bytes
+        bulk = {member: size for member, size in sizes.items() if size >= BULK_BYTES and not self._outbox.runs_earlier_release(member)}
+        numbers = set()
+        for number, call in self._open.items() if bulk else ():
+            if call.size_bytes and call.member in bulk and call.partition is not None:
+                has_time = 0 <= now - call.sent_at < bulk[call.member] / SLOWEST_BYTES_PER_S
+                if has_time or call.member == call.router.chosen_in(call.partition.index):
+                    numbers.add(number)
+        return numbers
+
+    def _send_probe(self, member: str, form: CallForm, number: int) -> None:
+        matched = tuple(self._schemas[form.reply].names[position] for _, position in form.matched)
+        self._outbox.transmit_together(member, {PROBE: [(member, self._me, number, form.request, form.reply, matched)]})
+
+    def take_probe_answers(self, answers: list[PlainRow]) -> None:
+        """Take rows of `PROBED`. The calls that they are about may be repeated."""
+        for _, probe_number, is_prompt in answers:
+            member, numbers = self._probes.take_answer(probe_number)
+            for call in filter(None, map(self._open.get, numbers)):
+                if call.member == member:
+                    call.size_bytes = 0
+                    call.repeat_at = self.clock.now() + (REPEAT_S if is_prompt else LATE_REPEAT_S)
+
+    def hung_up(self, address: str) -> None:
+        """Take note that the connection of a node has ended, with all that was on its way. The routers know that already."""
+        for call in self._open.values():
+            if call.member == address:
+                call.size_bytes = 0
+        self._follow_routers()
+
+    def _follow_routers(self) -> None:
         """Send each call again whose router has chosen another member."""
-        for number, call in self._open.items():
-            if call.partition is not None and call.member != call.router.chosen_in(call.partition.index):
-                self._unsent[number] = call
+        moved = [call for call in self._open.values() if call.partition and call.member != call.router.chosen_in(call.partition.index)]
+        staying = self._in_bulk(self.clock.now()) if moved else set()
+        self._unsent |= {call.number: call for call in moved if call.number not in staying}
         self.flush()
 
     # -- receiving
@@ -282,7 +350,16 @@ class GroupCalls:
             partition.step = route.step if is_current else None
             partition.heard_at = self.clock.now()
             partition.has_leader = bool(route.leader)
-        self.follow_routers()
+            if route.leader not in ("", partition.leader):
+                self._note_leader(partition, route.leader)
+        self._follow_routers()
+
+    def _note_leader(self, partition: _Partition, leader: str) -> None:
+        """Take note of a new leader. The old one may be down, so nothing counts as on its way to it."""
+        for call in self._open.values():
+            if call.member == partition.leader:
+                call.size_bytes = 0
+        partition.leader = leader
 
     def _move_calls(self, router: GroupRouter, successor: GroupRouter) -> None:
         """Send the calls for an address that is out of date to the current address of its group."""

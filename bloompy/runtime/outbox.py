@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from bloompy.errors import BloomError, UsageError, WireError
 from bloompy.groups.addresses import Layout, layout_of
+from bloompy.groups.call_channels import PROBED
 from bloompy.groups.routing_channels import RECEIPT, ROUTE, Route
 from bloompy.interfaces import Clock, Codec, Transport, Unsendable
 from bloompy.ir.program import Program
@@ -43,6 +44,7 @@ class Outbox:
         layout_of: returns the members of a group, or None for the address of a single node.
         routers: the router for each group to which rows have gone, by the group's address.
         name_reply: gets the key and the number of a call, and the row that a group has named as its reply.
+        last_frame_bytes: the size of the last frame from `transmit_together`.
         is_closed: whether `close` has been called.
     """
 
@@ -70,6 +72,7 @@ class Outbox:
         self.routers: dict[str, GroupRouter] = {}
         self._group_calls: GroupCalls | None = None  # created by the first call to a replicated group
         self.name_reply: Callable[[ReplyKey, int, PlainRow], None] = lambda key, number, row: None
+        self.last_frame_bytes = 0
         self.is_closed = False
         self._me = me
         self._alias = me  # another address of this node
@@ -240,6 +243,8 @@ class Outbox:
             address = peer.partition(" (")[0]
             for router in self.routers.values():
                 router.heard_from(address)
+        if self._group_calls is not None and PROBED in rows_by_channel:
+            self._group_calls.take_probe_answers(rows_by_channel[PROBED])
         if RECEIPT not in rows_by_channel or self._group_calls is None:
             return letters
         self._group_calls.take_receipts(rows_by_channel)
@@ -251,7 +256,7 @@ class Outbox:
             for router in self.routers.values():
                 router.hung_up(address)
             if self._group_calls is not None:
-                self._group_calls.follow_routers()
+                self._group_calls.hung_up(address)
 
     def close(self) -> None:
         """Stop sending rows to groups again."""
@@ -277,6 +282,7 @@ class Outbox:
     def transmit_together(self, address: str, rows_by_channel: dict[str, list[PlainRow]]) -> Exception | None:
         """Send rows to a node in a single frame. If that is impossible, send nothing, and return the reason."""
         if address in self.local_receivers:
+            self.last_frame_bytes = 0
             self.transmit({address: rows_by_channel})
             return None
         errors: list[Exception] = []
@@ -286,6 +292,7 @@ class Outbox:
             return errors[0]
         if len(frames) > 1:
             return WireError(f"the row and the number of its call take more than a frame of {frame_bytes:,} bytes", hint="send it in parts")
+        self.last_frame_bytes = sum(map(len, frames))
         self._counters.pace.look(self._counters.ticks)
         self._send_frames(address, frames, rows_by_channel)
         return None

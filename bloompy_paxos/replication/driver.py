@@ -222,7 +222,9 @@ class ReplicaDriver(Driver):
         # A client that has chosen the wrong partition hears nothing, asks for the route, and then repeats its call at the right one.
         if (positions := self.gate.own_positions(channel, rows)) is not None:
             arrival = arrival.only(positions)
-        if ticket.is_repeated and (leader := self._replica.leader) is not None:
+        if (leader := self._replica.leader) is not None:
+            leader.calls.large_replies.note_connection(client, peer)
+        if ticket.is_repeated and leader is not None:
             outcomes = Outcomes()
             self.outbox.flush()
             arrival = leader.calls.unknown(arrival, outcomes)

@@ -35,6 +35,7 @@ from bloompy.schema import Key, PlainRow
 from bloompy.schema.column_matching import column_order, marked_names
 from bloompy.transports.addresses import owner_of
 from bloompy_paxos.replication.leading.inputs import Arrival
+from bloompy_paxos.replication.leading.large_replies import LARGE_BYTES, LargeReplies
 from bloompy_paxos.replication.leading.ticks import text_of
 from bloompy_paxos.replication.state.catalog import CALLS
 from bloompy_paxos.replication.state.committed import CommittedState
@@ -132,12 +133,15 @@ class CallRecords:
     Args:
         state, program, codecs: those of the leader.
         keep_s: the outcome of a call is erased between one and two times this long after its client has last asked.
+        clock: returns this replica's time.
 
     Attributes:
+        large_replies: those that may still be on their way.
         erasure_at: when an entry must erase old outcomes, by the group's time. It is infinite while no record has any data.
     """
 
-    def __init__(self, state: CommittedState, program: Program, codecs: RowCodecs, keep_s: float) -> None:
+    def __init__(self, state: CommittedState, program: Program, codecs: RowCodecs, keep_s: float, clock: Callable[[], float]) -> None:
+        self.large_replies = LargeReplies(clock)
         self._state = state
         self._records = state.tables.read(CALLS)
         self._program = program
@@ -202,10 +206,14 @@ class CallRecords:
     def _answer_again(self, record: PlainRow, client: str, channel: str, outcomes: Outcomes) -> None:
         _, number, _, kind, data = record
         if kind == self._kinds.get(channel):
+            if self.large_replies.may_be_in_flight(client, number):
+                return
             with suppress(WireError):
                 [reply] = self._codecs.of_rows(channel).decode_typed(data)
                 if reply[self._channels[channel].address or 0] == client:
                     outcomes.answer(client, channel, number, reply, len(data))
+                    if len(data) >= LARGE_BYTES:
+                        self.large_replies.note_sent(client, number, len(data))
                 return
         reason = data.decode() if kind in (_FAILED, _AMBIGUOUS) else _NO_LONGER_KEPT if kind == _ERASED else _OUTDATED
         outcomes.refuse(client, AMBIGUOUS if kind == _AMBIGUOUS else FAILED, reason, [number])
@@ -313,6 +321,8 @@ class CallRecords:
                         self._changed[call.caller] = (call.caller, call.number, call.step, kind, data)
                         outcomes.answer(call.client, channel, call.number, row, len(data))
                         others.pop(position, None)
+                        if len(data) >= LARGE_BYTES:
+                            self.large_replies.note_sent(call.client, call.number, len(data))
         return list(others.values())
 
     def _refuse_rivals(self, rivals: Sequence[_Call], outcomes: Outcomes) -> None:

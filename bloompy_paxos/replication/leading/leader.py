@@ -82,7 +82,7 @@ class Leader(InputTicks):
         program = self.machine.program
         assert isinstance(state.tables, MachineTables)
         self.clock = GroupClock(membership.member)
-        self.calls = CallRecords(state, program, codecs, keep_s)
+        self.calls = CallRecords(state, program, codecs, keep_s, self.machine.clock)
         self.has_started = False
         self._state = state
         self._tables = state.tables

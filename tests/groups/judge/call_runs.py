@@ -18,7 +18,7 @@ from bloompy.errors import AmbiguousReply, CallTimeout
 from bloompy.sim import Faults, Simulation
 from bloompy.stages import partitioned
 from bloompy_paxos import replicated
-from tests.groups.judge.services import DEAD_LETTER, NEVER, random_service
+from tests.groups.judge.services import AT_ONCE, DEAD_LETTER, NEVER, random_service
 
 GROUP = "service"
 OUTDATED = "service before it grew"
@@ -50,6 +50,8 @@ class CallRun:
         self.answered = Counter()
         self.dead_letters = set()
         self.needed_bytes = 0
+        self.tasks = []
+        self.deploy = None
         self.sim = Simulation(seed, faults=FAULTS if self.kind == "rough" else None, trace=False, dead_letters="allow", allow="undeliverable")
 
     def start(self):
@@ -72,10 +74,12 @@ class CallRun:
     async def call(self, client, account, token, way, payload="", timeout_s=PATIENCE_S):
         """Make one call. Return its error, or None."""
         columns = {"server": self.addresses[client.address], "client": client.address, "account": account, "no": 0}
-        columns |= {"token": token, "way": way, "payload": payload}
+        # The bulk data may be in the reply instead.
+        is_download = way == AT_ONCE and self.random.random() < 0.4
+        columns |= {"token": token, "way": way, "payload": "" if is_download else payload, "size": len(payload) * is_download}
         request = tuple(columns[name] for name in self.service.wire.program_ir.schemas["request"].names)
         self.calls[account, token] += 1
-        # The request goes to the leader, and its entry to two followers.
+        # The data goes between the client and the leader, and in an entry to two followers.
         self.needed_bytes += 3 * len(payload)
         if way == DEAD_LETTER:
             self.dead_letters.add((account, token))
@@ -117,26 +121,28 @@ class CallRun:
                 break
         assert error is None, f"a call fails after all faults have ended: {error}"
 
-    def finish(self, tasks):
-        self.sim.run_until(lambda: all(task.done() for task in tasks), 10 * PATIENCE_S)
+    def is_done(self):
+        return all(task.done() for task in self.tasks) and (self.deploy is None or self.deploy.done())
 
     def play(self):
         sim = self.sim
         terms = self.terms() if self.kind == "slow" else None
         began = sim.now
-        tasks = [sim.spawn(self.handle, client, handler) for client in self.clients for handler in range(self.random.randint(1, 4))]
+        tasks = self.tasks
+        tasks += [sim.spawn(self.handle, client, handler) for client in self.clients for handler in range(self.random.randint(1, 4))]
         if self.random.random() < 0.3:  # A user clicks three times.
             tasks += [sim.spawn(self.call, self.clients[1], 3, "clicks", self.service.ways[0]) for _ in range(3)]
         if self.kind == "rough" and self.random.random() < 0.5:
             sim.run(for_s=self.random.choice([0.0, 0.3, 1.0]))
-            tasks.append(self.group.deploy(self.versions[1], every_s=0.5))
+            self.deploy = self.group.deploy(self.versions[1], every_s=0.5)
         if self.kind == "slow":
-            sim.run_until(lambda: all(task.done() for task in tasks) or self.surplus_bytes(began) > 0, 10 * PATIENCE_S)
+            sim.run_until(lambda: self.is_done() or self.surplus_bytes(began) > 0, 10 * PATIENCE_S)
             assert self.surplus_bytes(began) <= 0, f"the links carry {self.surplus_bytes(began):,.0f} bytes too many"
             assert self.terms() == terms, "slow links have caused an election"
-        self.finish(tasks)
+        sim.run_until(self.is_done, 10 * PATIENCE_S)
         sim.calm()
-        self.finish([sim.spawn(self.call_after_faults, client, account) for client in self.clients for account in range(3)])
+        tasks += [sim.spawn(self.call_after_faults, client, account) for client in self.clients for account in range(3)]
+        sim.run_until(self.is_done, 10 * PATIENCE_S)
         sim.run(for_s=1.0)
 
     def terms(self):
@@ -167,6 +173,8 @@ def judge_calls(seeds):
         except AssertionError as error:
             raise AssertionError(f"seed {seed}: {error}\n{service.text}") from error
         finally:
+            for task in run.tasks:  # Only a run that has failed has any left.
+                task.cancel()
             run.sim.close()
         counts.update(run.counts, programs=1)
     return counts

@@ -9,11 +9,13 @@ from typing import NamedTuple
 from unittest.mock import patch
 
 from bloompy.runtime.call_lines import CallLines
+from bloompy.runtime.flow_control import FlowControl
 from bloompy.runtime.group_calls import GroupCalls
 from bloompy_paxos.replication.driver import ReplicaDriver
 from bloompy_paxos.replication.leading.call_records import CallRecords
 from bloompy_paxos.replication.leading.group_clock import GroupClock
 from bloompy_paxos.replication.leading.inputs import InputQueue
+from bloompy_paxos.replication.leading.large_replies import LargeReplies
 from bloompy_paxos.replication.leading.leader import Leader
 from bloompy_paxos.replication.log_port import LogPort
 from bloompy_paxos.replication.replica import LogReplica
@@ -84,5 +86,9 @@ CALL_MISTAKES = {
     ),
     "calls with one key share a tick": Mistake(CallRecords._admit, "rivals[-1].step == call.step", "False"),
     "an outdated address loses the tickets": Mistake(GroupCalls.learn, "not is_current and route.is_replica", "False"),
+    "a leader resends into a slow link": Mistake(FlowControl.admit, "if self._keys:", "if False:"),
+    "a slow link counts as a silent one": Mistake(FlowControl._note_progress, "self._machine.transfer_inputs", "()"),
+    "a client repeats into a slow link": Mistake(GroupCalls._in_bulk, "size >= BULK_BYTES", "False"),
+    "a reply is repeated into a slow link": Mistake(LargeReplies.may_be_in_flight, "client in self._arrivals", "False"),
 }
 """Mistakes on the way between a caller and a group, for `call_runs.py`."""

@@ -11,18 +11,18 @@ AT_ONCE, NEXT_TICK, LOOPBACK, TIMER, NEVER, DEAD_LETTER = range(6)
 """The values of the column `way`, which says how the service answers a request."""
 
 _RULES = {
-    AT_ONCE: ["self.reply <~ (row(r, echo=r.token) for r in self.request if r.way == {way})"],
+    AT_ONCE: ["self.reply <~ (row(r, echo=r.token, padding='x' * r.size) for r in self.request if r.way == {way})"],
     NEXT_TICK: [
         "self.soon <+ (row(r) for r in self.request if r.way == {way})",
-        "self.reply <~ (row(s, echo=s.token) for s in self.soon)",
+        "self.reply <~ (row(s, echo=s.token, padding='') for s in self.soon)",
     ],
     LOOPBACK: [
         "self.again <~ (row(r) for r in self.request if r.way == {way})",
-        "self.reply <~ (row(a, echo=a.token) for a in self.again)",
+        "self.reply <~ (row(a, echo=a.token, padding='') for a in self.again)",
     ],
     TIMER: [
         "self.due <+ (row(r, at=self.now + {late_s}) for r in self.request if r.way == {way})",
-        "self.reply <~ (row(d, echo=d.token) for b in self.beat for d in self.due if d.at <= self.now)",
+        "self.reply <~ (row(d, echo=d.token, padding='') for b in self.beat for d in self.due if d.at <= self.now)",
         "self.due <- (d for b in self.beat for d in self.due if d.at <= self.now)",
     ],
 }
@@ -33,7 +33,7 @@ from bloompy import Bloom, channel, loopback, periodic, row, rule, scratch, tabl
 
 class Wire(Bloom):
     request = channel("@server, {request_columns}")
-    reply = channel("@client, {reply_columns}")
+    reply = channel("@client, {reply_columns}, padding")
 
 
 class First(Wire):
@@ -78,7 +78,7 @@ def random_service(seed):
     ways = (AT_ONCE,) if random.random() < 0.4 else tuple(random.sample(list(_RULES), random.randint(1, 4)))
     late_s = random.choice([0.0, 0.5, 2.0])
     rules = [f"        {rule.format(way=way, late_s=late_s)}" for way in ways for rule in _RULES[way]]
-    request_columns = random.sample(["client", "account", "no", "token", "way", "payload"], 6)
+    request_columns = random.sample(["client", "account", "no", "token", "way", "payload", "size"], 7)
     # Without `no`, all replies for one account look the same.
     reply_columns = ", ".join(random.choice([["account"], ["account"], ["account", "no"], ["no", "account"]]))
     text = _TEXT.format(
