@@ -1,4 +1,4 @@
-"""Keeps a leader from sending a large reply again while it may still be on its way. Its client cannot know that, and repeats the request."""
+"""Keeps a leader from sending a large reply again while it may still be on its way. Its client repeats the request meanwhile."""
 
 from __future__ import annotations
 
