@@ -13,7 +13,6 @@ from bloompy.interfaces import Clock, Codec, Transport, Unsendable
 from bloompy.ir.program import Program
 from bloompy.runtime.counters import Counters
 from bloompy.schema import PlainRow
-from bloompy.transports.addresses import owner_of
 
 if TYPE_CHECKING:  # clients use an outbox too, and should not have to import the code that runs programs
     from bloompy.recording.recorder import Recorder
@@ -154,7 +153,8 @@ class Outbox:
         """Return whether a row to this address may be the reply to a call there, and the caller would take a notice from this node."""
         if type(address) is not str or address in (self._me, self._alias) or self.layout_of(address) is not None:
             return False
-        is_server = not owner_of(self._me) and not getattr(self._transport, "return_key", b"")
+        # Only a user's address has a name before "@", and only a client without a port has a return key.
+        is_server = not self._me.rpartition("@")[0] and not getattr(self._transport, "return_key", b"")
         return is_server and not self.runs_earlier_release(address)
 
     def group_at(self, address: str) -> GroupRouter | None:
