@@ -73,9 +73,9 @@ class _Copies:
                     self._columns |= columns
             elif collection.kind in _LASTS_ONE_TICK and all(rule.operator in ("<=", "=") for rule in rules):
                 candidates |= columns
-        while found := {(name, at) for name, at in candidates if all(self.fills(rule, at) for rule in rules_by_head[name])}:
-            self._columns |= found
-            candidates -= found
+        while copied := {(name, at) for name, at in candidates if all(self.fills(rule, at) for rule in rules_by_head[name])}:
+            self._columns |= copied
+            candidates -= copied
 
     def fills(self, rule: Rule, position: int) -> bool:
         """Return whether a rule fills this column of its head with such a value."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import suppress
 from functools import lru_cache, partial
-from typing import Any
+from typing import Any, NamedTuple
 
 from bloompy.base.human_readable_text import printable
 from bloompy.errors import RequestFailed, UsageError
@@ -21,15 +21,36 @@ _MAX_HASHED_LENGTH = 10_000
 """A longer value is not an id, so we do not hash it to find a call."""
 
 
+class UnsentReply(NamedTuple):
+    """A row that a server could not send to us. `digests` has the hashes of its small columns, by name."""
+
+    channel: str
+    digests: dict[str, int]
+    reason: str
+
+    def has(self, column: str, value: Any) -> bool:
+        """Return whether the row has this value in a column."""
+        return column in self.digests and self.digests[column] == _digest_of(value)
+
+    def error(self) -> RequestFailed:
+        """Return the error for the caller who waits for the row."""
+        message = f"the request has run, but its reply cannot be sent: {printable(self.reason):.2000}"
+        return RequestFailed(message, hint="the table dead_letter of the receiver has the reply")
+
+
 class CallNotices:
     """Serves the calls of one node or client, and the calls of others to it. It is the `Prober` of its `CallLines`.
 
     Args:
         program, calls, outbox: those of the node or client.
         after_input: calls a function as soon as the results of all input so far have left.
+
+    Attributes:
+        on_unsent_reply: gets each row that a server could not send, for a client that matches replies by itself.
     """
 
     def __init__(self, program: Program, calls: PendingCalls, outbox: Outbox, after_input: Callable[[Callable[[], None]], object]) -> None:
+        self.on_unsent_reply: Callable[[UnsentReply], object] = lambda unsent: None
         self._program = program
         self._calls = calls
         self._outbox = outbox
@@ -83,18 +104,15 @@ class CallNotices:
                 self._after_input(partial(self._calls.lines.take_probe_answer, number, is_prompt))
             else:
                 _, reply, digests, reason = row
-                self._fail_calls(reply, dict(digests), reason)
+                self._fail_calls(UnsentReply(reply, dict(digests), reason))
 
-    def _fail_calls(self, reply: str, digests: dict[str, int], reason: str) -> None:
+    def _fail_calls(self, unsent: UnsentReply) -> None:
         for call in self._calls.in_flight():
-            if call.columns[0] != reply:
-                continue
-            names = [self._program.schemas[reply].names[position] for position in call.columns[1]]
-            if all(name in digests and digests[name] == _digest_of(value) for name, value in zip(names, call.values, strict=True)):
-                message = f"this call of {call.request!r} gets no reply: the request has run, but its reply cannot be sent"
-                call.fail(
-                    RequestFailed(f"{message}: {printable(reason):.2000}", hint="the table dead_letter of the receiver has the reply")
-                )
+            reply, positions = call.columns
+            names = [self._program.schemas[reply].names[position] for position in positions]
+            if reply == unsent.channel and all(map(unsent.has, names, call.values)):
+                call.fail(unsent.error())
+        self.on_unsent_reply(unsent)
 
     def _send(self, channel: str, row: PlainRow) -> None:
         if not self._outbox.is_closed:

@@ -8,10 +8,11 @@ import threading
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Any
+from typing import Any, Self
 
 from bloompy.errors import BloomError, CallTimeout, ClientClosed, WireError
 from bloompy.groups.addresses import members_of
+from bloompy.runtime.call_notices import UnsentReply
 from bloompy.runtime.clients.blocking_client import BlockingClient
 from bloompy.runtime.clients.session import ClientRetryPolicy, ClientSession, SessionRequest
 from bloompy.transports.greeting import Greeting
@@ -51,6 +52,16 @@ class AsyncJobTrackerRpc(ClientSession):
         self.quiet_s = quiet_s
         # Request numbers start at a random value, so that a later client at the same address does not reuse them.
         self._next = random.getrandbits(40) << 20
+
+    async def __aenter__(self) -> Self:
+        await super().__aenter__()
+        self._peer.on_unsent_reply(self._fail_without_reply)
+        return self
+
+    def _fail_without_reply(self, unsent: UnsentReply) -> None:
+        self._fail_each(
+            lambda request: unsent.error(), [request for request in self._waiting.values() if unsent.has("reqid", request.number)]
+        )
 
     async def ask(self, question: str, values: tuple[Any, ...], timeout_s: float | None = None) -> Any:
         """Send a request on the channel `question`, and return the reply. `timeout_s` overrides the client's timeout.

@@ -1,4 +1,4 @@
-"""If a reply of the store or of a NameNode fits into no frame, the client learns that at once."""
+"""If a reply of the store, a NameNode or a JobTracker fits into no frame, the client learns that at once."""
 
 from __future__ import annotations
 
@@ -7,9 +7,14 @@ import errno
 import pytest
 
 import bloompy_paxos
+from bloompy.errors import RequestFailed
 from bloompy.transports.tcp import TcpTransport
 from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.errors import FsError
+from bloompy_mr import JobTracker
+from bloompy_mr.jobs.job_signing import sign
+from bloompy_mr.jobs.rpc_client import AsyncJobTrackerRpc, JobTrackerRpc
+from bloompy_mr.node import jobtracker_node
 from bloompy_paxos.errors import RequestRefused
 
 pytestmark = pytest.mark.slow
@@ -46,3 +51,14 @@ def test_a_listing_of_a_namenode(namenodes):
             files.ls("/")
         assert caught.value.errno == errno.EMSGSIZE
         assert files.exists("/")
+
+
+def test_a_list_of_a_jobtracker():
+    settings = b'{"splits": [0], "reduces": 0, "output": "/out"}'
+    with jobtracker_node(JobTracker(), "127.0.0.1:0") as node, JobTrackerRpc(AsyncJobTrackerRpc(node.address, b"", None, 60, 60)) as client:
+        for number in range(3):
+            job = (f"{number:0{FRAME_BYTES // 2}}", "ann", 0, 1, 0, ((),), b"", settings, sign(b"", b"", settings))
+            assert not client.ask("submit", *job).error
+        with pytest.raises(RequestFailed, match="its reply cannot be sent.*a frame holds"):
+            client.ask("ask_jobs")
+        assert client.ask("ask_trackers").trackers == ()

@@ -15,7 +15,7 @@ from bloompy.explainer.observer_protocol import PROGRAM as QUESTIONS
 from bloompy.groups.call_channels import CALL_CHANNELS
 from bloompy.ir.program import Collection, Program
 from bloompy.runtime.asyncio_clock import LoopClock
-from bloompy.runtime.call_notices import CallNotices
+from bloompy.runtime.call_notices import CallNotices, UnsentReply
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.observing.activity import client_answer
 from bloompy.runtime.outbox import Outbox
@@ -183,6 +183,10 @@ class ProtocolPeer:
     def on_unsendable(self, callback: Callable[[str, PlainRow, Exception], object]) -> None:
         """Register a function that gets (channel, row, error) for each row that cannot be sent, such as one too large for a frame."""
         self._on_unsendable = callback
+
+    def on_unsent_reply(self, callback: Callable[[UnsentReply], object]) -> None:
+        """Register a function that learns of each row that a server could not send to this peer. Call this inside `async with`."""
+        self._notices.on_unsent_reply = callback
 
     def receive(self, peer: str, frame: bytes) -> None:
         """Decode a frame, and deliver its rows. The transport calls this."""

@@ -215,8 +215,10 @@ class CallRecords:
                     if len(data) >= LARGE_BYTES:
                         self.large_replies.note_sent(client, number, len(data))
                 return
-        reason = data.decode() if kind in (_FAILED, _AMBIGUOUS) else _NO_LONGER_KEPT if kind == _ERASED else _OUTDATED
-        outcomes.refuse(client, AMBIGUOUS if kind == _AMBIGUOUS else FAILED, reason, [number])
+        if kind in (_FAILED, _AMBIGUOUS):
+            outcomes.refuse(client, FAILED if kind == _FAILED else AMBIGUOUS, data.decode(), [number])
+        else:
+            outcomes.refuse(client, FAILED, _NO_LONGER_KEPT if kind == _ERASED else _OUTDATED, [number])
 
     def admit(self, arrival: Arrival, step: int, outcomes: Outcomes) -> list[PlainRow]:
         """Return the requests that must run, from the tick `step` on, and wait for their replies. Others wait for `admit_postponed`."""
