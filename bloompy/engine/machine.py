@@ -129,7 +129,7 @@ class Machine:
         self._lifetimes: SoftRowLifetimes | None = None  # created by the first `take`, if there are soft tables
         self._has_soft_tables = any(collection.ttl_s is not None for collection in program.collections)
         self._listeners: dict[str, list[Callable[[Any], object]]] = {}  # the callbacks for new rows, by collection
-        self._is_awaited = False  # whether `_listeners` has a collection that is not periodic
+        self._is_awaited = False  # see `awaited`
         self._dead_letter_count = 0  # the number of the newest row in `dead_letter`
         self._counting = False  # whether `tally` has been called
         self._fired_counts = None  # wraps the evaluator if the program was rewritten by `traced` to count rule firings
@@ -692,7 +692,7 @@ class Machine:
         """Register a callback for each row that a tick inserts into a collection."""
         if self._retired_by is not None:
             raise self._retired_by()
-        if self.program.by_name[collection].kind != "periodic":
+        if self.program.by_name[collection].kind != "periodic" and collection != "dead_letter":
             self._is_awaited = True
         self._listeners.setdefault(collection, []).append(callback)
 
@@ -700,6 +700,11 @@ class Machine:
     def listens(self) -> bool:
         """Whether any callback is registered."""
         return bool(self._listeners)
+
+    @property
+    def listens_beyond_dead_letters(self) -> bool:
+        """Whether a callback is registered for another collection than `dead_letter`."""
+        return len(self._listeners) > ("dead_letter" in self._listeners)
 
     def share_listeners(self, other: Machine) -> None:
         """Use the callbacks of another machine from now on, also those that it gets later. The replicas in a simulation do this."""
@@ -711,7 +716,7 @@ class Machine:
 
     @property
     def awaited(self) -> bool:
-        """Whether a callback is registered for any non-periodic collection.
+        """Whether a callback is registered for any collection but the timers and `dead_letter`, whose rows come only as input.
 
         If so, the next tick's pending changes may trigger that callback.
         """

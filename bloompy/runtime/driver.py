@@ -204,7 +204,7 @@ class Driver:
         self._unreleased_ticks: list[Tick] = []  # finished ticks whose messages and callbacks are still held back
         self._needs_sync = False  # a tick has changed an undelayed table since the last fsync
         self._earlier_tick_needs_sync = False  # `_needs_sync` was already true when the latest tick began
-        self._periodic_fired = False  # a periodic timer has fired since the last release
+        self._had_timer_or_dead_letter = False  # a tick has had such input since the last release
 
         # What recent ticks did. This predicts whether the next tick can wait.
         self._tick_needs_sync = False  # the latest tick changed an undelayed table
@@ -483,7 +483,7 @@ class Driver:
 
     def _is_watched(self) -> bool:
         """Return whether a caller or an `on_insert` callback in this process could be waiting for a tick."""
-        return bool(self.calls) or self.machine.listens
+        return bool(self.calls) or self.machine.listens_beyond_dead_letters
 
     def stop(self) -> None:
         """Stop for good. First process the rows that are already staged, fsync delayed tables, and send what is in the outbox."""
@@ -539,7 +539,8 @@ class Driver:
         counters = self.counters
         start = counters.clock()
         self._earlier_tick_needs_sync = self._needs_sync
-        self._periodic_fired = self._periodic_fired or not self._periodic.isdisjoint(batch.events)
+        if not self._periodic.isdisjoint(batch.events) or "dead_letter" in batch.changes:
+            self._had_timer_or_dead_letter = True
         try:
             tick = self.machine.run(batch, self._commit)
         except Exception as error:
@@ -712,7 +713,7 @@ class Driver:
         None of this can be undone. So call this method only when the ticks are durable, or need no fsync.
         """
         ticks, self._unreleased_ticks = self._unreleased_ticks, []
-        periodic_fired, self._periodic_fired = self._periodic_fired, False
+        had_timer_or_dead_letter, self._had_timer_or_dead_letter = self._had_timer_or_dead_letter, False
         if ticks:
             self.leaving()
         for tick in ticks:
@@ -731,9 +732,9 @@ class Driver:
             self.pending_asks.release()
         for tick in ticks:
             self.calls.resolve(tick)
-            # `notify` lists the new rows of the tick, which is slow. If all callbacks listen to timers, we call it only when a timer has
-            # fired.
-            if periodic_fired or (self.machine.listens and self.machine.awaited):
+            # `notify` lists the new rows of the tick, which is slow. If all callbacks listen to timers or dead letters, we call it only
+            # after such input.
+            if had_timer_or_dead_letter or (self.machine.listens and self.machine.awaited):
                 self._run_callbacks(tick)
 
     def _run_callbacks(self, tick: Tick) -> None:
