@@ -10,6 +10,7 @@ A frame is a block of bytes that one node sends to another as a unit. Where to b
 - `client_transport.py` is TCP for a client without a port, and `return_paths.py` is how a server answers it.
 - `link_watch.py` replaces a TCP connection that has gone silent, with the messages of `link_reports.py`.
   `transfer_watch.py` tells a client that a slow link still carries its request or the reply.
+- `transfer_progress.py` tells replicas which of their bytes have arrived, and that a slow transfer makes progress.
 - `authentication_handshake.py` is the handshake of a connection. It checks the secrets of `credentials.py`, and exchanges a `Greeting`.
 - `tls.py` has the settings, `certificate_subjects.py` reads whom a certificate belongs to, and `tls_session.py` encrypts one connection.
   `blocking_tls.py` drives such a session over a blocking socket, for the data ports.

@@ -78,3 +78,8 @@ def test_both_ends_notice_a_slow_transfer_while_the_link_and_the_nodes_work(faul
 def test_a_wrong_name_is_an_error(attribute, names):
     with pytest.raises(UsageError, match=rf"Wrong\.{attribute} names .* but the class has no such (channel|input)"):
         type("Wrong", (Plain,), {attribute: names, "__module__": __name__})()
+
+
+def test_the_input_for_transfers_has_one_column():
+    with pytest.raises(UsageError, match="names 'put', which must have just one column"):
+        type("Wrong", (Plain,), {"__transfers__": "put", "__module__": __name__})()
