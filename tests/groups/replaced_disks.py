@@ -61,10 +61,12 @@ class CountedStores:
         read = port.read
         self._values.update(map(tuple, read("turn").values()))
         self._additions.update({slot: node for node, slot, _ in read("newcomer").values()})
-        answers = [(slot, (me, acceptor, ballot, slot)) for ballot, slot, acceptor in read("aye").values()]
+        # The proposals of an ended ballot stay until the next one begins. Their votes have no effect once the slot is applied.
+        votes = [vote for vote in read("aye").values() if vote[0] == port.value("ballot", None) or vote[1] > port.value("applied", 0)]
+        answers = [(slot, (me, acceptor, ballot, slot)) for ballot, slot, acceptor in votes]
         for slot, _ in read("fresh").values():
             promises = [promise for promise in read("promise").values() if promise[0] == port.value("leading", None)]
-            answers += [(slot, (me, acceptor, ballot, applied, votes)) for ballot, acceptor, applied, votes in promises]
+            answers += [(slot, (me, acceptor, ballot, applied, listed)) for ballot, acceptor, applied, listed in promises]
         for slot, answer in answers:
             members, coming, since = read("config")[()]
             if answer[1] in (coming if slot >= since else members):

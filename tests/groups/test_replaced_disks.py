@@ -100,7 +100,7 @@ def lose_a_disk(site, random):
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=3)
+@pytest.mark.campaign(size=3, regressions=[113])
 def test_disks_are_replaced_under_faults(site, seeds):
     for seed in seeds:
         random = Random(seed)
