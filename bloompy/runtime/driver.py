@@ -204,7 +204,7 @@ class Driver:
         self._unreleased_ticks: list[Tick] = []  # finished ticks whose messages and callbacks are still held back
         self._needs_sync = False  # a tick has changed an undelayed table since the last fsync
         self._earlier_tick_needs_sync = False  # `_needs_sync` was already true when the latest tick began
-        self._had_timer_or_dead_letter = False  # a tick has had such input since the last release
+        self._had_timer_or_dead_letter = False  # a tick has had such input for a callback since the last release
 
         # What recent ticks did. This predicts whether the next tick can wait.
         self._tick_needs_sync = False  # the latest tick changed an undelayed table
@@ -539,7 +539,7 @@ class Driver:
         counters = self.counters
         start = counters.clock()
         self._earlier_tick_needs_sync = self._needs_sync
-        if not self._periodic.isdisjoint(batch.events) or "dead_letter" in batch.changes:
+        if "dead_letter" in batch.changes or (not self._periodic.isdisjoint(batch.events) and self.machine.listens_beyond_dead_letters):
             self._had_timer_or_dead_letter = True
         try:
             tick = self.machine.run(batch, self._commit)
