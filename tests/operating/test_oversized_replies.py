@@ -54,9 +54,9 @@ def test_a_listing_of_a_namenode(namenodes):
 
 
 def test_a_list_of_a_jobtracker():
-    settings = b'{"splits": [0], "reduces": 0, "output": "/out"}'
     with jobtracker_node(JobTracker(), "127.0.0.1:0") as node, JobTrackerRpc(AsyncJobTrackerRpc(node.address, b"", None, 60, 60)) as client:
         for number in range(3):
+            settings = b'{"splits": [0], "reduces": 0, "output": "/out%d"}' % number
             job = (f"{number:0{FRAME_BYTES // 2}}", "ann", 0, 1, 0, ((),), b"", settings, sign(b"", b"", settings))
             assert not client.ask("submit", *job).error
         with pytest.raises(RequestFailed, match="its reply cannot be sent.*a frame holds"):
