@@ -23,6 +23,7 @@ NAMES = [
     "groups",
     "deploys",
     "silent_links",
+    "slow_links",
     "servers",
     "files", "hdfs_file", "hdfs_names", "hdfs_fixture", "appended_lines", "formats", "tls", "backups",
     "linearizability", "exploration", "model_checkers", "provenance", "lineage", "schedules", "campaign_speed", "campaign_cores",

@@ -43,6 +43,7 @@ DEAR = [
     "policies",
     "large_values",
     "least_log",
+    "slow_links",
     "empty_tasks",
     "hdfs_fixture",
     "formats",
