@@ -19,6 +19,7 @@ import ssl
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from typing import cast
 
 from bloompy.base.traceback_logger import traceback_logger
@@ -121,8 +122,14 @@ class OutboundConnection(asyncio.Protocol):
         end = self._sent_bytes
         if end - (self._arrived_bytes or 0) < BULK_BYTES:
             return None
+        return partial(self._is_in_flight, end)
+
+    def _is_in_flight(self, end: int) -> bool:
+        """Return whether the frame that ends after `end` bytes waits for the handshake, or for the peer's confirmation."""
+        if self._authenticator is None:
+            return self._owner.outgoing.get(self.address) is self
         # The peer confirms no less than `CONFIRMED_BYTES` at once, so it may never confirm the last few bytes.
-        return lambda: self._arrived_bytes is not None and end - self._arrived_bytes >= CONFIRMED_BYTES and self.is_open
+        return self._arrived_bytes is not None and end - self._arrived_bytes >= CONFIRMED_BYTES and self.is_open
 
     def _for_peer(self, frame: bytes) -> bytes:
         """Return the frame in a form that this peer understands. The column names are removed if the peer's release cannot read them."""

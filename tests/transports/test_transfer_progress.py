@@ -6,7 +6,9 @@ from contextlib import AsyncExitStack
 
 import pytest
 
+from bloompy.base.limits import Limits
 from bloompy.errors import WireError
+from bloompy.tools.serving.launchers import free_addresses
 from bloompy.transports import TcpTransport, transfer_progress
 from bloompy.transports.client_transport import ClientTransport
 from tests.proxy import Proxy
@@ -71,10 +73,21 @@ async def test_a_frame_is_in_flight_until_it_has_arrived_and_both_ends_see_its_p
 async def test_a_frame_is_no_longer_in_flight_when_its_connection_ends(stack):
     sender, receiver = await started(stack), await started(stack)
     proxy, is_in_flight = await trickling(stack, sender, receiver)
-    await until(is_in_flight)
+    await until(lambda: sender.progress)
+    assert is_in_flight()
     proxy.close_links()
     await until(lambda: not is_in_flight())
     assert not receiver.frames
+
+
+async def test_a_frame_that_waits_for_a_connection_is_in_flight_until_it_is_dropped(stack):
+    sender = await started(stack, TcpTransport("127.0.0.1:0", limits=Limits(reach_s=0.1)))
+    [nobody] = free_addresses(1)
+    sender.transport.send(nobody, LARGE)
+    is_in_flight = sender.transport.track_last_frame(nobody)
+    assert is_in_flight()
+    await until(lambda: sender.transport.dropped)
+    assert not is_in_flight()
 
 
 @pytest.mark.parametrize("size_bytes", [1, 999, 3_999, 4_000, 20_000])
