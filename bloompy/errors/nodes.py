@@ -153,6 +153,8 @@ class WireError(BloomError):
     """
 
     code = "BLM406"
+    is_too_large = False
+    """Whether a row was fit to be sent, but exceeds the limits of a frame."""
 
 
 class GroupMismatch(BloomError):

@@ -66,7 +66,7 @@ from bloompy.engine.coroutine_callbacks import run_callback
 from bloompy.engine.machine import Machine
 from bloompy.engine.questions import ViewQuestion
 from bloompy.engine.rows.tick_types import Commit, DurableChanges, Expiry, PlainRow, Tick, TickBatch
-from bloompy.errors import IncompatibleVersion
+from bloompy.errors import IncompatibleVersion, WireError
 from bloompy.groups.call_channels import CALL_CHANNELS
 from bloompy.groups.routing_channels import ROUTE, ROUTING_CHANNELS, WHERE, Route
 from bloompy.interfaces import Clock, Codec, FlowTransport, Store, StoreFull, TendedStore, Transport
@@ -758,8 +758,8 @@ class Driver:
     # -- dead letters
 
     def _unsent(self, channel: str, row: PlainRow, error: Exception) -> None:
-        """Make a dead letter of a row that cannot be sent. Unless the row is the request of a call, its receiver may wait for it."""
-        if not self.calls.has_sent(channel, row):
+        """Make a dead letter of a row that cannot be sent. If it is too large and not the request of a call, tell its receiver."""
+        if isinstance(error, WireError) and error.is_too_large and not self.calls.has_sent(channel, row):
             self._notices.report_unsendable(channel, row, error)
             self.wake()
         self.set_aside(channel, row, error)

@@ -144,6 +144,7 @@ class FrameCodec:
                     yield body
                     return
         if len(rows) == 1:
+            is_too_large = error is None
             if error is None and too_many_parts:
                 error = WireError(f"a row of {channel!r} has more than {MAX_PARTS:,} tuples, sets and long texts", hint="send it in parts")
             elif error is None:
@@ -151,6 +152,7 @@ class FrameCodec:
                     f"a row of {channel!r} takes {len(body):,} bytes, a frame holds {room:,}",
                     hint="send it in parts, raise the frame limit on both sides, or take TCP instead of UDP",
                 )
+            error.is_too_large = is_too_large
             unsendable(channel, rows[0], error)
             return
         middle = len(rows) // 2

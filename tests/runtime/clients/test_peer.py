@@ -49,10 +49,10 @@ async def test_silence_and_the_end_end_a_call_and_nothing_of_it_is_left(asking: 
         assert "same key" in str(caught.value.hint)
         calls = client._calls if isinstance(client, ProtocolPeer) else client._running().calls
         waiting, cancelled = (asyncio.create_task(put(client, client, number)) for number in range(2))
-        await until(lambda: len(calls._all()) == 2)
+        await until(lambda: len(calls.in_flight()) == 2)
         cancelled.cancel()
         await asyncio.gather(cancelled, return_exceptions=True)
-        assert len(calls._all()) == 1
+        assert len(calls.in_flight()) == 1
     with pytest.raises(NodeStopped):
         await waiting
     with pytest.raises(NodeStopped, match="not running"):
