@@ -23,6 +23,7 @@ NAMES = [
     "groups",
     "deploys",
     "silent_links",
+    "call_costs",
     "slow_links",
     "servers",
     "files", "hdfs_file", "hdfs_names", "hdfs_fixture", "appended_lines", "formats", "tls", "backups",

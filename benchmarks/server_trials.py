@@ -1,4 +1,4 @@
-"""The CPU trials of `benchmarks.servers`. They also work in the tree of an earlier commit, and need Linux.
+"""The CPU trials of `benchmarks.servers` and `benchmarks.call_costs`. They also work in the tree of an earlier commit, and need Linux.
 
 `python -m benchmarks.server_trials TRIAL` starts its servers. For each number on standard input, it makes so many requests, one at a time,
 and prints the CPU seconds for one.
@@ -48,6 +48,23 @@ async def commit(stack: AsyncExitStack) -> Trial:
     return processes, lambda number: client.put(KEYS[number % len(KEYS)], VALUE)
 
 
+async def idle(stack: AsyncExitStack) -> Trial:
+    """Let three replicas wait. Each request is a pause of 10 ms, and only the replicas count."""
+    [_, *replicas], put = await commit(stack)
+    await put(0)
+    return replicas, lambda number: asyncio.sleep(0.01)
+
+
+async def group_call(stack: AsyncExitStack) -> Trial:
+    """Call a replicated program with three members."""
+    from benchmarks.group_trials import trial_of
+    from benchmarks.replicated_log import KEYS
+
+    trial = await stack.enter_async_context(trial_of("Plain"))
+    processes = [os.getpid(), *(server.process.pid for server in trial.local.servers.values())]
+    return processes, lambda number: trial.call("put", KEYS[number % len(KEYS)], f"{number:0100}")
+
+
 async def listing(stack: AsyncExitStack) -> Trial:
     """List 100 files over `hdfs://`. Only the NameNode counts."""
     from benchmarks.hdfs_file import bloompy
@@ -67,7 +84,8 @@ async def listing(stack: AsyncExitStack) -> Trial:
 async def main(name: str) -> None:
     numbers = itertools.count()
     async with AsyncExitStack() as stack:
-        processes, ask = await {"request": request, "commit": commit, "listing": listing}[name](stack)
+        trials = {trial.__name__: trial for trial in (request, commit, idle, group_call, listing)}
+        processes, ask = await trials[name](stack)
 
         def cpu_s() -> float:
             return sum(time.clock_gettime(~pid << 3 | 2) for pid in processes)

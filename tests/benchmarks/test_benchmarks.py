@@ -51,6 +51,7 @@ DEAR = [
     "groups",
     "deploys",
     "silent_links",
+    "call_costs",
     "servers",
     "tls",
     "explaining",
