@@ -197,7 +197,9 @@ class OutboundConnection(asyncio.Protocol):
             async with asyncio.timeout(self._owner.limits.handshake_s):
                 await self._owner.loop.create_connection(lambda: self, host, port)
                 await self._opened
-        except BaseException:
+        except BaseException as error:
+            if isinstance(error, TimeoutError) and self._authenticator is not None:
+                return  # This process was stalled, and has read the end of the handshake together with the timeout.
             if self._transport is not None:
                 self._transport.abort()
             self._return_descriptor()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import socket
 import threading
+import time
 from contextlib import suppress
 
 import pytest
@@ -161,3 +162,16 @@ async def test_the_kernel_limits_waiting_data_only_for_a_peer_that_takes_no_ques
             timeout_ms = end._transport.get_extra_info("socket").getsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT)
             assert bool(timeout_ms) == is_earlier_release
         assert asked == []
+
+
+async def test_a_handshake_that_ends_together_with_its_timeout_keeps_its_connection(monkeypatch):
+    accept = ServerHandshake.accept
+
+    def stalling(handshake, proof):
+        time.sleep(0.6)  # This stalls the event loop of both ends.
+        return accept(handshake, proof)
+
+    monkeypatch.setattr(ServerHandshake, "accept", stalling)
+    async with Node(Echo(), LOCAL, secret="s") as server, Node(Messages(), secret="s", limits=Limits(handshake_s=0.5)) as client:
+        await client.call("ask", (server.address, client.address, 1, "text"), reply="told", timeout_s=30)
+        assert not client.counters.refused
