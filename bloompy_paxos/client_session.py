@@ -16,7 +16,6 @@ from bloompy.runtime.clients.session import ClientRetryPolicy, ClientSession, Se
 from bloompy.transports.addresses import split_address
 from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
-from bloompy.transports.transfer_progress import DEFERRED_SHARE
 from bloompy_paxos.client_channel_schemas import MESSAGES
 from bloompy_paxos.entry_sizes import size_of
 from bloompy_paxos.errors import CommandNotSendable, NoAnswer, RequestRefused, WrongSecret
@@ -100,12 +99,6 @@ class ReplicaSession(ClientSession):
         Early retries are costly, because the leader proposes every copy that arrives before the first copy is decided.
         """
         return size_of(request.content) / COMMITTED_BYTES_PER_S
-
-    def _is_link_busy(self, now: float) -> bool:
-        """Also put retries off while the servers report a slow transfer. It may be another client's, so a late retry remains."""
-        if self._transport.has_slow_transfer:
-            return all(now - request.sent < DEFERRED_SHARE * self.timeout_s for request in self._waiting.values())
-        return super()._is_link_busy(now)
 
     def note_leader(self, replica: str) -> None:
         """Send future requests to the replica that has just answered.

@@ -197,6 +197,9 @@ class CallLines:
         line = lines.get(call.values)
         if line is None:
             return
+        if call.is_settled and line.sent == [call] and not (line.queued or line.overdue or line.foreign or call.own_reply):
+            del lines[call.values]  # This is the usual case, and only saves time.
+            return
         if call in line.sent:
             line.sent.remove(call)
             if call.own_reply is not None:
@@ -241,6 +244,12 @@ class CallLines:
 
     def take_reply(self, line: CallLine, row: PlainRow) -> list[PendingCall]:
         """Return the calls of a line that a matching row answers."""
+        if len(line.sent) == 1 and not line.foreign:  # This is the usual case, and only saves time.
+            [call] = line.sent
+            if not (call.is_settled or call.is_held or call.answer.done()) and call.own_reply in (None, row):
+                call.own_reply = None
+                call.is_settled = True
+                return [call]
         takers = [call for call in line.sent if call.own_reply == row]
         if line.foreign and (numbers := [number for other, number in line.foreign if other == row]):
             line.foreign = tuple((other, number) for other, number in line.foreign if other != row)

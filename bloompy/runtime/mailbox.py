@@ -43,6 +43,7 @@ class Mailbox:
                 rows = rows[:room]
             rows_by_channel.setdefault(channel, []).extend(rows)
             room -= len(rows)
-        self.size -= limit - room
-        self.taken += limit - room
+        count = limit - room
+        self.size -= count
+        self.taken += count
         return rows_by_channel

@@ -24,14 +24,12 @@ MARK = b"\x00flow"
 SUBSCRIPTION = b"progress, please"
 """A `LinkQuestion` with this in place of a connection's id subscribes. A listener that cannot serve it reports an unknown connection."""
 
-CONFIRMED_BYTES = 4_000
-"""The listener confirms frames once this many bytes have gathered."""
-BULK_BYTES = 4 * CONFIRMED_BYTES
+CONFIRMED_BYTES = 20_000
+"""The listener confirms frames once this many bytes have gathered. With 4,000, the reports would cost a commit 3 % more CPU."""
+BULK_BYTES = 2 * CONFIRMED_BYTES
 """A sender tracks its frames once this many bytes are unconfirmed. Small messages on a fast link stay below that, and cost nothing."""
 RECENT_S = 0.5
 """A slow transfer counts as running for this long after its last progress."""
-DEFERRED_SHARE = 0.8
-"""During slow transfers, a client puts a retry off for at most this share of its time limit."""
 
 _NOTICE_S = 0.1
 """While a server has slow transfers with other servers, it tells its clients at this interval."""

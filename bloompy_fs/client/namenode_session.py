@@ -13,7 +13,6 @@ from typing import Any
 from bloompy.runtime.clients.session import ClientRetryPolicy, ClientSession, SessionRequest
 from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
-from bloompy.transports.transfer_progress import DEFERRED_SHARE
 from bloompy_fs.common.client_namenode_schemas import MESSAGES
 from bloompy_fs.common.operations import WRITES
 from bloompy_fs.common.session_names import session_name
@@ -83,12 +82,6 @@ class NameNodeSession(ClientSession):
         return answer.code, answer.result
 
     # -- hooks that `ClientSession` calls
-
-    def _is_link_busy(self, now: float) -> bool:
-        """Also put retries off while the servers report a slow transfer. It may be another client's, so a late retry remains."""
-        if self._transport.has_slow_transfer:
-            return all(now - request.sent < DEFERRED_SHARE * self.timeout_s for request in self._waiting.values())
-        return super()._is_link_busy(now)
 
     def note_leader(self, replica: str) -> None:
         """Record which NameNode has answered, and occasionally ask it for the current members of its group.

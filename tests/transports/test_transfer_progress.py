@@ -11,6 +11,7 @@ from bloompy.errors import WireError
 from bloompy.tools.serving.launchers import free_addresses
 from bloompy.transports import TcpTransport, transfer_progress
 from bloompy.transports.client_transport import ClientTransport
+from bloompy.transports.transfer_progress import CONFIRMED_BYTES
 from tests.proxy import Proxy
 from tests.transports.test_return_paths import until
 
@@ -90,7 +91,7 @@ async def test_a_frame_that_waits_for_a_connection_is_in_flight_until_it_is_drop
     assert not is_in_flight()
 
 
-@pytest.mark.parametrize("size_bytes", [1, 999, 3_999, 4_000, 20_000])
+@pytest.mark.parametrize("size_bytes", [1, 999, CONFIRMED_BYTES - 1, CONFIRMED_BYTES, 5 * CONFIRMED_BYTES])
 async def test_no_frame_stays_in_flight_although_the_last_bytes_are_never_confirmed(stack, size_bytes):
     sender, receiver = await started(stack), await started(stack)
     tracked = []
@@ -115,7 +116,7 @@ async def test_a_client_that_has_sent_bulk_data_learns_of_slow_transfers_between
     leader, follower = await started(stack), await started(stack)
     client, idle_client = await started(stack, ClientTransport()), await started(stack, ClientTransport())
     idle_client.transport.send(leader.address, b"small")
-    client.transport.send(leader.address, b"x" * 10_000)
+    client.transport.send(leader.address, b"x" * CONFIRMED_BYTES)
     await until(lambda: len(leader.frames) == 2)
     assert not idle_client.transport.has_slow_transfer
     await trickling(stack, leader, follower)

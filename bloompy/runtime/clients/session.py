@@ -41,6 +41,8 @@ _LARGE_S = 0.02
 """Requests count as large if their `transfer_time_s` adds up to this."""
 _SLOW_LINK_FACTOR = 5
 """While large requests are on their way, the client waits up to this many times their `transfer_time_s`. The server may also hang."""
+_DEFERRED_SHARE = 0.8
+"""During slow transfers, a client puts a retry off for at most this share of its time limit."""
 _LONGEST_DEFERRAL_S = 15.0
 """Arriving replies defer the retry of a request for at most this long. They may all belong to other requests."""
 
@@ -376,6 +378,8 @@ class ClientSession(ABC):
 
     def _is_link_busy(self, now: float) -> bool:
         """Return whether retries must wait, because a large reply or request is on its way."""
+        if self._transport.has_slow_transfer:  # The servers report it. It may be another client's, so a late retry remains.
+            return all(now - request.sent < _DEFERRED_SHARE * self.timeout_s for request in self._waiting.values())
         if self._transfers.is_reply_arriving(now):
             return all(now - request.sent < _LONGEST_DEFERRAL_S for request in self._waiting.values())
         late_s = min(self._patience.silent_s, self._patience.repeat_s)
