@@ -39,7 +39,10 @@ _RESTART_S = 2.0
 @click.option("--joins", type=click.IntRange(1), metavar="PARTITION", help="This is a new replica of that partition, counted from 1.")
 @click.option("--local", "is_local", is_flag=True, help="Start a whole group on this machine, each member as a process.")
 @click.option(
-    "--adopt", is_flag=True, help="Accept a store of another class, an earlier release's log of other rules, or a moved partition."
+    "--adopt",
+    is_flag=True,
+    help="Accept a store of another class, an earlier release's log of other rules, or a moved partition. "
+    "With --joins, start although none of the first members answers.",
 )
 @click.option("--batch", type=click.Choice(["all", "message"]), default="all", show_default=True, help="Messages in one tick.")
 @settings_option("A param of the program. Write a tuple as a,b,c.", as_text=True)
