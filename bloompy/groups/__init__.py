@@ -5,6 +5,7 @@ each other. docs/groups.md explains how to use groups.
 
 - `addresses.py`: the address of a group, which lists its first members.
 - `routing_channels.py`: the messages with which a sender finds the right member, and numbers its calls.
+  `call_channels.py` has those with which any caller asks about a missing reply.
 - `shape.py`: what a class says about its groups. `membership.py`: the place of one node in its group.
 - `partitioning.py`: `partitioned`. `bloompy.analysis.partitioning` decides where each row lives.
 - `program_version.py`: checksums of rules and params, which tell one version from another.

@@ -346,7 +346,8 @@ class GroupCalls:
                 message = "the group at %s has %d partitions, so a call may take effect twice; give the client the group's current address"
                 _LOG.warning(message, router.address, route.partitions)
         # If our address of the group is out of date, members must pass our rows on. They do that only for rows without a ticket.
-        for partition in [partitions[route.partition]] if is_current else partitions:
+        # A group without replicas takes no tickets at any partition.
+        for partition in [partitions[route.partition]] if is_current and route.is_replica else partitions:
             partition.step = route.step if is_current else None
             partition.heard_at = self.clock.now()
             partition.has_leader = bool(route.leader)

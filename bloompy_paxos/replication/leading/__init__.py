@@ -2,6 +2,6 @@
 
 - `leader.py`: one term, from the takeover on. Begin here.
 - `inputs.py`: the input of a member, and its queue. `ticks.py` runs the ticks for it.
-- `call_records.py`: makes each call take effect once.
+- `call_records.py`: makes each call take effect once, and get its own reply. `large_replies.py` says which are still on their way.
 - `group_clock.py`: the group's time. `idle_timers.py` says which timers need no entry.
 """
