@@ -185,7 +185,8 @@ class ProtocolPeer:
         self._on_unsendable = callback
 
     def on_unsent_reply(self, callback: Callable[[UnsentReply], object]) -> None:
-        """Register a function that learns of each row that a server could not send to this peer. Call this inside `async with`."""
+        """Register a function that learns of each row that a server could not send to this peer. Raise NodeStopped unless it runs."""
+        self._running()
         self._notices.on_unsent_reply = callback
 
     def receive(self, peer: str, frame: bytes) -> None:
