@@ -9,11 +9,16 @@ request waits until one of these happens:
 - The overdue reply arrives.
 - The receiver answers a *probe*: it has read all earlier input, and its rules answer at once or never.
 - The reply is `LATE_S` overdue, and the receiver has read all earlier input. The reply is then probably lost, and we log a warning.
+
+A request with the same key as the ended one, but other values in its further columns, may be a retry or a new request. A retry must not
+time out unsent. So it waits for at most half of its timeout, and then leaves as a retry, with a warning.
+An inserted request may even retry one that is still in flight, since its further columns may name another server. It then takes that place.
 """
 
 from __future__ import annotations
 
 import logging
+import math
 from functools import partial
 from itertools import count
 from typing import Any, NamedTuple, Protocol
@@ -41,6 +46,8 @@ REMEDY = (
     "give the request and the reply a key column such as `no`, with another value in each call; "
     "if one reply answers several requests, `send` all but one of them"
 )
+_MAY_STILL_COME = f"if that reply still comes, the next call takes it for its own: {REMEDY}"
+_TAKEN_FOR_RETRY = f"the next call has the same key but other values, and counts as its retry. If it is a new request, {REMEDY}"
 
 _LOG = logging.getLogger("bloompy.client")
 
@@ -51,7 +58,7 @@ class EndedRequest(NamedTuple):
     Attributes:
         collection, columns: the name of the request's collection, and the correlation columns of its reply.
         address, partition: where it went. The address is None for an inserted row.
-        content: the hash and the beginning of its other values.
+        key, content: the hash and the beginning of its key, and of all its values. Both leave out the address.
         text: the request, for people.
     """
 
@@ -59,6 +66,7 @@ class EndedRequest(NamedTuple):
     columns: ReplyColumns
     address: Any
     partition: int
+    key: tuple[int, str]
     content: tuple[int, str]
     text: str
 
@@ -104,7 +112,7 @@ class CallLine:
 
     Attributes:
         sent: the calls in flight.
-        queued: the calls whose turn has not come, as an ordered set.
+        queued: the calls whose turn has not come, in order. Each has the time at which it leaves as a retry, or infinity.
         overdue: the replies that ended calls may still get.
         foreign: the rows that a group has named as the replies to ended calls, each with the number of its call.
             They stay until the client's tick has read them.
@@ -112,7 +120,7 @@ class CallLine:
     """
 
     sent: list[PendingCall] = Factory(list)
-    queued: dict[PendingCall, None] | None = None
+    queued: dict[PendingCall, float] | None = None
     overdue: _Overdue | None = None
     foreign: tuple[tuple[PlainRow, int], ...] = ()
     timer: Timer | None = None
@@ -154,15 +162,14 @@ class CallLines:
         declared = self._program.by_name[call.request]
         position = declared.schema.address if declared.kind == "channel" else None
         address = None if position is None else call.row[position]
-        others = tuple([value for at, value in enumerate(call.row) if at != position])
-        # The hash alone would not do: that of -1 equals that of -2.
-        content = hash(others), short_repr(others)
+        key = _fingerprint([call.row[at] for at in declared.schema.key_indexes if at != position])
+        content = _fingerprint([value for at, value in enumerate(call.row) if at != position])
         text = f"{call.request!r} {short_repr(call.row)}"
-        return EndedRequest(call.request, call.columns, address, self.prober.partition_of(call), content, text)
+        return EndedRequest(call.request, call.columns, address, self.prober.partition_of(call), key, content, text)
 
     # -- calls
 
-    def join(self, call: PendingCall) -> bool:
+    def join(self, call: PendingCall, timeout_s: float) -> bool:
         """Add a call to its line. Return whether it may be sent now. Otherwise we send it when its turn has come."""
         lines = self.by_columns.setdefault(call.columns, {})
         line = lines.get(call.values)
@@ -174,9 +181,9 @@ class CallLines:
             line.sent.append(call)
             return True
         if line.queued:
-            line.queued[call] = None
+            line.queued[call] = math.inf
         else:
-            line.queued = {call: None}
+            line.queued = {call: self.clock.now() + timeout_s / 2 if self._may_be_retry(line, call) else math.inf}
             self._look_soon(line)
         return False
 
@@ -190,6 +197,12 @@ class CallLines:
             return _is_same_request(line.sent[0], call)
         # A retry may go to another server.
         return line.overdue is None or _has_same_content(line.overdue.request, self._summary_of(call))
+
+    def _may_be_retry(self, line: CallLine, call: PendingCall) -> bool:
+        request = self._summary_of(call)
+        if line.sent:
+            return request.address is None and _has_same_key(self._summary_of(line.sent[0]), request)
+        return line.overdue is not None and _has_same_key(line.overdue.request, request)
 
     def leave(self, call: PendingCall) -> None:
         """Remove a call that has ended, with or without its reply."""
@@ -315,17 +328,25 @@ class CallLines:
             self._probed.pop(line.overdue.number, None)
 
     def _look(self, line: CallLine) -> None:
-        """Send the first queued request of a line if its turn has come. Otherwise set a timer, unless a call is in flight."""
+        """Send the first queued request of a line if its turn has come. Otherwise set a timer, or wait for the calls in flight."""
         self._stop_looking(line)
         first = next((call for call in line.queued or () if not call.answer.done()), None)
-        if first is None or line.sent:
+        if first is None or line.queued is None:
             return
-        overdue = line.overdue
-        if overdue is not None and (request := self._summary_of(first)) != overdue.request:
-            if (wait_s := self._wait_for(line, overdue, request.address)) > 0:
-                line.timer = self.clock.call_at(self.clock.now() + wait_s, partial(self._look, line))
+        wait_s = math.inf if line.sent else 0.0
+        if not line.sent and line.overdue is not None and (request := self._summary_of(first)) != line.overdue.request:
+            wait_s = self._wait_for(line, line.overdue, request.address)
+            if not wait_s:
+                line.overdue = None
+        if wait_s:
+            now = self.clock.now()
+            if now < line.queued[first] - _ROUNDING_S:
+                if (due := min(now + wait_s, line.queued[first])) < math.inf:
+                    line.timer = self.clock.call_at(due, partial(self._look, line))
                 return
-            line.overdue = None
+            self._warn(self._summary_of(first), _TAKEN_FOR_RETRY)
+            while line.sent:  # These calls get no reply any more, and time out.
+                self._add_overdue(line, line.sent.pop())
         self._send(line, first)
 
     def _wait_for(self, line: CallLine, overdue: _Overdue, address: Any) -> float:
@@ -345,15 +366,14 @@ class CallLines:
                 return pause_s
         if age_s < LATE_S - _ROUNDING_S:
             return LATE_S - age_s
-        self._warn(overdue.request)
+        self._warn(overdue.request, _MAY_STILL_COME)
         return 0.0
 
-    def _warn(self, request: EndedRequest) -> None:
+    def _warn(self, request: EndedRequest, consequence: str) -> None:
         reply, _ = request.columns
         if (request.collection, reply) not in self._warned:
             self._warned.add((request.collection, reply))
-            message = "a call of %r has got no reply in %r; if that reply still comes, the next call takes it for its own: %s"
-            _LOG.warning(message, request.collection, reply, REMEDY)
+            _LOG.warning("a call of %r has got no reply in %r; %s", request.collection, reply, consequence)
 
     def _send(self, line: CallLine, first: PendingCall) -> None:
         """Send the first queued call, and the equal ones right behind it."""
@@ -374,6 +394,15 @@ class CallLines:
 
 def _is_same_request(one: PendingCall, other: PendingCall) -> bool:
     return one.request == other.request and one.row == other.row
+
+
+def _fingerprint(values: list[Any]) -> tuple[int, str]:
+    # The hash alone would not do: that of -1 equals that of -2.
+    return hash(tuple(values)), short_repr(values)
+
+
+def _has_same_key(one: EndedRequest, other: EndedRequest) -> bool:
+    return one.collection == other.collection and one.key == other.key
 
 
 def _has_same_content(one: EndedRequest, other: EndedRequest) -> bool:

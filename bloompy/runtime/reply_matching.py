@@ -70,7 +70,7 @@ class PendingCalls:
         self.lines = CallLines(program)
         self._open_calls = 0
         self._lone_calls = 0  # how many calls in a row have begun while no other was open
-        self._unanswered: set[PendingCall] = set()
+        self._unanswered: dict[PendingCall, None] = {}  # an ordered set
         # The latest reply rows that matched no call. Each has a serial number, taken from `_unmatched_count`.
         self._unmatched_rows: dict[ReplyColumns, deque[tuple[int, PlainRow]]] = {}
         self._unmatched_count = 0
@@ -108,7 +108,7 @@ class PendingCalls:
         self._open_calls += 1
         self.is_lone = self._lone_calls > 2
         try:
-            self.begin(call)
+            self.begin(call, timeout_s)
             return await call.answer  # type: ignore[misc]  # this is the asyncio future created above
         finally:
             self._open_calls -= 1
@@ -139,10 +139,10 @@ class PendingCalls:
         values = tuple([row[i] for i in positions])
         return PendingCall(request, row, columns, values, answer, positions, self._unmatched_count, send)
 
-    def begin(self, call: PendingCall) -> None:
+    def begin(self, call: PendingCall, timeout_s: float) -> None:
         """Send the request of a call, now or when no other request can get the same reply. Raise any error of sending it now."""
-        is_its_turn = self.lines.join(call)
-        self._unanswered.add(call)
+        is_its_turn = self.lines.join(call, timeout_s)
+        self._unanswered[call] = None
         if is_its_turn:
             try:
                 call.send(call)
@@ -156,7 +156,7 @@ class PendingCalls:
         carrier, call.carrier = call.carrier, None
         if carrier is not None:
             carrier.end()
-        self._unanswered.discard(call)
+        self._unanswered.pop(call, None)
         self.lines.leave(call)
 
     def resolve(self, tick: HasInsertedRows) -> None:
@@ -176,7 +176,7 @@ class PendingCalls:
                         answered.append((call, make_row(row)))
         # In a simulation, a result may start the next call at once. That call must not see the other rows of this tick.
         for call, row in answered:
-            self._unanswered.discard(call)
+            self._unanswered.pop(call, None)
             if not call.answer.done():
                 call.answer.set_result(row)
 
@@ -246,7 +246,7 @@ class PendingCalls:
 
     def close(self, error: Exception) -> None:
         """Raise the error in all callers that still wait."""
-        calls = [call for line in self.lines.all() for call in (*line.sent, *(line.queued or ()))]
+        calls = list(self._unanswered)
         self.lines.close()
         self._unanswered.clear()
         for call in calls:

@@ -244,7 +244,7 @@ class SimNode:
         call = calls.expect(request, plain, reply, answer, host.front.begin_call)
         if sim.notes.is_on:
             sim.notes.node("operation", host, f"{request}{shown(plain)}")
-        calls.begin(call)
+        calls.begin(call, timeout_s)
         timer = sim.agenda.at(sim.now + timeout_s, lambda: answer.set_exception(calls.late(call, timeout_s)))
 
         def finish_call() -> None:

@@ -234,6 +234,43 @@ def test_a_retry_at_another_node_leaves_at_once():
     assert site.outcomes(site.pay(2, timeout_s=call_lines.LATE_S + 2)) == [50]
 
 
+class KeyedWire(Bloom):
+    pay = channel("@bank, client, account -> amount")
+    paid = channel("@client, account, share")
+
+
+def test_a_retry_with_the_same_key_and_other_values_is_answered_within_its_timeout(caplog):
+    site = Site(Late, KeyedWire)
+    site.lose_requests(1.0)
+    site.outcomes(site.pay(1, timeout_s=0.5))
+    site.lose_requests(0.0)
+    with caplog.at_level(logging.WARNING):
+        assert site.outcomes(site.pay(2, timeout_s=7)) == [50]
+    assert "counts as its retry" in caplog.text
+
+
+@in_each_shape
+def test_a_request_with_the_same_key_still_waits_for_the_late_reply(shape):
+    site = Site(shape(Late), KeyedWire)
+    assert site.outcomes(site.pay(1, timeout_s=0.5)) == [CallTimeout]
+    assert site.outcomes(site.pay(2, timeout_s=7)) == [50]
+
+
+def test_an_inserted_retry_at_another_server_takes_the_place_of_a_call_that_still_waits():
+    class Asking(Wire):
+        ask = interface.input("account -> bank")
+        told = interface.output("account, share")
+
+        @rule
+        def asking(self):
+            self.pay <~ ((a.bank, self.me, a.account, 1) for a in self.ask)
+            self.told <= (row(p) for p in self.paid)
+
+    site = Site(Prompt, Asking, allow="undeliverable")
+    stuck = site.client.call("ask", ("ann", "nobody"), reply="told", timeout_s=5)
+    assert site.outcomes(site.client.call("ask", ("ann", "bank"), reply="told", timeout_s=0.1), stuck) == [100, CallTimeout]
+
+
 def test_a_node_that_is_far_behind_gives_no_call_the_reply_to_an_earlier_one():
     site = Site(Prompt)
     site.sim.link("client", "bank").latency_s = 25.0

@@ -12,7 +12,8 @@ from tests.paxos.rules import scenarios
 from .mutant import Subject
 
 FUNCTIONS = "quorums batches snapshot_chunks"
-RULES = "messages acceptor proposer learner election wings.transfer wings.room wings.truncation wings.catchup wings.membership wings.reads multipaxos state"
+WINGS = " ".join(f"wings.{name}" for name in ("slow_links", "transfer", "room", "truncation", "catchup", "membership", "reads"))
+RULES = f"messages acceptor proposer learner election {WINGS} multipaxos state"
 MODULES = (*(f"bloompy_paxos.{name}" for name in FUNCTIONS.split()), *(f"bloompy_paxos.rules.{name}" for name in RULES.split()))
 FAULTS = Faults(
     drop=0.1, duplicate=0.1, delay=0.2, delay_s=(0.0, 0.1), partitions=2, partition_s=(0.05, 1.0), crashes=3, down_s=(0.0, 0.3),

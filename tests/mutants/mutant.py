@@ -100,6 +100,9 @@ class Mutant:
             # What the modules take from one another is in the namespace already, edited.
             kept = [line for line in text.splitlines(keepends=True) if not line.startswith(tuple(f"from {one} import " for one in texts))]
             exec_source("".join(kept), namespace, f"<{name}, mutant: {self.name}>" if self.edits else f"<{name}, right>")
+        for program in (value for value in namespace.values() if isinstance(value, type) and value.__module__ == namespace["__name__"]):
+            unedited = [base for base in program.__mro__ if base.__module__ in texts]
+            assert not unedited, f"{program.__name__} inherits from the unedited {unedited[0]}; the subject lacks a module in between"
         return SimpleNamespace(**namespace)
 
     def test(self) -> Callable[[Simulation], object]:
