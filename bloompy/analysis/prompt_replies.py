@@ -33,10 +33,14 @@ def replies_are_prompt(program: Program, request: str, reply: str, matched: Iter
         return False
     if not all(position is not None and copies.fills(rule, position) for rule in reply_rules for position in positions):
         return False
-    # If the program passed the request on, another node could answer at any time. It does not if it only ever writes to senders.
+    # If the program passed the request on, another node could answer at any time. It does not if it only ever writes to clients.
+    # A request may also name the node that gets it next. So a channel must call its address as the reply does.
+    reply_schema = program.schemas[reply]
+    client = reply_schema.names[reply_schema.address or 0] if program.by_name[reply].kind == "channel" else None
     for rule in _rules_downstream(program, request):
         head = program.by_name[rule.head]
-        if head.kind == "channel" and not copies.fills(rule, head.schema.address or 0):
+        address = head.schema.address or 0
+        if head.kind == "channel" and not (head.schema.names[address] == client and copies.fills(rule, address)):
             return False
     return True
 

@@ -12,7 +12,7 @@ request waits until one of these happens:
 
 A request with the same key as the ended one, but other values in its further columns, may be a retry or a new request. A retry must not
 time out unsent. So it waits for at most half of its timeout, and then leaves as a retry, with a warning.
-An inserted request may even retry one that is still in flight, since its further columns may name another server. It then takes that place.
+If it is inserted into a program that answers later, it leaves at once: a further column may name the server to ask.
 """
 
 from __future__ import annotations
@@ -76,6 +76,9 @@ class Prober(Protocol):
 
     def partition_of(self, call: PendingCall) -> int:
         """Return the index of the partition that gets a request, or 0 if it goes to no group."""
+
+    def is_prompt_here(self, request: EndedRequest) -> bool:
+        """Return whether this node's own rules answer a request in the tick that reads it, or never."""
 
     def probe(self, request: EndedRequest, number: int) -> bool:
         """Send a probe, whose answer goes to `CallLines.take_probe_answer`. Return False if the receiver cannot answer probes."""
@@ -183,7 +186,8 @@ class CallLines:
         if line.queued:
             line.queued[call] = math.inf
         else:
-            line.queued = {call: self.clock.now() + timeout_s / 2 if self._may_be_retry(line, call) else math.inf}
+            is_retry = not line.sent and line.overdue is not None and _has_same_key(line.overdue.request, self._summary_of(call))
+            line.queued = {call: self.clock.now() + timeout_s / 2 if is_retry else math.inf}
             self._look_soon(line)
         return False
 
@@ -194,15 +198,18 @@ class CallLines:
         if line.queued:
             return False
         if line.sent:
-            return _is_same_request(line.sent[0], call)
+            return _is_same_request(line.sent[0], call) or self._is_inserted_retry(self._summary_of(line.sent[0]), self._summary_of(call))
+        if line.overdue is None:
+            return True
         # A retry may go to another server.
-        return line.overdue is None or _has_same_content(line.overdue.request, self._summary_of(call))
-
-    def _may_be_retry(self, line: CallLine, call: PendingCall) -> bool:
         request = self._summary_of(call)
-        if line.sent:
-            return request.address is None and _has_same_key(self._summary_of(line.sent[0]), request)
-        return line.overdue is not None and _has_same_key(line.overdue.request, request)
+        return _has_same_content(line.overdue.request, request) or self._is_inserted_retry(line.overdue.request, request)
+
+    def _is_inserted_retry(self, earlier: EndedRequest, request: EndedRequest) -> bool:
+        is_retry = request.address is None and _has_same_key(earlier, request) and not self.prober.is_prompt_here(request)
+        if is_retry:
+            self._warn(request, _TAKEN_FOR_RETRY)
+        return is_retry
 
     def leave(self, call: PendingCall) -> None:
         """Remove a call that has ended, with or without its reply."""
@@ -328,25 +335,21 @@ class CallLines:
             self._probed.pop(line.overdue.number, None)
 
     def _look(self, line: CallLine) -> None:
-        """Send the first queued request of a line if its turn has come. Otherwise set a timer, or wait for the calls in flight."""
+        """Send the first queued request of a line if its turn has come. Otherwise set a timer, unless a call is in flight."""
         self._stop_looking(line)
         first = next((call for call in line.queued or () if not call.answer.done()), None)
-        if first is None or line.queued is None:
+        if first is None or line.queued is None or line.sent:
             return
-        wait_s = math.inf if line.sent else 0.0
-        if not line.sent and line.overdue is not None and (request := self._summary_of(first)) != line.overdue.request:
-            wait_s = self._wait_for(line, line.overdue, request.address)
-            if not wait_s:
-                line.overdue = None
-        if wait_s:
+        overdue = line.overdue
+        if overdue is not None and (request := self._summary_of(first)) != overdue.request:
             now = self.clock.now()
-            if now < line.queued[first] - _ROUNDING_S:
-                if (due := min(now + wait_s, line.queued[first])) < math.inf:
-                    line.timer = self.clock.call_at(due, partial(self._look, line))
+            if (wait_s := self._wait_for(line, overdue, request.address)) <= 0:
+                line.overdue = None
+            elif now < line.queued[first] - _ROUNDING_S:
+                line.timer = self.clock.call_at(min(now + wait_s, line.queued[first]), partial(self._look, line))
                 return
-            self._warn(self._summary_of(first), _TAKEN_FOR_RETRY)
-            while line.sent:  # These calls get no reply any more, and time out.
-                self._add_overdue(line, line.sent.pop())
+            else:
+                self._warn(request, _TAKEN_FOR_RETRY)
         self._send(line, first)
 
     def _wait_for(self, line: CallLine, overdue: _Overdue, address: Any) -> float:

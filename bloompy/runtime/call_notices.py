@@ -68,17 +68,23 @@ class CallNotices:
         """Return the index of the partition that gets a request, or 0 if it goes to no group."""
         return self._outbox.partition_of(call)
 
+    def _matched_names(self, request: EndedRequest) -> tuple[str, ...]:
+        reply, positions = request.columns
+        return tuple(self._program.schemas[reply].names[position] for position in positions)
+
+    def is_prompt_here(self, request: EndedRequest) -> bool:
+        """Return whether this node's own rules answer a request in the tick that reads it, or never."""
+        return self._is_prompt(request.collection, request.columns[0], self._matched_names(request))
+
     def probe(self, request: EndedRequest, number: int) -> bool:
         """Ask the receiver of a request whether its reply can still come. Return False if it runs a release that cannot answer."""
-        reply, positions = request.columns
-        matched = tuple(self._program.schemas[reply].names[position] for position in positions)
         server = self._outbox.member_at(request.address, request.partition)
         if server is None:
-            self._after_input(partial(self._calls.lines.take_probe_answer, number, self._is_prompt(request.collection, reply, matched)))
+            self._after_input(partial(self._calls.lines.take_probe_answer, number, self.is_prompt_here(request)))
         elif self._outbox.runs_earlier_release(server):
             return False
         else:
-            self._send(PROBE, (server, self._outbox.me, number, request.collection, reply, matched))
+            self._send(PROBE, (server, self._outbox.me, number, request.collection, request.columns[0], self._matched_names(request)))
         return True
 
     def report_unsendable(self, channel: str, row: PlainRow, error: Exception) -> None:

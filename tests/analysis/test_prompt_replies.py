@@ -15,6 +15,7 @@ class P(Bloom):
     get = channel("@server, client, key")
     reply = channel("@client, key, value")
     other = channel("@to, client, key")
+    refused = channel("@client, key")
     beat = periodic(1.0)
     done = interface.input("client, key")
     stored = table("key -> value")
@@ -37,6 +38,7 @@ PROMPT = {
     "a lookup of two columns": ["self.reply <~ (row(self.pair[p.client, p.key]) for p in self.put)"],
     "through a scratch": ["self.stage <= ((p.client, p.key) for p in self.put)", FROM_STAGE],
     "two kinds of requests": [AT_ONCE, "self.reply <~ ((g.client, g.key, 2) for g in self.get)"],
+    "beside another kind of reply": [AT_ONCE, "self.refused <~ ((p.client, p.key) for p in self.put)"],
     "beside heartbeats": [AT_ONCE, "self.other <~ (('monitor', 0, 0) for b in self.beat)"],
 }
 NOT_PROMPT = {
@@ -48,6 +50,7 @@ NOT_PROMPT = {
     "after a callback": ["self.reply <~ ((d.client, d.key, 1) for d in self.done)"],
     "a scratch with a second source": ["self.stage <= ((p.client, p.key) for p in self.put)", "self.stage <= self.kept", FROM_STAGE],
     "passed on": [AT_ONCE, "self.other <~ (('backend', p.client, p.key) for p in self.put)"],
+    "passed on to a node that the request names": [AT_ONCE, "self.other <~ ((p.value, p.client, p.key) for p in self.put)"],
     "passed on later": [AT_ONCE, KEEP, "self.other <~ (('backend', k.client, k.key) for b in self.beat for k in self.kept)"],
     "forwarded": [AT_ONCE, "self.put <~ (row(p, server='leader') for p in self.put)"],
 }

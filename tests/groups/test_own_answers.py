@@ -161,9 +161,10 @@ def test_equal_calls_at_once_each_take_effect_at_a_group():
 
 
 @pytest.mark.parametrize("shape", [SHAPES["one node"], replicated], ids=["one node", "replicas"])
-def test_inserted_requests_get_their_own_replies(shape):
+@pytest.mark.parametrize("columns", ["account, amount", "account -> amount"])
+def test_inserted_requests_get_their_own_replies(shape, columns):
     class Local(Bloom):
-        pay = interface.input("account, amount")
+        pay = interface.input(columns)
         paid = interface.output("account, share")
 
         @rule
@@ -256,7 +257,7 @@ def test_a_request_with_the_same_key_still_waits_for_the_late_reply(shape):
     assert site.outcomes(site.pay(2, timeout_s=7)) == [50]
 
 
-def test_an_inserted_retry_at_another_server_takes_the_place_of_a_call_that_still_waits():
+def test_an_inserted_retry_at_another_server_leaves_at_once_and_answers_the_call_that_still_waits():
     class Asking(Wire):
         ask = interface.input("account -> bank")
         told = interface.output("account, share")
@@ -268,7 +269,7 @@ def test_an_inserted_retry_at_another_server_takes_the_place_of_a_call_that_stil
 
     site = Site(Prompt, Asking, allow="undeliverable")
     stuck = site.client.call("ask", ("ann", "nobody"), reply="told", timeout_s=5)
-    assert site.outcomes(site.client.call("ask", ("ann", "bank"), reply="told", timeout_s=0.1), stuck) == [100, CallTimeout]
+    assert site.outcomes(site.client.call("ask", ("ann", "bank"), reply="told", timeout_s=0.1), stuck) == [100, 100]
 
 
 def test_a_node_that_is_far_behind_gives_no_call_the_reply_to_an_earlier_one():
