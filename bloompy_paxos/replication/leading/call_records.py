@@ -21,6 +21,7 @@ from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
+from hashlib import sha256
 from operator import itemgetter
 from typing import Any, NamedTuple
 from zlib import crc32
@@ -355,7 +356,7 @@ class CallRecords:
         admitted, self._admitted = self._admitted, {}
         for call in admitted.values() if self._waiting else ():
             if call.caller in self._waiting:
-                data = encode((call.client, call.form, self._codecs.encode(call.form.request, (call.row,))))
+                data = encode((call.client, call.form, self._codecs.encode(call.form.request, (self._without_bulk(call),))))
                 changed[call.caller] = (call.caller, call.number, call.step, _WAITING, data)
         self._heard.update(changed)
         if now >= self.erasure_at:
@@ -378,6 +379,13 @@ class CallRecords:
                     forgetting = forgetting._replace(horizon=step)
         return changed, None if forgetting is progress.forgetting else forgetting
 
+    def _without_bulk(self, call: _Call) -> PlainRow:
+        """Return a request with a hash in place of each long text that no reply must match. The log would otherwise carry it twice."""
+        if call.answered_by is None:
+            return call.row
+        shortened = tuple([_digest_of(value) if type(value) in (str, bytes) and len(value) >= LARGE_BYTES else value for value in call.row])
+        return shortened if call.answered_by.of_request(shortened) == call.answered_by.of_request(call.row) else call.row
+
     def _erase_unheard(self, changed: dict[Key, PlainRow | None], now: float) -> None:
         """Erase the data of the callers that were not heard since the last erasure. Their numbers stay, so no request runs again."""
         heard, self._heard = self._heard, set()
@@ -398,3 +406,8 @@ class CallRecords:
                 return int(record[_STEP])
             self._size_bytes += len(record[_DATA])
         return 0
+
+
+def _digest_of(value: str | bytes) -> str | bytes:
+    """Return a hash of a value, with the same type."""
+    return sha256(value).digest() if isinstance(value, bytes) else sha256(value.encode(errors="replace")).hexdigest()

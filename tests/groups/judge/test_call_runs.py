@@ -22,7 +22,7 @@ FIRST_SEEDS = {
 """The first seed that shows each mistake. This only saves time: if the runs change, the search goes on from there."""
 
 
-@pytest.mark.campaign(size=12)
+@pytest.mark.campaign(size=12, regressions=[1509])
 def test_random_services(seeds):
     counts = judge_calls(seeds)
     print(dict(counts))
