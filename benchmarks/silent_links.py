@@ -45,7 +45,7 @@ class Messages(Bloom):
 
 
 def slept(seconds: float) -> bool:
-    time.sleep(seconds)
+    time.sleep(seconds)  # This is the long tick.
     return True
 
 
@@ -133,7 +133,7 @@ def worst_silence_s(way: Callable[[], AbstractContextManager[Way]], phases: list
     for phase in phases:
         with way() as (proxies, call):
             seconds_until_answer(call)
-            time.sleep((1 + phase) * link_watch.ROUND_S)
+            time.sleep((1 + phase) * link_watch.ROUND_S)  # The silence begins at another point of each round.
             for proxy in proxies:
                 proxy.go_silent()
             times.append(seconds_until_answer(call))
@@ -144,8 +144,8 @@ def lost_rows(tick_s: float) -> int:
     with Node(Sleeper(), "127.0.0.1:0", limits=UNRECORDED) as receiver, Node(Messages(), limits=UNRECORDED) as sender:
         for no in range(ROWS):
             sender.send("ask", (receiver.address, sender.address, no, 0 if no else tick_s, "x" * 100_000))
-            time.sleep(0.01 if no else tick_s / 60)
-        time.sleep(tick_s)
+            time.sleep(0.01 if no else tick_s / 60)  # The long tick must begin before the other rows leave.
+        time.sleep(tick_s)  # A read of the receiver's table would block during its tick.
         with suppress(TimeoutError):
             wait_for(lambda: len(receiver.program.seen) == ROWS, "all rows", 30)
         return ROWS - len(receiver.program.seen)

@@ -146,7 +146,7 @@ class PendingCalls:
         if is_its_turn:
             try:
                 call.send(call)
-            except Exception:
+            except Exception:  # Nothing was sent, so the next call must not wait for a reply.
                 call.is_settled = True
                 self.forget(call)
                 raise

@@ -86,7 +86,7 @@ def test_clients_of_the_file_system():
 def test_clients_of_jobs(tmp_path):
     def wait_for_parent():
         while not (tmp_path / "go").exists():
-            time.sleep(0.02)
+            time.sleep(0.02)  # This only polls; the file ends the wait.
 
     with bloompy_mr.LocalCluster(map_slots=1) as cluster, cluster.client.executor() as executor:
         done = executor.submit(pow, 2, 3)
