@@ -1,5 +1,6 @@
 """The two base classes: `BloomError` for all errors, and `RuleError` for mistakes in a program's class definition."""
 
+from collections.abc import Sequence
 from typing import ClassVar
 
 from bloompy.base.source_span import Span
@@ -35,6 +36,7 @@ class RuleError(BloomError, SyntaxError):
     """The base class of all errors in a program's class definition. Each error points to the mistake in your source.
 
     Python, pytest and editors show that location. The hint says what to write.
+    If the class has several mistakes, the error is the first one. Its attribute `others` has the rest, which are shown below it.
 
     Args:
         message: says what is wrong, and names the collection, value or other thing concerned.
@@ -44,6 +46,7 @@ class RuleError(BloomError, SyntaxError):
 
     code = "BLM100"
     span: Span | None
+    others: "tuple[RuleError, ...]" = ()
 
     def __init__(self, message: str, span: Span | None = None, *, hint: str | None = None) -> None:
         text = f"[{self.code}] {message}"
@@ -65,3 +68,40 @@ class RuleError(BloomError, SyntaxError):
         if self.filename and self.lineno and cell_name(self.filename):
             return f"{self.msg} ({place_text(self.filename, self.lineno)})"
         return super().__str__()
+
+
+def all_at_once(errors: Sequence[RuleError]) -> RuleError:
+    """Return the first of one or more errors, after adding the rest to its `others` and to its notes.
+
+    Errors with the same span and message count as one. If an error already has `others`, they follow it.
+    """
+    first = errors[0]
+    seen = {(error.span, error.message) for error in (first, *first.others)}
+    for group in errors[1:]:
+        for error in (group, *group.others):
+            if (error.span, error.message) not in seen:
+                seen.add((error.span, error.message))
+                first.others += (error,)
+                first.add_note(further_mistake_text(error))
+    return first
+
+
+def further_mistake_text(error: RuleError) -> str:
+    """Return the lines that show one of `RuleError.others`: an empty line, the place, the marked source, the message and the notes."""
+    from bloompy.base.notebook_cells import cell_name  # Imported late, so that commands start without it.
+
+    lines = [""]
+    span = error.span
+    if span is not None and span.line:
+        # Editors and terminals turn Python's own form of a place into a link.
+        lines.append(str(span) if cell_name(span.file) else f'  File "{span.file}", line {span.line}')
+        if source := span.text.strip():
+            indentation = span.text.index(source)
+            start, end = span.characters()
+            start = max(start, indentation)
+            lines.append(f"    {source}")
+            lines.append(f"    {' ' * (start - indentation)}{'^' * max(1, end - start)}")
+    lines.append(f"{type(error).__name__}: {error.msg}")
+    shown_separately = set(map(further_mistake_text, error.others))
+    lines += [note for note in getattr(error, "__notes__", ()) if note not in shown_separately]
+    return "\n".join(lines)

@@ -12,7 +12,8 @@ from typing import Any
 import click
 
 from bloompy.base.human_readable_text import counted, json_value, printable
-from bloompy.errors import BloomError
+from bloompy.errors import BloomError, RuleError
+from bloompy.errors.base import further_mistake_text
 
 
 def write_out(text: str) -> None:
@@ -106,4 +107,6 @@ def as_click_error(error: Exception) -> click.ClickException:
         text += f"\nhint: {error.hint}"
     elif isinstance(error, OSError):
         text = (f"{error.filename}: " if error.filename else "") + (error.strerror or text)
+    if isinstance(error, RuleError):
+        text = "\n".join([text, *map(further_mistake_text, error.others)])
     return click.ClickException(printable(text, "\n\t"))

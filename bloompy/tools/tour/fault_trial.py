@@ -139,7 +139,9 @@ def run_trial(function: Callable[..., object]) -> TrialPassed | TrialWithoutProg
         return TrialWithoutProgress(latest.runs, error.names)
     except Exception as error:  # The user edits this file, so it can raise anything.
         shorten_tracebacks(error)
-        error.__notes__ = []  # The notes hold the failure report, whose diagram does not help with a programming mistake.
+        # One note is the failure report, whose diagram does not help with a programming mistake.
+        report_text = str(getattr(error, REPORT, None))
+        error.__notes__ = [note for note in getattr(error, "__notes__", ()) if note != report_text]
         return TrialWithMistake("".join(traceback.format_exception(error)).rstrip())
     finally:
         install_session(previous_session)
