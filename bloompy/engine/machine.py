@@ -278,7 +278,7 @@ class Machine:
             if schema.address is not None:
                 check_here(declared, events, self.me)
             with self.lock:
-                self._events.setdefault(collection, []).extend(events)
+                self._add_events(collection, events)
         if self.on_insert_staged is not None and operation != "delete":
             self.on_insert_staged(collection, rows)
         # Read the attribute only once: the node may stop and clear it at any moment, from its own thread.
@@ -289,19 +289,32 @@ class Machine:
     def stage_again(self) -> None:
         """Take all staged and delivered rows, and stage them again. So `intercept` also sees the rows that came before it was set."""
         with self.lock:
-            staged, self._staged = self._staged, {}
-            events, self._events = self._events, {}
-            for table, changes in staged.items():
-                for key, change in changes.items():
-                    for operation, row in change.operations:
-                        self.stage(table, operation, (key if row is None else row,))
-            for name, rows in events.items():
-                self.stage(name, "insert", tuple(rows))
+            batches = self._staged_batches()
+            self._clear_staged()
+            for batch in batches:
+                for table, changes in batch.changes.items():
+                    for key, change in changes.items():
+                        for operation, row in change.operations:
+                            self.stage(table, operation, (key if row is None else row,))
+                for name, rows in batch.events.items():
+                    self.stage(name, "insert", rows)
+
+    def _staged_batches(self) -> list[TickBatch]:
+        """Return all staged and delivered rows, with one batch for each tick that they need. The caller must hold the lock."""
+        return [TickBatch(0, 0.0, changes=self._staged, events={name: tuple(rows) for name, rows in self._events.items()})]
+
+    def _clear_staged(self) -> None:
+        self._staged = {}
+        self._events = {}
 
     def deliver(self, collection: str, row: PlainRow) -> None:
         """Add a message or a line from stdin to the input of the next tick. The caller must already have checked the row."""
         with self.lock:
-            self._events.setdefault(collection, []).append(row)
+            self._add_events(collection, (row,))
+
+    def _add_events(self, collection: str, rows: Iterable[PlainRow]) -> None:
+        """Stage rows that last for one tick. The caller must hold the lock."""
+        self._events.setdefault(collection, []).extend(rows)
 
     def stage_batch(self, batch: TickBatch) -> None:
         """Stage all changes and rows of a recorded batch. They were checked when they were recorded, and are not checked again."""
@@ -311,9 +324,13 @@ class Machine:
                     for operation, row in change.operations:
                         self._stage(table, key, operation, row)
             for name, rows in batch.events.items():
-                self._events.setdefault(name, []).extend(rows)
+                self._add_events(name, rows)
         if self.on_stage is not None:
             self.on_stage()
+
+    def put_back(self, batch: TickBatch) -> None:
+        """Stage the input of a tick that could not run."""
+        self.stage_batch(batch)
 
     def dead_letter(self, channel: str, row: Any, error: BaseException) -> None:
         """Add an entry to the table `dead_letter` for a row that made its tick fail. The entry appears in the next tick."""
@@ -351,6 +368,11 @@ class Machine:
     def has_input(self) -> bool:
         """Return whether staged or delivered rows are waiting for a tick."""
         return bool(self._staged or self._events)
+
+    @property
+    def input_state(self) -> Hashable:
+        """What tells the waiting input from that of other states, when simulations compare them."""
+        return self.has_input()
 
     def pending(self) -> bool:
         """Return whether the `<+`, `<-` and `<+-` of the last tick will change something in the next tick."""
@@ -418,7 +440,7 @@ class Machine:
             if timer.due <= now:
                 events[name] = [timer.fire(now)]
         if self._has_soft_tables:
-            self._expire(now, staged, events)
+            self._started_lifetimes(now).expire(now, staged, events)
         return self.batch(events, now, staged)
 
     def due(self, now: float) -> TickBatch:
@@ -429,11 +451,11 @@ class Machine:
             self._lifetimes.expire(now, staged, events)
         return TickBatch(self.step + 1, now, changes=staged, events={name: tuple(rows) for name, rows in events.items()})
 
-    def _expire(self, now: float, staged: dict[str, StagedChanges], events: dict[str, list[PlainRow]]) -> None:
-        """Find the rows of soft tables that have expired, and add their expiry to the tick's input, `staged` and `events`."""
+    def _started_lifetimes(self, now: float) -> SoftRowLifetimes:
+        """Return the expiry times of the soft tables. At the first call, each row gets a full lifetime from `now` on."""
         if self._lifetimes is None:
             self._lifetimes = SoftRowLifetimes(self.program, cast(LookaheadEvaluator, self.evaluator), now)
-        self._lifetimes.expire(now, staged, events)
+        return self._lifetimes
 
     def keep(self, table: str, key: Key, now: float) -> None:
         """Give a row of a soft table another full lifetime. A node does this when the row's expiry has made a tick fail."""
@@ -599,9 +621,10 @@ class Machine:
 
     def twin(self) -> Machine:
         """Return a machine with the same program, params and staged input, but without rows. Its ticks do not affect this machine."""
-        twin = Machine(self.program, self._environment, self._make_evaluator, self.me, self._seed, self.clock)
+        twin = type(self)(self.program, self._environment, self._make_evaluator, self.me, self._seed, self.clock)
         with self.lock:
-            twin.stage_batch(TickBatch(0, 0.0, changes=self._staged, events={name: tuple(rows) for name, rows in self._events.items()}))
+            for batch in self._staged_batches():
+                twin.stage_batch(batch)
         return twin
 
     def periods(self) -> dict[str, float]:
@@ -675,11 +698,20 @@ class Machine:
         if self.on_stage is not None:  # A node has set this callback, so only that node may run ticks.
             hint = f"write `await node.ask({collection!r}, …)`, or node.ask_sync({collection!r}, …)"
             raise UsageError(f"{collection}.ask(…) needs a tick, but this program runs in a node, which ticks itself", hint=hint)
+        return self._ask_by_hand(question)
+
+    def _ask_by_hand(self, question: ViewQuestion) -> frozenset[Any]:
+        """Run the tick for a question to an on-demand view, and return the answer."""
+        return self._tick_for(question, delivers=True)
+
+    def _tick_for(self, question: ViewQuestion, delivers: bool) -> frozenset[Any]:
+        """Run one tick, and return its rows that match a question. With `delivers`, add the question to the input first."""
         with self.lock:
-            self.deliver(question.scratch, question.row)
+            if delivers:
+                self.deliver(question.scratch, question.row)
             # If the caller passed a time to the last tick, reuse that time. The real clock could fire timers or expire rows too early.
             tick = self.run(self.take(self.clock() if self._given_now is None else self._given_now))
-            answer = self.answers(collection, [question])[0]
+            answer = self.answers(question.view, [question])[0]
             for channel, rows in tick.sent.items():
                 self._deliver_locally(self.program.by_name[channel], rows)
             self._report_later(tick)

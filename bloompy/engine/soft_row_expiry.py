@@ -80,14 +80,42 @@ class SoftRowLifetimes:
             return
         self._next_due = None
         for name, table in self._tables.items():
-            due_keys = table.due(now)
-            expiring = self._expiring_rows(name, table, due_keys, now) if due_keys else None
-            if expiring:
-                changes = staged.setdefault(name, StagedChanges())
-                reporters = [reporter for reporter, soft_table in self._expired_collections if soft_table == name]
-                for key, row in expiring.items():
-                    for reporter in _stage_expiry(changes, key, dict.fromkeys(reporters, row)):
-                        events.setdefault(reporter, []).append(row)
+            if due_keys := table.due(now):
+                self._expire_keys(name, due_keys, now, staged, events)
+
+    def expire_unreported(self, now: float, staged: dict[str, StagedChanges]) -> None:
+        """Do the work of `expire` for the tables that have no `expired(…)` collection."""
+        if self.next() <= now:
+            for name, table in self._tables.items():
+                if not self._reporters(name):
+                    self._expire_keys(name, table.due(now), now, staged, {})
+
+    def due_reported(self, now: float) -> list[tuple[str, Key]]:
+        """Return the table and the key of each due row that an `expired(…)` collection will report, the earliest first."""
+        if self.next() > now:
+            return []
+        dues = {(name, key): table.dues[key] for name, table in self._tables.items() if self._reporters(name) for key in table.due(now)}
+        return sorted(dues, key=dues.__getitem__)
+
+    def expire_if_due(self, name: str, key: Key, now: float, staged: dict[str, StagedChanges], events: dict[str, list[PlainRow]]) -> None:
+        """Do the work of `expire` for one row of `due_reported`, unless a tick has refreshed it since."""
+        if self._tables[name].dues.get(key, math.inf) <= now:
+            self._expire_keys(name, [key], now, staged, events)
+
+    def _expire_keys(
+        self, name: str, due_keys: list[Key], now: float, staged: dict[str, StagedChanges], events: dict[str, list[PlainRow]]
+    ) -> None:
+        self._next_due = None
+        if expiring := self._expiring_rows(name, self._tables[name], due_keys, now):
+            changes = staged.setdefault(name, StagedChanges())
+            reporters = self._reporters(name)
+            for key, row in expiring.items():
+                for reporter in _stage_expiry(changes, key, dict.fromkeys(reporters, row)):
+                    events.setdefault(reporter, []).append(row)
+
+    def _reporters(self, name: str) -> list[str]:
+        """Return the `expired(…)` collections of a table."""
+        return [reporter for reporter, soft_table in self._expired_collections if soft_table == name]
 
     def _expiring_rows(self, name: str, table: _SoftTable, due_keys: list[Key], now: float) -> dict[Key, PlainRow]:
         """Return the rows of `due_keys` that really expire, by key.

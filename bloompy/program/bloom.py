@@ -26,6 +26,7 @@ from bloompy.base.human_readable_text import counted
 from bloompy.declarations import Collection
 from bloompy.engine.evaluator_protocols import Evaluator
 from bloompy.engine.machine import Machine
+from bloompy.engine.one_input_machine import OneInputMachine
 from bloompy.engine.rows.tick_types import Environment, Tick
 from bloompy.engine.rule_codegen.disk_cache import rules_cache_entry
 from bloompy.errors import ParameterError, RuleError, UsageError
@@ -43,6 +44,7 @@ from bloompy.program.assembly import (
     global_program,
     node_program,
 )
+from bloompy.program.batching import check_batch_attribute, takes_one_input
 from bloompy.program.class_body import (
     add_migrations_table,
     check_declaration,
@@ -106,6 +108,10 @@ class Bloom:
 
     The first instance gives a `RuntimeWarning` if a function of its rules reads the clock or draws random numbers. If the result does not
     depend on that, name the function in the class: `__deterministic__ = "log_line"`. You can also give a tuple of names.
+
+    A tick takes all messages, inserted rows and timers that wait. With `__batch__ = "message"` in the class, it takes only one of them, in
+    nodes, groups, simulations and models. Subclasses inherit that, and so does a class that has this one as a module. A subclass can
+    return to `__batch__ = "all"`.
 
     Optional class attributes tell `bloompy ui` how to show a node. The node does not start if one does not fit its collections.
 
@@ -197,6 +203,7 @@ class Bloom:
             warn_of_unsendable_types(name, declaration)
         check_mixins(cls, Bloom)
         cls._declared, cls._owners = merge_declarations(cls, body_declarations, Bloom)
+        check_batch_attribute(cls)
 
         # Compile the rule methods, and reject Bloom statements in methods that lack a decorator.
         collections = all_collections(cls)
@@ -256,7 +263,8 @@ class Bloom:
         make_evaluator = _evaluator_factory(evaluator)
         if provenance:
             make_evaluator = _with_input_recording(make_evaluator)
-        machine = Machine(program, make_environment, make_evaluator, me, seed, clock)
+        machine_class = OneInputMachine if takes_one_input(cls) else Machine
+        machine = machine_class(program, make_environment, make_evaluator, me, seed, clock)
         machine.given_params = tuple(parameters)
         machine.resent_channels = named_collections(cls, "__resent__", "channel")
         machine.transfer_inputs = named_collections(cls, "__transfers__", "input")
@@ -290,6 +298,8 @@ class Bloom:
 
         Messages that the node sends to itself arrive in its next tick. If the tick fails, it is rolled back, and the exception's attribute
         `batch` holds the tick's input.
+
+        If the class has `__batch__ = "message"`, the tick takes only the oldest input. The others wait for your next calls.
 
         Args:
             now: the time of the tick, in seconds. By default, it is read from the clock.
@@ -405,7 +415,9 @@ class Bloom:
         super().__setattr__(name, value)
 
     def __repr__(self) -> str:
-        return f"<{type(self).__name__} {self.me}, {counted(self.step, 'tick')}>"
+        waiting_count = self._machine.waiting_count if isinstance(self._machine, OneInputMachine) else 0
+        waiting = f", {counted(waiting_count, 'input')} waiting" if waiting_count else ""
+        return f"<{type(self).__name__} {self.me}, {counted(self.step, 'tick')}{waiting}>"
 
     def _repr_html_(self) -> str:
         """Return an HTML table for each collection that has rows. Notebooks call this method."""

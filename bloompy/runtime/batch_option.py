@@ -1,6 +1,7 @@
 """The `batch` option of a node: whether a tick takes all waiting messages, or only the oldest one.
 
-The option belongs to the node and not to the program, because rules must be correct with either setting.
+The option belongs to the node, and rules must be correct with either setting. A program whose rules need one input in each tick says so
+itself, with `__batch__` (`program/batching.py`). The option then changes nothing.
 """
 
 from __future__ import annotations

@@ -56,14 +56,17 @@ recent timer ticks had no visible effect. A node that receives only heartbeats t
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections.abc import Callable
 from functools import partial
+from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from bloompy.base.limits import Limits
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.engine.coroutine_callbacks import run_callback
 from bloompy.engine.machine import Machine
+from bloompy.engine.one_input_machine import OneInputMachine
 from bloompy.engine.questions import ViewQuestion
 from bloompy.engine.rows.tick_types import Commit, DurableChanges, Expiry, PlainRow, Tick, TickBatch
 from bloompy.errors import IncompatibleVersion, WireError
@@ -172,6 +175,9 @@ class Driver:
             from bloompy.runtime.member_gate import MemberGate  # imported late, because few nodes need it
 
             self.gate = MemberGate(membership, self.outbox)
+        self._one_input = machine if isinstance(machine, OneInputMachine) else None  # it decides when each message has its tick
+        if self._one_input is not None:
+            self._one_input.drop_messages()
         self._codec = codec
         self._clock = clock
         self._transport = transport
@@ -196,7 +202,7 @@ class Driver:
         self._first = True  # the first tick has not run yet; it runs even without input
         self._turn_scheduled = False
         self._transport_paused = False  # the mailbox is full, so the transport does not read
-        self._after_input: list[tuple[int, Callable[[], None]]] = []  # each function waits until `mailbox.taken` has reached its number
+        self._after_input: list[tuple[int, Callable[[], None]]] = []  # each function waits until `_taken_input` has reached its number
         self._turn_timer = TurnTimer(self, clock, self.turn)
         self._bisection = Bisection(machine, self._tick, self._queue_results, self.set_aside)
 
@@ -315,8 +321,20 @@ class Driver:
     def after_input(self, callback: Callable[[], None]) -> None:
         """Call a function when ticks have read all input that this node has by now, and their results have left."""
         if len(self._after_input) < _MAX_AFTER_INPUT:
-            self._after_input.append((self.mailbox.taken + self.mailbox.size, callback))
+            self._after_input.append((self._end_of_input(), callback))
         self.wake()
+
+    def _end_of_input(self) -> int:
+        """Return the value that `_taken_input` has when ticks have read all input that this node has by now."""
+        if self._one_input is None:
+            return self.mailbox.taken + self.mailbox.size
+        self._one_input.note_messages(self.mailbox.size)
+        return self._one_input.end_of_queue()
+
+    @property
+    def _taken_input(self) -> int:
+        """How far the ticks have read the queue in which input can wait for more than one tick."""
+        return self.mailbox.taken if self._one_input is None else self._one_input.taken
 
     def begin_asking(self, question: ViewQuestion, answer: ReplyFuture) -> None:
         """Let `answer` get the rows that match a question. Only an on-demand view has a scratch for questions, and needs a tick."""
@@ -363,9 +381,9 @@ class Driver:
     def _call_after_input(self) -> None:
         has_postponed_input = self._maintenance is not None and self._maintenance.shortage
         if not (self._bisection.parts or self._unreleased_ticks or has_postponed_input):
-            due = [callback for number, callback in self._after_input if number <= self.mailbox.taken]
+            due = self._after_input[: bisect_right(self._after_input, self._taken_input, key=itemgetter(0))]
             del self._after_input[: len(due)]
-            for callback in due:
+            for _, callback in due:
                 callback()
 
     def _run_guarded(self, work: Callable[[], None]) -> None:
@@ -418,12 +436,16 @@ class Driver:
             if not machine.pending():
                 return False
 
-        batch = machine.take(now)
-        if self.mailbox.size:
-            batch = _with_messages(batch, self.mailbox.take(self._limits.tick_rows))
-            if self._transport_paused and self.mailbox.size <= self._limits.mailbox_rows // 2:
-                self._transport_paused = False
-                self._transport.resume()
+        if self._one_input is None:
+            batch = machine.take(now)
+            if self.mailbox.size:
+                batch = _with_messages(batch, self.mailbox.take(self._limits.tick_rows))
+        else:
+            self._one_input.note_messages(self.mailbox.size)
+            batch = self._one_input.take_changes(now) if has_notices else self._one_input.take(now, partial(self.mailbox.take, 1))
+        if self._transport_paused and self.mailbox.size <= self._limits.mailbox_rows // 2:
+            self._transport_paused = False
+            self._transport.resume()
         if maintenance is not None and has_notices:
             batch = _with_messages(batch, maintenance.notices)
             maintenance.notices = {}
@@ -489,9 +511,10 @@ class Driver:
         """Stop for good. First process the rows that are already staged, fsync delayed tables, and send what is in the outbox."""
         # Cut a backoff short, so that the store gets one last attempt.
         self._backoff.cut_short()
+        end_of_staged = 0 if self._one_input is None else self._one_input.end_of_queue()
         if not self.stopped and self.machine.has_input():
             self.turn()
-        while not self.stopped and self._bisection.parts and not self._backoff.is_active:
+        while not self.stopped and (self._bisection.parts or self._taken_input < end_of_staged) and not self._backoff.is_active:
             self.turn()
         if not self.stopped:
             self._run_guarded(self._flush_before_stop)

@@ -162,7 +162,7 @@ class StoreMaintenance:
             elif self._received_bytes <= self._limits.frame_bytes and len(self._waiting) < self._limits.mailbox_rows:
                 self._waiting.append((batch.now, unit.collection, unit.row))
         event_tuples = {name: tuple(rows) for name, rows in events.items()}
-        self._machine.stage_batch(TickBatch(batch.step, batch.now, changes=changes, events=event_tuples))
+        self._machine.put_back(TickBatch(batch.step, batch.now, changes=changes, events=event_tuples))
 
     def _drop_old_messages(self, now: float) -> None:
         """Drop messages that have waited longer than `Limits.reach_s`, as a transport would. Programs must expect lost messages anyway."""

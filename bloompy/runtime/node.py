@@ -105,6 +105,7 @@ class Node(NodeLifecycle, Generic[P]):
         limits: how much the node accepts, holds and sends.
         batch: "all" lets a tick take all waiting messages, "message" only the oldest one. `sim.add` has the same argument,
             unless your class has a param named `batch`. Then use `Simulation(limits=Limits(tick_rows=1))`, for all nodes.
+            A class with `__batch__ = "message"` takes one input in each tick, whatever you give here.
         name: what the cluster's page calls this node, such as "shop1".
         recording: the directory in which the node records its last minutes of activity. By default it is beside the store, such as
             `state-db.recording`. A node without a store uses a temporary directory. `Limits(recorded_bytes=0)` switches the recording off.

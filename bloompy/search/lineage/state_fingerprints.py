@@ -142,7 +142,7 @@ class StateFingerprints:
         if not node.up:
             return stored_state
         mailbox = tuple((channel, tuple(rows)) for channel, rows in node.driver.mailbox)
-        return self.number((stored_state, mailbox, node.machine.has_input()))
+        return self.number((stored_state, mailbox, node.machine.input_state))
 
 
 def _running_state(node: SimHost) -> Iterator[Hashable]:
