@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from bloompy.lang.source_lookup import exec_source
     from bloompy.program import Bloom
     from bloompy.runtime.node import Node
-    from bloompy.schema import Row, key, private
+    from bloompy.schema import KeylessRow, Row, key, private
     from bloompy.values.frozen_mappings import frozendict
 else:
     from bloompy.base.lazy_imports import lazy_exports
@@ -56,7 +56,7 @@ else:
             "bloompy.lang.source_lookup": ["exec_source"],
             "bloompy.program": ["Bloom"],
             "bloompy.runtime.node": ["Node"],
-            "bloompy.schema": ["Row", "key", "private"],
+            "bloompy.schema": ["KeylessRow", "Row", "key", "private"],
             "bloompy.values.frozen_mappings": ["frozendict"],
         },
         modules={"agg": "bloompy.agg", "errors": "bloompy.errors", "lattice": "bloompy.lattices"},
@@ -65,6 +65,7 @@ else:
 __all__ = [
     "Bloom",
     "BloomError",
+    "KeylessRow",
     "Node",
     "Row",
     "Tick",

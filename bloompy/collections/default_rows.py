@@ -8,7 +8,7 @@ from bloompy.base.human_readable_text import counted
 from bloompy.base.source_span import Span
 from bloompy.errors import DeclarationError, RowError
 from bloompy.lattices import is_lattice
-from bloompy.schema import Key, Schema
+from bloompy.schema import Key, KeylessRow, Schema
 from bloompy.schema.type_checks import hashable
 
 NONE: Any = ...
@@ -21,13 +21,17 @@ def default_values(schema: Schema, default: Any, span: Span) -> tuple[Any, ...] 
     Args:
         schema: the schema of the collection.
         default: the option. It is a bare value if there is one value column, and otherwise a tuple.
+            For a `KeylessRow` class, it can be a row of that class. Without the option, such a class gives the row of its own defaults.
         span: the position of the declaration, for errors.
 
     Raises:
         DeclarationError: the default does not fit the value columns.
     """
+    is_keyless_class = issubclass(schema.row, KeylessRow)
     if default is NONE:
-        return None
+        if not is_keyless_class or len(schema.field_defaults) < schema.width:
+            return None
+        default = schema.row.make(tuple(schema.field_defaults.values()))
     columns = [column for column in schema.columns if not column.key]
     names = ", ".join(column.name for column in columns)
     if not columns:
@@ -36,7 +40,8 @@ def default_values(schema: Schema, default: Any, span: Span) -> tuple[Any, ...] 
     lattice = next((column.name for column in columns if is_lattice(column.type)), None)
     if lattice is not None:
         raise DeclarationError(f"the column {lattice} is a lattice, which always begins at its bottom", span, hint="leave the default out")
-    values = (default,) if len(columns) == 1 else default
+    is_whole_row = is_keyless_class and isinstance(default, schema.row)
+    values = (default,) if len(columns) == 1 and not is_whole_row else default
     if not isinstance(values, tuple) or len(values) != len(columns):
         number = len(values) if isinstance(values, tuple) else 1
         message = f"the default has {counted(number, 'value')}, but the value columns are {names}"

@@ -12,6 +12,7 @@ One class plays both roles for the sake of type checkers. From `link = table(Lin
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, TypeVarTuple, cast, overload
 
 from bloompy.base.human_readable_text import counted
@@ -28,12 +29,17 @@ from bloompy.values.stable_order import content_text
 if TYPE_CHECKING:
     from typing import Self
 
+    from bloompy.schema.operand_types import Operand, Selection
+
 
 R = TypeVar("R")  # the type of a row
 Ts = TypeVarTuple("Ts")  # the types of its columns
 
 _METHOD_SUGGESTIONS = {"append": "insert", "add": "insert", "extend": "insert", "remove": "delete", "discard": "delete", "update": "upsert"}
 """Newcomers try the methods of lists, sets and dictionaries on a collection. This dict maps each of them to the right method."""
+
+_HIDDEN_BY_COLUMNS = ("name", "kind", "span")
+"""If a collection has no key, a column hides its handle's attribute of the same name. So `program.role.name` is the column, as in rules."""
 
 
 class CollectionHost(Protocol):
@@ -65,6 +71,7 @@ class Collection(Generic[R, *Ts]):
     """A collection of rows. You declare it in a class body, and each instance of the class has its own rows.
 
     `for`, `len`, `in`, `[]`, `get` and `rows()` read the rows as they were at the end of the last tick. Reading by key takes O(1).
+    If the collection has no key, its columns are attributes: `program.role.name`. Such a column hides `name`, `kind` or `span` below.
 
     Attributes:
         kind: the kind of the collection, such as "table", "scratch" or "channel".
@@ -89,6 +96,16 @@ class Collection(Generic[R, *Ts]):
         # If a class body assigns the same declaration to a second name, the first name stays.
         self.name = self.name or name
 
+    @cached_property
+    def _name(self) -> str:
+        """The name of the collection, even if a column hides the attribute `name`. `bind` sets it in a handle."""
+        return self.name
+
+    @cached_property
+    def _kind(self) -> Kind:
+        """The kind of the collection, even if a column hides the attribute `kind`. `bind` sets it in a handle."""
+        return self.kind
+
     @property
     def durable(self) -> bool:
         """Whether the rows survive a crash of the node."""
@@ -105,7 +122,10 @@ class Collection(Generic[R, *Ts]):
         The handle is a copy of this declaration. `name` is the collection's full name, and `port` is the host that holds its rows.
         """
         handle = object.__new__(type(self))
-        handle.__dict__.update(self.__dict__, name=name, _host=port)
+        handle.__dict__.update(self.__dict__, name=name, _name=name, _kind=self.kind, _host=port)
+        if not self.schema.key_indexes:
+            for attribute in self.schema.index.keys() & _HIDDEN_BY_COLUMNS:
+                delattr(handle, attribute)  # Python then calls `__getattr__`, which reads the column.
         return handle
 
     def equals(self, other: Collection[Any, *tuple[Any, ...]]) -> bool:
@@ -113,7 +133,7 @@ class Collection(Generic[R, *Ts]):
 
         def comparable(declaration: Collection[Any, *tuple[Any, ...]]) -> tuple[Any, ...]:
             # Defaults are compared as text, because `==` cannot tell 0, 0.0 and False apart.
-            default = declaration.said.get("default")
+            default = (declaration.said.get("default"), *declaration.schema.field_defaults.items())
             options = {**declaration.said, "default": (stable_repr(default), content_text(default))}
             return declaration.kind, declaration.schema, declaration.lattice, options
 
@@ -123,7 +143,7 @@ class Collection(Generic[R, *Ts]):
 
     def insert(self, *rows: R | tuple[*Ts]) -> None:
         """Insert rows in the next tick. If one of them does not fit the schema, you get a RowError, and none is inserted."""
-        self._require_host().stage(self.name, "insert", rows)
+        self._require_host().stage(self._name, "insert", rows)
 
     def on_insert(self, callback: Callable[[R], object]) -> None:
         """Call a function with each new row, after the tick that inserted it has committed.
@@ -131,8 +151,8 @@ class Collection(Generic[R, *Ts]):
         The function may be an `async def`. Each row then starts a task in the node's event loop, and ticks do not wait for that task.
         """
         if not callable(callback):
-            raise UsageError(f"{self.name}.on_insert({callback!r}): this cannot be called", hint="give a function that takes a row")
-        self._require_host().listen(self.name, callback)
+            raise UsageError(f"{self._name}.on_insert({callback!r}): this cannot be called", hint="give a function that takes a row")
+        self._require_host().listen(self._name, callback)
 
     # -- outside rules: reading
 
@@ -154,7 +174,7 @@ class Collection(Generic[R, *Ts]):
                 You also get this error if you query an on-demand view while a `Node` is running the program. In that case, use `Node.ask`.
             Exception: whatever `tick()` raises.
         """
-        return self._require_host().ask(self.name, columns)
+        return self._require_host().ask(self._name, columns)
 
     def arrow(self) -> Any:
         """Return all rows as a `pyarrow.Table`, which pandas, polars and DuckDB can read.
@@ -170,13 +190,13 @@ class Collection(Generic[R, *Ts]):
         return settled(table_of(self.schema.columns, column_values))
 
     def __iter__(self) -> Iterator[R]:
-        return iter(self._require_host().rows(self.name))
+        return iter(self._require_host().rows(self._name))
 
     def __len__(self) -> int:
-        return self._require_host().count(self.name)
+        return self._require_host().count(self._name)
 
     def __contains__(self, key: object) -> bool:
-        return self._require_host().row(self.name, self._normal_key(key)) is not None
+        return self._require_host().row(self._name, self._normal_key(key)) is not None
 
     def __getitem__(self, key: Any) -> R:
         """Return the row with this key. If there is none, return the default row, or raise KeyError if the collection has no default."""
@@ -188,7 +208,8 @@ class Collection(Generic[R, *Ts]):
             raise KeyError(key)
         return self.schema.row.make(default_row(self.schema, self._normal_key(key), default))  # type: ignore[return-value]
 
-    def __call__(self, key: Any = NONE, /, **columns: Any) -> list[R]:
+    # The result is a plain list. With `| Any`, type checkers still know its rows, but let you assign another list to the same variable.
+    def __call__(self, key: Any = NONE, /, **columns: Any) -> Selection[R] | Any:
         """Return all rows with this key, or with these values: `program.inode(parent=3)`.
 
         If you give the whole key, this takes O(1). Without the whole key, it reads every row.
@@ -198,13 +219,13 @@ class Collection(Generic[R, *Ts]):
         """
         unknown = [name for name in columns if name not in self.schema.index]
         if unknown or (key is NONE and not columns):
-            message = f"{self.name} has no column {unknown[0]!r}" if unknown else f"{self.name}() needs a key or a column"
-            raise UsageError(message, hint=f"its columns are {self.schema}; for all rows, write {self.name}.rows()")
+            message = f"{self._name} has no column {unknown[0]!r}" if unknown else f"{self._name}() needs a key or a column"
+            raise UsageError(message, hint=f"its columns are {self.schema}; for all rows, write {self._name}.rows()")
         conditions = [(self.schema.index[name], value) for name, value in columns.items()]
         candidates: Iterable[R] = self
         if key is not NONE:
             if isinstance(key, Row):
-                key = self.schema.key_by_names(self.name, key)
+                key = self.schema.key_by_names(self._name, key)
             keyed_row = self.get(key)
             candidates = [keyed_row] if keyed_row else []
         elif set(columns) >= set(self.schema.key_names) and not self._records:
@@ -218,7 +239,7 @@ class Collection(Generic[R, *Ts]):
         """
         key = self.schema.key_of(tuple(columns.get(name) for name in self.schema.names))
         try:
-            row = self._require_host().row(self.name, key)
+            row = self._require_host().row(self._name, key)
         except TypeError:
             # A value is unhashable, such as a list. No key can contain it.
             return []
@@ -230,15 +251,15 @@ class Collection(Generic[R, *Ts]):
     def get(self, key: Any, default: R | tuple[*Ts]) -> R: ...
     def get(self, key: Any, default: Any = None) -> Any:
         """Return the row with this key, or the argument `default` if there is none."""
-        row = self._require_host().row(self.name, self._normal_key(key))
+        row = self._require_host().row(self._name, self._normal_key(key))
         return default if row is None else self.schema.row.make(row)
 
     def _normal_key(self, key: Any) -> Key:
         """Convert a key from any form that users may write to the form under which the host stores rows."""
-        return self.schema.normal_key(self.name, key)
+        return self.schema.normal_key(self._name, key)
 
     def __repr__(self) -> str:
-        heading = f"{self.kind} {self.name} ({self.schema})"
+        heading = f"{self._kind} {self._name} ({self.schema})"
         if self._host is None:
             return f"<{heading}>"
         try:
@@ -260,11 +281,11 @@ class Collection(Generic[R, *Ts]):
         columns = [str(column) for column in self.schema.columns]
         rows = cast(Iterable[Any], self)
         if self._host is None:
-            return table_html(self.name, columns, (), 0, self.kind)
+            return table_html(self._name, columns, (), 0, self._kind)
         try:
-            return table_html(self.name, columns, rows, len(self), self.kind)
+            return table_html(self._name, columns, rows, len(self), self._kind)
         except UsageError as error:
-            return table_html(self.name, columns, (), 0, f"{self.kind}: {error.message}")
+            return table_html(self._name, columns, (), 0, f"{self._kind}: {error.message}")
 
     # Type checkers must not see `__getattr__`, or they would accept every misspelled attribute.
     if not TYPE_CHECKING:
@@ -272,14 +293,14 @@ class Collection(Generic[R, *Ts]):
         def __getattr__(self, name):
             """Read a column of the collection's only row, as in `program.promised.ballot`. For other names, raise a helpful error."""
             # The checks of `vars(self)` prevent an endless recursion when `copy` or `pickle` inspects an object that has no attributes yet.
-            if name in ("delete", "upsert") and "kind" in vars(self):
-                article = "an" if self.kind in ("input", "output") else "a"
-                kind = "a lattice" if self.lattice else f"{article} {self.kind}"
-                raise AttributeError(f"{self.name} is {kind}, and only a table can delete or replace rows")
+            if name in ("delete", "upsert") and "schema" in vars(self):
+                article = "an" if self._kind in ("input", "output") else "a"
+                kind = "a lattice" if self.lattice else f"{article} {self._kind}"
+                raise AttributeError(f"{self._name} is {kind}, and only a table can delete or replace rows")
             if "schema" in vars(self) and name in self.schema.index and self._host is not None:
                 return self._column_of_only_row(name)
-            if name in _METHOD_SUGGESTIONS and "kind" in vars(self) and hasattr(type(self), _METHOD_SUGGESTIONS[name]):
-                raise AttributeError(f"{self.name} has no {name!r}: write {self.name}.{_METHOD_SUGGESTIONS[name]}(…)")
+            if name in _METHOD_SUGGESTIONS and "schema" in vars(self) and hasattr(type(self), _METHOD_SUGGESTIONS[name]):
+                raise AttributeError(f"{self._name} has no {name!r}: write {self._name}.{_METHOD_SUGGESTIONS[name]}(…)")
             raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}", name=name, obj=self)
 
     def __dir__(self) -> Iterable[str]:
@@ -290,17 +311,19 @@ class Collection(Generic[R, *Ts]):
     def _column_of_only_row(self, name: str) -> Any:
         """Return a column of the only row. This works only if the key is empty, as in "-> ballot", so that there is at most one row."""
         if self.schema.key_indexes:
-            raise AttributeError(f"{self.name} has a row for each {self.schema.key_text}: write {self.name}[{self.schema.key_text}].{name}")
+            raise AttributeError(
+                f"{self._name} has a row for each {self.schema.key_text}: write {self._name}[{self.schema.key_text}].{name}"
+            )
         try:
             return self[()][self.schema.index[name]]  # type: ignore[index]  # A row is a tuple.
         except KeyError:
-            raise AttributeError(f"{self.name} has no row and no default, and so no {name}") from None
+            raise AttributeError(f"{self._name} has no row and no default, and so no {name}") from None
 
     def _require_host(self) -> CollectionHost:
         """Return the host that has the rows. Raise UsageError if this is the declaration in the class, which has no rows."""
         if self._host is None:
             raise UsageError(
-                f"the class only declares {self.name or 'a collection'}; each instance has its own rows",
+                f"the class only declares {self._name or 'a collection'}; each instance has its own rows",
                 hint="make an instance of the class first; the class must have the base Bloom",
             )
         return self._host
@@ -319,7 +342,7 @@ class Collection(Generic[R, *Ts]):
     def __le__(self, query: Iterable[R | tuple[*Ts]] | R | tuple[*Ts]) -> None:
         self._raise_outside_rule("<=")
 
-    def __lt__(self, query: Any) -> None:
+    def __lt__(self, query: Operand[R]) -> None:
         self._raise_outside_rule("<")
 
     def __pos__(self) -> Self:
@@ -334,7 +357,7 @@ class Collection(Generic[R, *Ts]):
     def _raise_outside_rule(self, operator: str) -> None:
         """Raise the error for a rule statement that Python has executed."""
         raise UsageError(
-            f"the rule `self.{self.name} {operator} …` ran as ordinary Python",
+            f"the rule `self.{self._name} {operator} …` ran as ordinary Python",
             hint="decorate the method with @rule, and do not call it; outside rules, use .insert(…), .delete(…), .upsert(…)",
         )
 
@@ -344,11 +367,11 @@ class Table(Collection[R, *Ts]):
 
     def delete(self, *rows: Any) -> None:
         """Delete rows in the next tick. Give whole rows, or just their keys."""
-        self._require_host().stage(self.name, "delete", rows)
+        self._require_host().stage(self._name, "delete", rows)
 
     def upsert(self, *rows: R | tuple[*Ts]) -> None:
         """Insert rows in the next tick. Each replaces the row that has the same key."""
-        self._require_host().stage(self.name, "upsert", rows)
+        self._require_host().stage(self._name, "upsert", rows)
 
 
 class LatticeCollection(Collection[Any, Any]):
@@ -369,11 +392,11 @@ class LatticeCollection(Collection[Any, Any]):
     @property
     def value(self) -> Any:
         """The value at the end of the last tick. Before the first insert, it is the bottom (the least value) of the lattice."""
-        row = self._require_host().row(self.name, ())
+        row = self._require_host().row(self._name, ())
         return self.lattice.bottom if row is None else row[0]
 
     def __repr__(self) -> str:
-        heading = f"lattice {self.name} ({self.lattice.__name__})"
+        heading = f"lattice {self._name} ({self.lattice.__name__})"
         return f"<{heading}>" if self._host is None else f"<{heading}: {self.value!r}>"
 
 
@@ -389,10 +412,18 @@ if TYPE_CHECKING:
         Type checkers do not know the columns of such a table, so they must accept any attribute, as in `self.promised.ballot`.
         """
 
+        name: Any
+        kind: Any
+        span: Any
+
         def __getattr__(self, name: str) -> Any: ...
 
     class WrittenScratch(Scratch[Any, *tuple[Any, ...]]):
         """The type of a scratch whose schema is a string. Like `WrittenTable`, it makes type checkers accept any column as an attribute."""
+
+        name: Any
+        kind: Any
+        span: Any
 
         def __getattr__(self, name: str) -> Any: ...
 
@@ -409,6 +440,5 @@ class Expired(Collection[R, *Ts]):
     """The rows that expire in this tick. A row of a table with `ttl_s` expires if nobody refreshes it in time."""
 
 
-HANDLE_ATTRIBUTES = frozenset(name for name in dir(Table) if name[0] != "_") | {"kind", "schema", "span", "said", "name"}
-HANDLE_ATTRIBUTES |= {"durable", "delayed", "period", "past"}
+HANDLE_ATTRIBUTES = frozenset(name for name in dir(Table) if name[0] != "_") | {"schema", "said"}
 """The names that handles reserve for their own attributes. A rule cannot read a column with such a name as `self.collection.column`."""

@@ -4,6 +4,7 @@ Each function checks its arguments, and returns a `Collection` that is not yet b
 
 Most functions have two overloads for type checkers. If the schema is a string, a type checker does not know the columns.
 If the schema is a `Row` class, the checker treats the class as a callable, and infers the row type `R` and the column types `Ts`.
+A table or scratch of a `KeylessRow` class has the type of its row, so that the checker knows `self.promised.ballot`.
 The parameter `*more` exists only to give a helpful error for `table("a", "b")`.
 """
 
@@ -28,13 +29,14 @@ from bloompy.declarations.argument_checks import (
 from bloompy.declarations.collection_classes import Channel, Expired, Periodic, Scratch, Table
 from bloompy.declarations.params import Param
 from bloompy.errors import DeclarationError
-from bloompy.schema import parse_schema, resolver
+from bloompy.schema import KeylessRow, parse_schema, resolver
 
 if TYPE_CHECKING:
     from bloompy.declarations.collection_classes import WrittenScratch, WrittenTable
 
 
 R = TypeVar("R")
+K = TypeVar("K", bound=KeylessRow)
 Ts = TypeVarTuple("Ts")
 
 
@@ -49,6 +51,17 @@ def table(
     packed: bool = False,
     ttl_s: float | None = None,
 ) -> WrittenTable: ...
+@overload
+def table(  # type: ignore[overload-overlap]  # A keyless class is a callable, too.
+    schema: type[K],
+    *,
+    durable: Durability = False,
+    was: Was = (),
+    added: Mapping[str, Any] | None = None,
+    default: Any = ...,
+    packed: bool = False,
+    ttl_s: float | None = None,
+) -> K: ...
 @overload
 def table(
     schema: Callable[[*Ts], R],
@@ -82,6 +95,7 @@ def table(
         added: the values for new columns. A row that was stored before a column existed gets this value: `added={"currency": "EUR"}`.
         default: what `self.c[key]` returns if there is no row with this key: a value, or a tuple if there are several value columns.
             `in`, `for`, `len`, `get` and selections such as `self.c(x=1)` ignore the default.
+            For a `KeylessRow` class, you can give a row. If all its fields have defaults, you can leave the option out.
         packed: store the rows in a fifth of the memory. Reading a row then takes a few microseconds. Use it for very many rows that are
             seldom read.
         ttl_s: delete a row if nobody inserts, upserts or derives it again for this many seconds (a number or a `param`).
@@ -102,7 +116,11 @@ def table(
     return Table("table", parsed_schema, span, **options, default=defaults, packed=bool(packed), ttl_s=ttl)
 
 
-def expired(table: Table[R, *Ts]) -> Expired[R, *Ts]:
+@overload
+def expired(table: Table[R, *Ts]) -> Expired[R, *Ts]: ...
+@overload
+def expired(table: K) -> Expired[K, *tuple[Any, ...]]: ...
+def expired(table: Any) -> Any:
     """Declare a collection that holds the expired rows of a soft table, each for one tick.
 
         neighbour = table("node", ttl_s=10)
@@ -123,6 +141,8 @@ def expired(table: Table[R, *Ts]) -> Expired[R, *Ts]:
 
 @overload
 def scratch(schema: str, *, default: Any = ...) -> WrittenScratch: ...
+@overload
+def scratch(schema: type[K], *, default: Any = ...) -> K: ...  # type: ignore[overload-overlap]  # as for `table`
 @overload
 def scratch(schema: Callable[[*Ts], R], *, default: Any = ...) -> Scratch[R, *Ts]: ...
 def scratch(schema: Any, *more: Any, default: Any = NONE) -> Any:

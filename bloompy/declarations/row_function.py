@@ -15,5 +15,7 @@ def row(*rows: Any, **columns: Any) -> Any:
     Args:
         rows: rows from which to copy. Each column of the new row gets the value of the column with the same name.
         columns: values for single columns. They take precedence over the values in `rows`.
+
+    Any other column gets its default from the collection's `Row` class, except after `<-`.
     """
     raise UsageError("row(…) works only in the head of a rule", hint="outside rules, write the whole row as a tuple")

@@ -348,7 +348,8 @@ def _head_target(target: nodes.Collection | None, operator: str) -> keyword_head
     """Return the columns that a head `row(…)` must give: the target's key columns after `<-`, and otherwise all its columns."""
     if target is None:
         return None
-    return keyword_heads.HeadTarget(target.name, target.schema.key_names if operator == "<-" else target.schema.names)
+    deletes = operator == "<-"
+    return keyword_heads.HeadTarget(target.name, target.schema.key_names if deletes else target.schema.names, deletes)
 
 
 def _literal(names: MethodNames, node: ast.expr, target: nodes.Collection | None, operator: str) -> tuple[nodes.Select, bool]:
@@ -440,7 +441,7 @@ def _head_arity_error(query: QueryCompiler, select: nodes.Select, head: Head, ta
     """Return the error for a head with the wrong number of columns. The hint addresses the most likely cause."""
     schema = target.schema
     column_nodes = [node for _, node in head]
-    hint = f"its columns are {schema}"
+    hint = schema.width_hint(len(head))
     if len(head) == 1 and isinstance(column_nodes[0], ast.IfExp):
         hint = "choose in each column, as in (a if p else b, c if p else d), or write two queries, with `if p` and `if not p`"
     elif by_names := query_heads.hint_by_names(query, head, schema.key_names if operator == "<-" else schema.names):

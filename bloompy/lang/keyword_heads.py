@@ -3,6 +3,7 @@
 The *target* is the collection that the statement fills. Each of its columns takes its value from the keyword argument of the same name.
 The positional arguments are whole rows. A column without a keyword is copied from the row that has a column of that name.
 If the target has the columns `src, dst, cost`, then `row(l, cost=0)` means `(l.src, l.dst, 0)`.
+A column that no argument gives takes its default from the target's `Row` class, unless the statement deletes.
 
 In all functions here, `query` is the query being compiled.
 """
@@ -10,7 +11,7 @@ In all functions here, `query` is the query being compiled.
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from typing import TypeAlias
 
 from attrs import frozen
@@ -23,17 +24,19 @@ from bloompy.ir.program import plain_name
 from bloompy.lang.expression_equivalence import QueryEqualities
 from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.query_compiler_base import Head, QueryBindings
+from bloompy.schema import Schema
 
 
 @frozen
 class HeadTarget:
     """The collection that a head fills, and the names of the columns that the head must give.
 
-    In a `<-` statement, only the key columns must be given.
+    In a `<-` statement, `deletes` is true, and only the key columns must be given.
     """
 
     collection: str
     columns: tuple[str, ...]
+    deletes: bool = False
 
 
 Row: TypeAlias = "nodes.RowVariable | nodes.Lookup | nodes.Get"
@@ -90,7 +93,16 @@ def head(
         if keyword.arg not in head_target.columns:
             hint = did_you_mean(str(keyword.arg), head_target.columns, f"its columns are {', '.join(head_target.columns)}")
             raise UnknownColumn(f"{head_target.collection} has no column {keyword.arg!r}", query.span(keyword), hint=hint)
+    # In a deletion, a reader would take a column that is left out to match every value.
+    if not head_target.deletes:
+        given = {*keywords, *(name for row, _ in rows for name in _column_names(query, row))}
+        keywords |= default_arguments(query.names.collections[head_target.collection].schema, given, node)
     return list(_columns(query, node, rows, keywords, head_target, body)), ()
+
+
+def default_arguments(schema: Schema, given: Container[str], call: ast.Call) -> dict[str, ast.expr]:
+    """Return a constant for each column that has a default and is not `given`. The constants have the position of the call."""
+    return {name: ast.copy_location(ast.Constant(value), call) for name, value in schema.field_defaults.items() if name not in given}
 
 
 def _compile_row(query: QueryBindings, node: ast.expr) -> _RowArgument:

@@ -50,7 +50,28 @@ def read(
         case ast.Call(ast.Name("row") as name) if head_target is None or len(head_target.columns) > 1:
             if not query.binds("row") and "row" not in query.names.locals:
                 raise UnknownName("the name 'row' is not defined", query.span(name), hint="write `from bloompy import row`")
-    return list(_columns(query, element)), ()
+    head = list(_columns(query, element))
+    if head_target is not None and head_target.deletes and isinstance(element, ast.Call):
+        _forbid_defaults(query, element, head, head_target)
+    return head, ()
+
+
+def _forbid_defaults(query: QueryBindings, node: ast.Call, head: Head, head_target: keyword_heads.HeadTarget) -> None:
+    """Reject a call of a `Row` class after `<-` that leaves out a column.
+
+    `self.link <- Link(a, b)` looks like a deletion by key, but would miss the row unless its cost equals the default.
+    """
+    cls = row_class(query, node)
+    if cls is None:
+        return
+    keywords = {keyword.arg for keyword in node.keywords}
+    left_out = [name for name in cls.schema.names[len(node.args) :] if name not in keywords]
+    if left_out:
+        texts = {name: ast.unparse(argument) for name, (_, argument) in zip(cls.schema.names, head, strict=True) if name not in left_out}
+        key = ", ".join(f"{name}={texts.get(name, '…')}" for name in head_target.columns)
+        by_key = f"row({key})" if key else f"self.{head_target.collection}"
+        message = f"{ast.unparse(node)} would delete a row only if its {left_out[0]} is the default"
+        raise ArityError(message, query.span(node), hint=f"give every column, or delete by key: {by_key}")
 
 
 def expand_if_row(query: QueryBindings, node: ast.expr, width: int) -> ast.expr:
@@ -168,7 +189,7 @@ def constructor_columns(query: QueryBindings, node: ast.Call) -> Iterator[tuple[
 
     Raises:
         UnknownColumn: a keyword is not a column of the class.
-        ArityError: the call does not give each column exactly once.
+        ArityError: the call gives a column twice, or leaves out one that has no default.
     """
     cls = row_class(query, node)
     assert cls is not None
@@ -183,7 +204,12 @@ def constructor_columns(query: QueryBindings, node: ast.Call) -> Iterator[tuple[
         arguments[str(keyword.arg)] = keyword.value
     argument_count = len(node.args) + len(node.keywords)
     has_star = any(isinstance(argument, ast.Starred) for argument in node.args)
-    if argument_count != len(names) or len(arguments) != len(names) or has_star:
+    defaults = keyword_heads.default_arguments(cls.schema, arguments, node)
+    arguments |= defaults
+    missing = [name for name in names if name not in arguments]
+    if missing and cls.schema.field_defaults and not has_star:
+        raise ArityError(f"{cls.__name__} needs {missing[0]}, which has no default", query.span(node), hint=f"its columns are {cls.schema}")
+    if argument_count + len(defaults) != len(names) or missing or has_star:
         raise ArityError(
             f"{cls.__name__} has {counted(len(names), 'column')}, but gets {argument_count}",
             query.span(node),

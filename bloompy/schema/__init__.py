@@ -4,6 +4,7 @@ You write a schema as text, `"src, dst -> cost: int"`, or as a `Row` class with 
 Users get `Row`s, which are tuples whose columns they can read by name.
 
 - `schema.py`: `Schema` and `Row`. Begin here.
+- `keyless_row.py`: `KeylessRow`. `operand_types.py` tells type checkers which rows may follow the operators of rules.
 - `columns.py`: `Column`, and the checks that a list of columns must pass.
 - `column_parser.py`: reads columns from text.
 - `row_class_columns.py`: reads columns from the fields of a `Row` class.
@@ -15,6 +16,7 @@ Users get `Row`s, which are tuples whose columns they can read by name.
 from bloompy.schema.column_parser import Resolve as Resolve
 from bloompy.schema.column_parser import resolver as resolver
 from bloompy.schema.columns import Column as Column
+from bloompy.schema.keyless_row import KeylessRow as KeylessRow
 from bloompy.schema.row_class_columns import annotations_of as annotations_of
 from bloompy.schema.row_class_columns import key as key
 from bloompy.schema.row_class_columns import private as private

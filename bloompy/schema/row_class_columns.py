@@ -7,12 +7,14 @@ import keyword
 from collections.abc import Mapping
 from importlib import import_module
 from operator import itemgetter
-from typing import Any
+from typing import Any, TypeVar, overload
 
 from bloompy.base.source_span import Span
 from bloompy.errors import SchemaError
+from bloompy.lattices import Lattice
 from bloompy.schema.column_parser import Resolve, resolve_type
 from bloompy.schema.columns import TUPLE_ATTRIBUTES, Column
+from bloompy.schema.type_checks import check_of, hashable
 
 _CLASS_DUNDERS = frozenset(name for name in dir(type) if name.startswith("__"))
 
@@ -22,29 +24,47 @@ CLASS_ONLY_ATTRIBUTES = _CLASS_DUNDERS - TUPLE_ATTRIBUTES - {"__doc__", "__modul
 A class cannot have properties with these names.
 """
 
+_NO_DEFAULT: Any = ...
+"""Means that a field has no default. None cannot mean that, because it is a valid default."""
+
+_DECLARING_MODULES = ("dataclasses.", "attr.", "msgspec._core.", "pydantic.fields.", "bloompy.declarations.")
+"""An object from these modules, such as the result of `field(…)` or `param(…)`, declares something. It is never meant as a default."""
+
+T = TypeVar("T")
+
 
 class _FieldFlags:
     """The arguments of `key(…)` or `private()` for one field of a `Row` class."""
 
     # This is not an attrs class, because generating one takes most of a millisecond at every import of bloompy.
-    def __init__(self, key: bool = False, at: bool = False, private: bool = False) -> None:
+    def __init__(self, key: bool = False, at: bool = False, private: bool = False, default: Any = _NO_DEFAULT) -> None:
         self.key = key
         self.at = at
         self.private = private
+        self.default = default
 
 
-def key(*, at: bool = False, private: bool = False) -> Any:
+@overload
+def key(*, at: bool = False, private: bool = False) -> Any: ...
+@overload
+def key(*, at: bool = False, private: bool = False, default: T) -> T: ...
+def key(*, at: bool = False, private: bool = False, default: Any = _NO_DEFAULT) -> Any:
     """Mark a field of a `Row` class as a key column: `src: str = key()`.
 
     Args:
         at: the column holds the address of a node: the receiver of a message, or the node that stores the row.
             In a text schema, write `@src`.
         private: the column is also private, as with `private()`.
+        default: the value of the column if a new row leaves it out.
     """
-    return _FieldFlags(True, at, private)
+    return _FieldFlags(True, at, private, default)
 
 
-def private() -> Any:
+@overload
+def private() -> Any: ...
+@overload
+def private(*, default: T) -> T: ...
+def private(*, default: Any = _NO_DEFAULT) -> Any:
     """Mark a field of a `Row` class as private.
 
     Recordings, incident files and the live web page then show keyed hashes instead of the field's values.
@@ -60,6 +80,7 @@ def private() -> Any:
     computed from them. Equal values get equal hashes, so joins can be replayed. `bloompy check` lists the rules that cannot be replayed.
 
     - For a key column, write `key(private=True)`, and for a param, `param("", private=True)`. A store needs no migration.
+    - For a field with a default, write `private(default="")`. The default is part of the program, and so is not secret.
     - Mark the column in channels too, because the receiver may have other rules.
     - Hashes are equal on all nodes with the same secret; without a secret, only within one process. Anyone with the secret can test
       guesses against them.
@@ -68,7 +89,7 @@ def private() -> Any:
     - A rule cannot be replayed if it computes with a private value, orders by it, or compares it with a constant.
     - These stay visible: `None`, empty values, the lengths of tuples, which rows exist, and the addresses that the node talks to.
     """
-    return _FieldFlags(private=True)
+    return _FieldFlags(private=True, default=default)
 
 
 def annotations_of(cls: type) -> Mapping[str, Any]:
@@ -83,21 +104,24 @@ def annotations_of(cls: type) -> Mapping[str, Any]:
         return texts
 
 
-def columns_of_fields(cls: type, annotations: Mapping[str, Any], resolve: Resolve, span: Span) -> tuple[list[Column], bool]:
-    """Return a column for each field of a `Row` class, and whether any field is marked with `key()`.
+def columns_of_fields(
+    cls: type, annotations: Mapping[str, Any], resolve: Resolve, span: Span, is_keyless: bool
+) -> tuple[list[Column], bool]:
+    """Return a column for each field of a `Row` class, and whether the class says what its key is.
 
-    If no field is marked, all columns are part of the key.
+    If no field is marked with `key()`, all columns are part of the key, unless the class `is_keyless`.
 
     Raises:
-        SchemaError: a field has a default value, or a type that cannot be used.
+        SchemaError: a field has a type that cannot be used, or a keyless class marks a key.
     """
     names = [name for name, annotation in annotations.items() if "ClassVar" not in str(annotation)]
-    flags_by_name = {name: _field_value(cls, name) for name in names}
-    has_marked_key = any(isinstance(flags, _FieldFlags) and flags.key for flags in flags_by_name.values())
+    flags_by_name = {name: _flags_of(cls, name) for name in names}
+    says_key = is_keyless or any(flags.key for flags in flags_by_name.values())
     columns = []
     for name, flags in flags_by_name.items():
-        if not isinstance(flags, _FieldFlags):
-            raise SchemaError(f"column {name!r} has a default", span, hint="leave it out: each row must give every column")
+        if is_keyless and flags.key:
+            hint = f"leave out key(), or write `class {cls.__name__}(Row)`"
+            raise SchemaError(f"{cls.__name__} is a KeylessRow, but its column {name!r} is marked as a key", span, hint=hint)
         annotation = annotations[name]
         if isinstance(annotation, str):
             column_type = resolve_type(name, annotation, resolve, span)
@@ -107,16 +131,50 @@ def columns_of_fields(cls: type, annotations: Mapping[str, Any], resolve: Resolv
             type_text = annotation.__name__ if isinstance(annotation, type) else str(annotation)
         if column_type is Any:
             type_text = ""
-        is_key = not has_marked_key or flags.key
+        is_key = not says_key or flags.key
         columns.append(Column(name, column_type, type_text, is_key, flags.at, private=flags.private))
-    return columns, has_marked_key
+    return columns, says_key
 
 
-def _field_value(cls: type, name: str) -> object:
-    """Return the value that the class body assigns to a field, which should be a `_FieldFlags`. A field without a value has no flags."""
-    value = cls.__dict__.get(name, _FieldFlags())
-    # Users may write `private` without parentheses.
-    return private() if value is private else value
+def _flags_of(cls: type, name: str) -> _FieldFlags:
+    """Return what the class body says about a field, besides its type."""
+    value = cls.__dict__.get(name, _NO_DEFAULT)
+    if value is private:  # Users may write `private` without parentheses.
+        return _FieldFlags(private=True)
+    return value if isinstance(value, _FieldFlags) else _FieldFlags(default=value)
+
+
+def defaults_of_fields(cls: type, columns: list[Column], span: Span) -> dict[str, Any]:
+    """Return the defaults of a `Row` class by column. Call this before `add_properties` replaces them.
+
+    Raises:
+        SchemaError: a column cannot hold its default.
+    """
+    written = [(column, _flags_of(cls, column.name).default) for column in columns]
+    return {column.name: _checked_default(column, value, span) for column, value in written if value is not _NO_DEFAULT}
+
+
+def _checked_default(column: Column, value: Any, span: Span) -> Any:
+    """Return a default as its column would hold it, such as a float for an int."""
+    subject = f"the default of column {column.name!r}"
+    if value is key:
+        raise SchemaError(f"column {column.name!r} has `key` without parentheses", span, hint="write key()")
+    if inspect.isroutine(value) or isinstance(value, property):
+        hint = "give the value itself; a method needs another name than the column"
+        raise SchemaError(f"{subject} is a function", span, hint=hint)
+    if isinstance(value, Lattice | _FieldFlags) or f"{type(value).__module__}.".startswith(_DECLARING_MODULES):
+        hint = "write the value itself after the =, or key(default=…), or private(default=…)"
+        raise SchemaError(f"{subject} is a declaration, not a value", span, hint=hint)
+    try:
+        value = check_of(column.type)(value)
+    except (TypeError, ValueError) as error:
+        hint = str(error) or "give a value of that type, or change the type"
+        raise SchemaError(f"{subject}, {value!r}, is not of type {column.text}", span, hint=hint) from None
+    if not hashable(value):
+        raise SchemaError(f"{subject}, {value!r}, is not hashable", span, hint="use a tuple, a frozenset, a frozendict or a frozen class")
+    if column.key and value != value:
+        raise SchemaError(f"{subject} is NaN, which cannot be in a key", span, hint="use None, or take the column out of the key")
+    return value
 
 
 def add_properties(cls: type, names: tuple[str, ...]) -> None:

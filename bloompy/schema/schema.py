@@ -21,9 +21,20 @@ from bloompy.errors import RowError, UnorderableValues
 from bloompy.lattices import Lattice, is_lattice
 from bloompy.schema.column_parser import Resolve, parse_columns, resolver
 from bloompy.schema.columns import Column, check_columns
-from bloompy.schema.row_class_columns import ColumnOrClassAttribute, add_properties, annotations_of, columns_of_fields, key, private
+from bloompy.schema.row_class_columns import (
+    ColumnOrClassAttribute,
+    add_properties,
+    annotations_of,
+    columns_of_fields,
+    defaults_of_fields,
+    key,
+    private,
+)
 from bloompy.schema.sendable_types import has_classes, note_column_type
 from bloompy.schema.type_checks import Check, check_of, hashable, is_sound, is_union_with, may_be_tuple
+
+if typing.TYPE_CHECKING:
+    from bloompy.schema.operand_types import DeletedRow, NewRow
 
 PlainRow: TypeAlias = tuple[Any, ...]
 """A row inside the engine: a plain tuple, without the names of its columns."""
@@ -133,6 +144,18 @@ class Schema:
     def address(self) -> int | None:
         """The position of the `@` column, or None if there is none."""
         return next((i for i, column in enumerate(self.columns) if column.address), None)
+
+    @property
+    def field_defaults(self) -> Mapping[str, Any]:
+        """The defaults that the `Row` class gives its fields, by column."""
+        return self.row._field_defaults
+
+    def width_hint(self, given: int) -> str:
+        """Return the hint for a tuple that has `given` values, which is the wrong number."""
+        missing = self.names[given:]
+        if missing and all(name in self.field_defaults for name in missing):
+            return f"a tuple must have all columns; write {self.row.__name__}(…) to use the default of {', '.join(missing)}"
+        return f"its columns are {self}"
 
     def with_address(self, position: int) -> "Schema":
         """Return a copy of the schema in which the column at this position is the `@` column."""
@@ -291,7 +314,7 @@ class Schema:
                 row = (row if self._checks and self.columns[0].type is not tuple else tuple(row),)
             else:
                 raise RowError(
-                    f"{collection}: {tuple(row)!r} has {counted(len(row), 'value')}, not {width}", hint=f"its columns are {self}"
+                    f"{collection}: {tuple(row)!r} has {counted(len(row), 'value')}, not {width}", hint=self.width_hint(len(row))
                 )
         plain_row = row if type(row) is tuple else tuple(row)
         if self._checks:
@@ -421,23 +444,37 @@ class Row(tuple[Any, ...]):
         class Link(Row):
             src: str = key()
             dst: str = key()
-            cost: int
+            cost: int = 1
 
     The fields marked with `key()` are the key. If you mark none, all fields form the key. Rows are tuples, so you can compare, hash and
-    unpack them.
+    unpack them. For a schema without a key, subclass `KeylessRow`.
+
+    A default fills a column that `Link(…)` or `row(…)` leaves out. A plain tuple must have all columns. The default does not stand in for a
+    missing row, nor for a column that stored rows lack: see `default=` and `added=` of `table`.
     """
 
     __slots__ = ()
     schema: ClassVar[Schema]
+    _field_defaults: ClassVar[Mapping[str, Any]] = {}  # Named tuples have this attribute too, and the codecs read it from both.
+    _is_keyless: ClassVar[bool] = False
 
-    # Type checkers must not see this method. `dataclass_transform` gives them a constructor with a typed argument for each field.
-    if not typing.TYPE_CHECKING:
+    if typing.TYPE_CHECKING:
+        # A column may have the name of these methods of tuples.
+        count: Any
+        index: Any
 
+        # These let a row follow `<+`, `<-`, `<+-` and `<~`.
+        def __pos__(self) -> NewRow[typing.Self]: ...
+        def __neg__(self) -> DeletedRow[typing.Self]: ...
+        def __invert__(self) -> NewRow[typing.Self]: ...
+
+    else:
+        # Type checkers must not see this method. `dataclass_transform` gives them a constructor with a typed argument for each field.
         def __new__(cls, *values, **named):
             names = cls.schema.names
-            if named:
+            if named or (len(values) < len(names) and cls._field_defaults):
                 try:
-                    values += tuple(named.pop(name) for name in names[len(values) :])
+                    values += tuple(named.pop(name) if name in named else cls._field_defaults[name] for name in names[len(values) :])
                 except KeyError as error:
                     raise TypeError(f"{cls.__name__}() needs the column {error}") from None
             if named or len(values) != len(names):
@@ -453,7 +490,8 @@ class Row(tuple[Any, ...]):
             # This is the frame that executes the user's class statement.
             frame = sys._getframe(1)
             span = Span.of_frame(frame)
-            columns, says_key = columns_of_fields(cls, annotations, resolver(frame), span)
+            columns, says_key = columns_of_fields(cls, annotations, resolver(frame), span, cls._is_keyless)
+            cls._field_defaults = defaults_of_fields(cls, columns, span)
             add_properties(cls, tuple(column.name for column in columns))
             # This call assigns `cls.schema`.
             schema_of(columns, span, cls, says_key)

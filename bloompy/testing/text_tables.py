@@ -109,7 +109,7 @@ def assert_rows(rows: Iterable[Any], text: str) -> None:
     (names, lines) = _parse_table(text)
     if isinstance(rows, Collection):
         schema = rows.schema
-        name = rows.name
+        name = rows._name
     else:
         schema = row_list[0].schema if row_list and isinstance(row_list[0], Row) else Schema(tuple(map(Column, names)), Row)
         name = "rows"
@@ -231,7 +231,7 @@ def _schema_and_name(of: Described) -> tuple[Schema, str]:
     if isinstance(of, type) and issubclass(of, Row):
         return of.schema, of.__name__
     if isinstance(of, Collection):
-        return of.schema, of.name or "rows"
+        return of.schema, of._name or "rows"
     raise UsageError(f"{of!r} has no columns", hint="give a collection, a schema or a Row class")
 
 

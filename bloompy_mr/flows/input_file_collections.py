@@ -58,7 +58,7 @@ class DataSet(Collection[Any, *tuple[Any, ...]]):
     def insert(self, *rows: Any) -> None:
         """Raise UsageError, because the rows of a data set come from its files."""
         raise UsageError(
-            f"{self.name} is a data set: its rows come from files", hint=f"pass rows to the flow instead: Flow({self.name}=[…])"
+            f"{self._name} is a data set: its rows come from files", hint=f"pass rows to the flow instead: Flow({self._name}=[…])"
         )
 
     delete = upsert = insert

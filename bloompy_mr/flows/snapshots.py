@@ -52,7 +52,7 @@ class Snapshot:
         return getattr(self._flow, name)
 
     def _lacks_result(self, name: str) -> bool:
-        return getattr(getattr(self._flow, name, None), "kind", "") == "output" and name not in self.share
+        return getattr(getattr(self._flow, name, None), "_kind", "") == "output" and name not in self.share
 
     def __dir__(self) -> list[str]:
         return [name for name in dir_of_proxy(self, self._flow) if not self._lacks_result(name)]

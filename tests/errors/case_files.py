@@ -70,7 +70,7 @@ COLLECTIONS = """\
     leads = table("-> who: str")
     open = table("-> value: bool")
     kept = table("src: str, k: int -> v: int")
-    named = table("-> name, kind")
+    named = table("-> name, kind, schema")
     other = scratch("k: int, a, src: str")
 
     def helper(self, x):

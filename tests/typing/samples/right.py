@@ -162,3 +162,31 @@ class Counted(Named, stages=[traced]):
 def counted() -> int:
     program: Named = staged(Named, traced)()
     return program.link["a", "b"].cost + len(Counted().last)
+
+
+class Copying(Routes):
+    """Rows of another class are copied by position."""
+
+    @rule
+    def copy(self) -> None:
+        self.link <+ self.best
+        self.link <+- self.best["a", "b"]
+        self.link <+ self.best(src="a")
+        self.link <+ Best("a", "b", 1)
+        self.link <+ max(self.best)
+        self.link <= Best("a", "b", 1)
+        self.link <+ [("a", "b", 1)]
+        self.terminal <~ "text"
+
+
+def selections_are_lists() -> tuple[list[Link], list[int], dict[str, Link]]:
+    program = Routes()
+    links = program.link(src="a")
+    links = sorted(links)
+    costs = [link.cost for link in program.link(src="b")]
+    by_source = {link.src: link for link in program.link(dst="b")}
+    return links + program.link(dst="a"), costs, by_source
+
+
+def first_cost() -> int:
+    return Routes().link(src="a")[0].cost
