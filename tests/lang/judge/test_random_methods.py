@@ -1,0 +1,29 @@
+"""Random rule methods derive the rows that CPython computes from them."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.campaigns.seeds import Seeds
+from tests.lang.judge.drawing import random_program
+from tests.lang.judge.shrinking import report
+from tests.lang.judge.verdicts import Verdict, judge
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "is_flat",
+    [
+        pytest.param(True, id="flat", marks=pytest.mark.campaign(size=150)),
+        pytest.param(False, id="blocks and helpers", marks=pytest.mark.campaign(size=500)),
+    ],
+)
+def test_random_methods_mean_what_they_mean_in_python(is_flat: bool, seeds: Seeds) -> None:
+    same_with_rows = 0
+    for seed in seeds:
+        text = random_program(seed, is_flat)
+        judgement = judge(text, seed)
+        assert not judgement.is_failure, report(text, seed)
+        same_with_rows += judgement.verdict is Verdict.SAME and judgement.derives_rows
+    if seeds.are_fixed:
+        assert same_with_rows > 0.8 * seeds.size
