@@ -42,6 +42,10 @@ def read(
         UnknownName: the head is `row(…)`, but the module has not imported `row`.
     """
     if head_target is not None:
+        named_value = query.names.value_of(element)
+        # A row of the target's own class is the whole row, even if the head needs only one column.
+        if named_value is not None and row_class(query, named_value) is query.names.collections[head_target.collection].schema.row:
+            element = query.expand_name(element)
         element = expand_if_row(query, element, len(head_target.columns))
     if keyword_heads.is_row(query, element):
         assert isinstance(element, ast.Call)

@@ -224,6 +224,25 @@ def test_the_default_of_a_keyless_table_can_be_a_row() -> None:
         _ = program.without.value
 
 
+def test_a_name_for_a_row_of_one_column_is_the_row_and_not_its_value() -> None:
+    class Commit(KeylessRow):
+        index: int
+
+    class Program(Bloom):
+        done = interface.input("no")
+        commit = table(Commit)
+
+        @rule
+        def advance(self):
+            new = Commit(3)
+            self.commit <= (new for _ in self.done)
+
+    program = Program()
+    program.done.insert(1)
+    program.tick()
+    assert program.commit.index == 3
+
+
 def test_a_keyless_class_cannot_mark_a_key() -> None:
     with pytest.raises(SchemaError, match="Wrong is a KeylessRow, but its column 'no' is marked as a key"):
         class Wrong(KeylessRow):
