@@ -10,6 +10,7 @@ import ast
 import keyword
 from collections.abc import Iterable
 from enum import Enum
+from itertools import takewhile
 from typing import Any
 
 from attrs import evolve
@@ -74,7 +75,13 @@ class _RulePrinter:
         self.prefix = f"{rule.module}." if rule.module else ""
 
     def statement(self, rule: Rule) -> str:
-        """Return the source text of a whole statement."""
+        """Return the source text of a whole statement. The conditions before its first `for` become an `if` around it."""
+        select = self._with_groups_inlined(rule.query)
+        guards = [*takewhile(lambda clause: isinstance(clause, Condition), select.body)]
+        if guards:
+            tests = [self.syntax(guard.test) for guard in guards if isinstance(guard, Condition)]
+            guarded = evolve(rule, query=evolve(select, body=select.body[len(guards) :]))
+            return f"if {ast.unparse(ast.BoolOp(ast.And(), tests) if len(tests) > 1 else tests[0])}: {self.statement(guarded)}"
         head = self.local_name(rule.head)
         query = self.query(rule.query, bare=rule.kind != "invariant")
         if rule.kind == "invariant" and not rule.head:
@@ -210,7 +217,7 @@ class _RulePrinter:
         """
         width = len(self.program.schemas[row.collection].key_indexes)
         tree = filled(form, [self.syntax(column) for column in columns_of(row.key, width) or ()])
-        if isinstance(tree, ast.Call) and form.startswith(("min(", "max(")) and isinstance(row, Get):
+        if isinstance(tree, ast.Call) and form.startswith(("min(", "max(", "min_by(", "max_by(")) and isinstance(row, Get):
             tree.keywords.append(ast.keyword("default", self.syntax((parts_of(row.default) or ())[-1])))
         return tree
 

@@ -5,7 +5,8 @@ Nothing here runs a rule, or knows how the engine evaluates one.
 
 Begin with these modules:
 
-- `compile` compiles the statements of one method. `compile_method` is the entry point.
+- `compile` compiles one method. `compile_method` is the entry point.
+- `desugaring/` rewrites blocks, names and helper methods to flat statements, and `statement_compiler` compiles those.
 - `comprehension_compiler` compiles the right side of a statement, usually a comprehension.
 - `expression_compiler` compiles the expressions inside a query.
 - `symbol_table` and `query_compiler_base` track the names of a method and the variables of a query.

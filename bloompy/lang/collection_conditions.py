@@ -47,6 +47,8 @@ def check(names: MethodNames, source: nodes.Collection, node: ast.expr) -> None:
     """
     schema = source.schema
     selected = _selected(source, node)
+    if schema.width == 1 and not schema.key_indexes and not selected:
+        names.flag_tests[names.span(node)] = source.name
     # If all columns belong to the key, they all count as values.
     value_columns = [column for column in schema.columns if not column.key] or list(schema.columns)
     if len(value_columns) > 1 or value_columns[0].type is not bool or value_columns[0].name in selected:

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, Self
 
 from attrs import evolve
 
@@ -24,7 +24,7 @@ from bloompy.base.human_readable_text import counted
 from bloompy.base.source_span import Span
 from bloompy.errors import ArityError, RuleError, UnsupportedStatement
 from bloompy.ir import nodes
-from bloompy.ir.walk import head_names
+from bloompy.ir.walk import has_aggregate, head_names
 from bloompy.lang import (
     aggregate_call_compiler,
     collection_call_filters,
@@ -32,13 +32,16 @@ from bloompy.lang import (
     keyword_heads,
     mixed_aggregates,
     query_heads,
+    scalar_subqueries,
     subquery_variable_renaming,
 )
+from bloompy.lang.class_scope import TICK_VALUES
 from bloompy.lang.expression_compiler import ExpressionCompiler, negation
 from bloompy.lang.mistakes import unhashable_values
 from bloompy.lang.mistakes.rows_as_scalars import check_column, check_exists, check_truth, check_value
 from bloompy.lang.query_compiler_base import Head
-from bloompy.lang.symbol_table import MethodNames, shown
+from bloompy.lang.symbol_table import MethodNames, NoLoop, shown
+from bloompy.lang.syntax_trees import all_nodes, changed
 from bloompy.schema import Column
 
 # Builtins whose result looks like several rows. A call of one of them is not accepted as a literal row.
@@ -68,7 +71,8 @@ class QueryCompiler(ExpressionCompiler):
             head_target: the columns that the head must fill, or None for a temporary or an invariant.
         """
         body = tuple(self.clauses(generators))
-        head, column_names = self._head(element, body, head_target, aggregates_allowed=bool(generators))
+        has_loop = not all(isinstance(clause, nodes.Condition) for clause in body)
+        head, column_names = self._head(element, body, head_target, aggregates_allowed=has_loop)
         if any(mixed_aggregates.is_mixed(expression) for expression, _ in head):
             # A column such as `b.copies - agg.count()` mixes an aggregate with a plain value. We move the grouping into a temporary, and
             # replace `b.copies` with a column of that temporary. The replacement matches variables by name.
@@ -104,7 +108,8 @@ class QueryCompiler(ExpressionCompiler):
                 raise UnsupportedStatement("an async for is not allowed in a rule", self.span(generator.target), hint="leave out the async")
             bound_earlier = [node.id for names in variables_by_loop[:i] for node in names]
             self._check_targets(generator.target, variables, bound_earlier)
-            yield from self._recorded(self.for_clause(generator))
+            if not isinstance(getattr(generator.target, "ctx", None), NoLoop):
+                yield from self._recorded(self.for_clause(generator))
             self.bound_later -= {node.id for node in variables}
             for test in generator.ifs:
                 yield from self._recorded(self.conditions(test))
@@ -146,7 +151,7 @@ class QueryCompiler(ExpressionCompiler):
         node = generator.iter
         span = self.span(generator.target)
         if self.names.path(node) is not None and isinstance(node, ast.Attribute):
-            self._check_is_param(node)
+            self._check_is_iterable(node)
         value = self.without_aggregates(node)
         if isinstance(value, nodes.RowVariable | nodes.Lookup | nodes.Get):
             raise UnsupportedStatement(
@@ -155,6 +160,16 @@ class QueryCompiler(ExpressionCompiler):
         target = _loop_target(generator.target, self)
         self._bind(target, None)
         return nodes.Iterate(target, value, span)
+
+    def in_comprehension(self, loop: ast.comprehension, source: nodes.Expression, variables: list[str]) -> Self:
+        """Return the bindings after one `for` of a plain Python comprehension. A subquery there sees the `for` as one more clause."""
+        inner = self.nested(self.inside or "comprehension", variables)
+        hides_variable = any(name in self.rows or name in self.values for name in variables if name != "_")
+        is_plain = all(isinstance(node, ast.Name | ast.Tuple | ast.List) for node in all_nodes(loop.target))
+        if is_plain and not hides_variable and not self.unlisted and not has_aggregate(source):
+            inner.clauses_so_far.append(nodes.Iterate(_loop_target(loop.target, self), source, self.span(loop.target)))
+            inner.unlisted = frozenset()
+        return inner
 
     def pattern(self, generator: ast.comprehension, source: nodes.Collection) -> nodes.Target:
         """Compile the variable or pattern of a `for` over a collection. The pattern is padded with `_` for any hidden columns.
@@ -196,7 +211,7 @@ class QueryCompiler(ExpressionCompiler):
         else:
             yield nodes.Condition(self.truth(test, check_exists if is_head_of_any else check_truth), self.span(test))
 
-    def exists(self, node: ast.Call) -> nodes.Exists:
+    def exists(self, node: ast.Call) -> nodes.Expression:
         """Compile `any(… for …)` or `all(… for …)` over a collection to an Exists node."""
         query = node.args[0]
         if len(node.args) != 1 or node.keywords or not isinstance(query, ast.GeneratorExp | ast.ListComp | ast.SetComp):
@@ -204,15 +219,20 @@ class QueryCompiler(ExpressionCompiler):
             if collection_conditions.is_row_test(self.names, query):
                 hint = f"to ask whether it has rows, leave out {ast.unparse(node.func)}(): if {ast.unparse(query)}"
             raise UnsupportedStatement(f"{ast.unparse(node.func)}() takes one query here", self.span(node), hint=hint)
-        inner = self._subquery_in_condition(node)
+        is_all = self.names.object_of(node.func) is all
+        if self.inside:
+            decisive = ast.copy_location(ast.UnaryOp(ast.Not(), query.elt), query.elt) if is_all else query.elt
+            *outer_loops, last = query.generators
+            return self._by_count("_0 == 0" if is_all else "_0 > 0", [*outer_loops, changed(last, ifs=[*last.ifs, decisive])], node)
+        inner = self.subquery()
         # A variable of the subquery may hide an outer variable of the same name. We rename the inner variable if both are needed.
         # Both are needed if the subquery's first `for` reads the outer variable. Both are also needed if the subquery contains a value such
         # as `len(…)`, whose temporary copies the clauses of both queries.
-        if subquery_variable_renaming.reads_outer(query) or any(self.is_value_of_rows(part) for part in ast.walk(query)):
+        if subquery_variable_renaming.reads_outer(query) or any(self.is_value_of_rows(part) for part in all_nodes(query)):
             query = subquery_variable_renaming.rename_apart(query, {*self.rows, *self.values}, self.names.fresh)
         body = list(inner.clauses(query.generators))
         test = query.elt
-        if isinstance(node.func, ast.Name) and self.names.object_of(node.func) is all:
+        if is_all:
             # `all(p for …)` is the same as `not any(not p for …)`.
             fails = negation(inner.truth(test), self.span(test))
             return nodes.Exists((*body, nodes.Condition(fails, self.span(test))), True, self.span(node))
@@ -220,30 +240,25 @@ class QueryCompiler(ExpressionCompiler):
             body += inner.conditions(test, is_head_of_any=True)
         return nodes.Exists(tuple(body), False, self.span(node))
 
-    def has_rows(self, node: ast.expr) -> nodes.Exists:
+    def has_rows(self, node: ast.expr) -> nodes.Expression:
         """Compile a collection or selection that is used as a condition. `if self.c` means `if any(True for _ in self.c)`."""
         collection = node.func if isinstance(node, ast.Call) else node
         collection_conditions.check(self.names, self.source(collection), node)
         loop = ast.comprehension(ast.copy_location(ast.Name("_", ast.Store()), node), node, [], 0)
-        return nodes.Exists(tuple(self._subquery_in_condition(node).clauses([loop])), False, self.span(node))
-
-    def _subquery_in_condition(self, node: ast.expr) -> QueryCompiler:
-        """Return a compiler for a subquery that tests for rows.
-
-        Raise an error if the subquery is inside a lambda or a plain Python comprehension.
-        """
         if self.inside:
-            raise UnsupportedStatement(
-                f"a Python {self.inside} cannot contain a query over a collection",
-                self.span(node),
-                hint="put its rows into a collection first, and write `key in self.collection` here",
-            )
-        return self.subquery()
+            return self._by_count("_0 > 0", [loop], node)
+        return nodes.Exists(tuple(self.subquery().clauses([loop])), False, self.span(node))
 
-    def _check_is_param(self, node: ast.Attribute) -> None:
-        """Reject `for x in self.name` unless `name` is a param. The caller has already ruled out a collection."""
+    def _by_count(self, template: str, loops: list[ast.comprehension], at: ast.expr) -> nodes.Expression:
+        """Compile a test for rows to a test of their number. The engine cannot run an Exists inside a lambda or a Python comprehension."""
+        rows = ast.ListComp(ast.copy_location(ast.Constant(1), at), loops)
+        count = ast.Call(ast.copy_location(ast.Name("len", ast.Load()), at), [ast.copy_location(rows, at)], [])
+        return nodes.Python(template, (scalar_subqueries.read(self, ast.copy_location(count, at), "len"),), self.span(at))
+
+    def _check_is_iterable(self, node: ast.Attribute) -> None:
+        """Reject `for x in self.name` unless `name` is a param, a property or a constant. The caller has already ruled out a collection."""
         path = self.names.path(node)
-        if path not in self.names.scope.parameters:
+        if not self.names.scope.has_value(path):
             raise self.names.not_a_collection(node)
 
     def _check_targets(self, target: ast.expr, variables: list[ast.Name], bound_earlier: list[str]) -> None:
@@ -358,28 +373,32 @@ def _literal(names: MethodNames, node: ast.expr, target: nodes.Collection | None
     The row can be a tuple, a lookup `self.c[key]`, a call of a `Row` class, or a bare value for a collection with one column.
     """
     query = QueryCompiler(names, {}, {})
-    # Some lattices accept a set or dict as one value, as `lmap` does. For such a value, we skip `_check_literal`.
-    if target is None or not target.lattice or not unhashable_values.is_value(query, node, target.schema.columns[0]):
-        _check_literal(names, node)
-    elif isinstance(node, ast.DictComp) and any(names.collection(generator.iter) is not None for generator in node.generators):
-        suggestion = ast.GeneratorExp(ast.Dict([node.key], [node.value]), node.generators)
-        raise _not_a_query_error(names, node, f"write {ast.unparse(suggestion)}")
+    check_literal(names, node, target)
     select, head = query.select(node, [], node, _head_target(target, operator))
-    constructs_row = query_heads.row_class(query, node) is not None or keyword_heads.is_row(query, node)
-    # Any other call gives a single column, so it cannot fill a wider target.
-    if isinstance(node, ast.Call) and not constructs_row and target is not None and target.schema.width > 1:
-        raise _not_a_query_error(names, node, f"to take the rows that a function returns, write (row for row in {ast.unparse(node)})")
     return _checked_against_target(query, select, head, target, operator)
 
 
-def _check_literal(names: MethodNames, node: ast.expr) -> None:
+def check_literal(names: MethodNames, node: ast.expr, target: nodes.Collection | None) -> None:
+    """Reject a right side that is neither a query nor one literal row."""
+    if isinstance(node, ast.Tuple):
+        return
+    query = QueryCompiler(names, {}, {})
+    # Some lattices accept a set or dict as one value, as `lmap` does. For such a value, we skip `_check_is_no_query`.
+    if target is None or not target.lattice or not unhashable_values.is_value(query, node, target.schema.columns[0]):
+        _check_is_no_query(names, node)
+    elif isinstance(node, ast.DictComp) and any(names.collection(generator.iter) is not None for generator in node.generators):
+        suggestion = ast.GeneratorExp(ast.Dict([node.key], [node.value]), node.generators)
+        raise _not_a_query_error(names, node, f"write {ast.unparse(suggestion)}")
+
+
+def _check_is_no_query(names: MethodNames, node: ast.expr) -> None:
     """Reject a right side that the author probably meant as a query, not as one literal row.
 
     Examples are `self.a | self.b` and `range(3)`.
     """
     if isinstance(node, ast.Attribute) and names.path(node) is not None and isinstance(node.value, ast.Name):
         path = names.path(node)
-        if path not in names.scope.parameters and path not in ("me", "now", "step", "rand"):
+        if not names.scope.has_value(path) and path not in TICK_VALUES:
             raise names.not_a_collection(node)
     if isinstance(node, ast.BinOp):
         for side in (node.left, node.right):
@@ -452,6 +471,10 @@ def _head_arity_error(query: QueryCompiler, select: nodes.Select, head: Head, ta
         hint = "a tuple is one row; for several rows, write a list: [(…), (…)]"
     elif schema.width == 1:
         hint = "write a single value; if the value is a tuple, write ((…),)"
+    elif len(head) == 1 and isinstance(column_nodes[0], ast.Call):
+        columns = ", ".join(schema.names)
+        call = ast.unparse(column_nodes[0])
+        hint = f"for one row, write (({columns}) for {columns} in [{call}]); for several, leave out the square brackets"
     elif len(head) == 1:
         hint = f"write a tuple of {', '.join(schema.names)}"
     span = query.span(column_nodes[0]) if len(head) == 1 else select.span
@@ -459,7 +482,8 @@ def _head_arity_error(query: QueryCompiler, select: nodes.Select, head: Head, ta
         # Point at the head alone, from its first column to its last.
         last = query.span(column_nodes[-1])
         first = query.span(column_nodes[0])
-        span = Span(first.line, first.column, last.end_line, last.end_column, first.file)
+        if first.file == last.file and (first.line, first.column) <= (last.line, last.column):
+            span = Span(first.line, first.column, last.end_line, last.end_column, first.file)
     return ArityError(
         f"{target.name} has {counted(schema.width, 'column')}, but this row has {counted(len(head), 'value')}", span, hint=hint
     )
@@ -486,15 +510,17 @@ def _split_chain(test: ast.Compare) -> Iterator[ast.Compare]:
     """Split `a == b == c` into `a == b` and `b == c`, so that each comparison can serve as a join."""
     lefts = [test.left, *test.comparators]
     for left, operator, right in zip(lefts, test.ops, test.comparators, strict=False):
-        pair = ast.copy_location(ast.Compare(left, [operator], [right]), left)
-        pair.end_lineno = right.end_lineno
-        pair.end_col_offset = right.end_col_offset
+        pair = ast.copy_location(ast.Compare(left, [operator], [right]), test)
+        # An operand that stands for a name has the position of that name's assignment.
+        starts = [(node.lineno, node.col_offset) for node in (test, left, right)]
+        if starts == sorted(starts) and right.lineno <= (test.end_lineno or 0):
+            pair = changed(ast.copy_location(pair, left), end_lineno=right.end_lineno, end_col_offset=right.end_col_offset)
         yield pair
 
 
 def _bound_names(target: ast.expr) -> Iterator[ast.Name]:
     """Yield the variables in the target of a `for`, except `_`."""
-    for node in ast.walk(target):
+    for node in all_nodes(target):
         if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store) and node.id != "_":
             yield node
 

@@ -40,15 +40,19 @@ from bloompy.lang import (
     scalar_subqueries,
     singleton_columns,
 )
+from bloompy.lang.borrowed_names import NameOf, OwnClass
+from bloompy.lang.class_scope import TICK_VALUES
+from bloompy.lang.helper_methods import is_property
 from bloompy.lang.mistakes import rows_as_scalars
 from bloompy.lang.query_compiler_base import QueryBindings
-from bloompy.lang.symbol_table import MISSING, TICK_VALUES, shown
+from bloompy.lang.subquery_variable_renaming import rename_apart
+from bloompy.lang.symbol_table import MISSING, shown
 from bloompy.lattices import Growth, growth_of
 from bloompy.user_code.impure_functions import hint_against
 
 # For each kind of expression that a rule may not contain: its description in the error message, and a hint.
 _FORBIDDEN = {
-    ast.NamedExpr: ("an assignment expression", "bind the value with a `for`: `for w in (expression,)`"),
+    ast.NamedExpr: ("an assignment expression", "assign the name above this statement"),
     ast.Yield: ("a yield", "write self.collection <= query"),
     ast.YieldFrom: ("a yield", "write self.collection <= query"),
     ast.Await: ("an await", "a rule runs within one tick, and cannot wait"),
@@ -132,6 +136,9 @@ class ExpressionCompiler(QueryBindings):
         if name in self.names.locals:
             raise UnknownName(f"{name!r} is used before it is assigned", span, hint="assign the temporary above the rules that use it")
         self.check_global(node, called)
+        match self.names.borrowed.get(name):
+            case NameOf(helper, written) if written not in helper.__code__.co_freevars:
+                return nodes.Python(f"_0.{written}", (nodes.Global(self.names.name_for_module(helper), span),), span)
         return nodes.Global(name, span)
 
     def named_value(self, node: ast.Name) -> nodes.Expression:
@@ -204,15 +211,15 @@ class ExpressionCompiler(QueryBindings):
         return nodes.Python(f"_0.{node.attr}", (compiled_owner,), self.span(node))
 
     def attribute_of_self(self, node: ast.Attribute) -> nodes.Expression:
-        """Compile `self.name` as a value. It must be `me`, `now`, `step` or `rand`, a param, or a helper method."""
+        """Compile `self.name` as a value. It must be `me`, `now`, `step` or `rand`, a param, or another member of the class."""
         path = str(self.names.path(node))
         span = self.span(node)
         if path in TICK_VALUES:
             return nodes.TickValue(path, span)  # type: ignore[arg-type]
         if path in self.names.scope.parameters:
             return nodes.Parameter(path, span)
-        if path in self.names.scope.methods:
-            return nodes.Method(path, span)
+        if path in self.names.scope.members:
+            return self._member(path, span)
         if path in self.names.collections:
             # A collection is never a value. But if the rule may not even read it, `readable` raises that error first.
             self.names.readable(node)
@@ -222,6 +229,22 @@ class ExpressionCompiler(QueryBindings):
         if path in self.names.scope.modules:
             raise self.names.not_a_collection(node)
         raise self.names.unknown(node)
+
+    def _member(self, name: str, span: Span) -> nodes.Expression:
+        """Compile a constant of the class, or a helper method or property that is not inlined."""
+        names = self.names
+        member = names.scope.members[name]
+        names.members.add(name)
+        if name in names.scope.methods:
+            return nodes.Method(name, span)
+        if is_property(member):
+            return nodes.Python("_0()", (nodes.Method(name, span),), span)
+        if hasattr(type(member), "__get__"):
+            message = f"rules cannot read {name}, because it is a {type(member).__name__}, which needs an instance"
+            raise UnsupportedStatement(message, span, hint=f"declare `{name} = param(…)`, or write a @property")
+        # No variable can hide this name, and the printed rule reads as it is written.
+        names.borrowed[names.self_name] = OwnClass()
+        return nodes.Python(f"_0.{name}", (nodes.Global(names.self_name, span),), span)
 
     def lattice_value(self, node: ast.Attribute) -> nodes.Expression:
         """Compile `self.lattice.value`. A lattice is stored as one row with an empty key, and that row always exists."""
@@ -342,13 +365,13 @@ class ExpressionCompiler(QueryBindings):
             if collection_conditions.is_row_test(self.names, node.args[0]):
                 return self.has_rows(node.args[0])
         # `len(self.c)`, `sum(x.v for x in self.c)` and the like are subqueries that yield one value.
-        if (
-            scanned is not None
-            and callee is not MISSING
-            and callee is scalar_subqueries.BUILTINS.get(function.id)
-            and not scalar_subqueries.takes_set(node)
-        ):
-            return scalar_subqueries.read(self, node, function.id)
+        builtin = None if scanned is None else scalar_subqueries.name_of(callee)
+        if builtin is not None and not scalar_subqueries.takes_set(node, builtin):
+            return scalar_subqueries.read(self, node, builtin)
+        if scanned is not None and callee is next and isinstance(node.args[0], ast.GeneratorExp):
+            default = "".join(f", default={ast.unparse(argument)}" for argument in node.args[1:])
+            hint = f"take the least: min({ast.unparse(node.args[0])}{default})"
+            raise AggregateError(f"next() over {ast.unparse(scanned)}{_NO_ORDER_MESSAGE}", self.span(node), hint=hint)
         # Reject rows as the argument of an undefined function. Also reject rows in `list`, `tuple` and `dict`, because rows have no order
         # and these results would depend on it.
         if scanned is not None and (callee is MISSING or callee in (list, tuple, dict)):
@@ -414,14 +437,14 @@ class ExpressionCompiler(QueryBindings):
 
     def is_value_of_rows(self, node: ast.AST) -> bool:
         """Return whether the node computes one value from the rows of a collection, as `len(self.c)` or `{x.v for x in self.c}` does."""
-        if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id in scalar_subqueries.BUILTINS:
+        if isinstance(node, ast.Call) and scalar_subqueries.name_of(self.names.object_of(node.func)):
             return self._collection_within(node) is not None
         return isinstance(node, ast.SetComp) and any(
             self.names.scanned_collection(generator.iter) is not None for generator in node.generators
         )
 
     def get(self, node: ast.Call, function: ast.Attribute) -> nodes.Expression:
-        """Compile `self.c.get(key, default)`. The default is a whole row, and is required."""
+        """Compile `self.c.get(key, default)`. The default is a whole row. `desugaring` rewrites a call without one."""
         source = self.source(function.value)
         arguments = list(node.args)
         keywords = {keyword.arg: keyword.value for keyword in node.keywords}
@@ -442,11 +465,11 @@ class ExpressionCompiler(QueryBindings):
             self.span(node),
         )
 
-    def exists(self, node: ast.Call) -> nodes.Exists:
+    def exists(self, node: ast.Call) -> nodes.Expression:
         """Compile `any(…)` or `all(…)` over a collection. `QueryCompiler` implements this."""
         raise NotImplementedError
 
-    def has_rows(self, node: ast.expr) -> nodes.Exists:
+    def has_rows(self, node: ast.expr) -> nodes.Expression:
         """Compile a collection or selection that is used as a condition. `QueryCompiler` implements this."""
         raise NotImplementedError
 
@@ -491,7 +514,14 @@ class ExpressionCompiler(QueryBindings):
                     return scalar_subqueries.read(self, node, "set")
                 message = f"a query over {ast.unparse(generator.iter)} inside an expression{_NO_ORDER_MESSAGE}"
                 raise UnsupportedStatement(message, self.span(node), hint=_NO_ORDER_HINT)
-        return self.python(node)
+        try:
+            return self.python(node)
+        except UnsupportedStatement:
+            # A subquery cannot use a variable that hides another one. So we try again with new names, if that changes anything.
+            renamed = rename_apart(node, {*self.rows, *self.values}, self.names.fresh)
+            if renamed is node:
+                raise
+        return self.python(renamed)
 
 
 def negation(expression: nodes.Expression, span: Span) -> nodes.Expression:

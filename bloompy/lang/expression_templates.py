@@ -13,8 +13,10 @@ from collections.abc import Iterator
 from typing import Any
 
 from bloompy.errors import UnsupportedStatement
-from bloompy.ir.nodes import Expression
+from bloompy.ir.nodes import Condition, Expression
+from bloompy.lang.collection_conditions import tested_operands
 from bloompy.lang.query_compiler_base import QueryBindings
+from bloompy.lang.syntax_trees import all_nodes
 
 _OPERATORS: dict[type[ast.AST], str] = {
     ast.Add: "+",
@@ -165,9 +167,13 @@ class _TemplateSplitter:
         generators = []
         for i, generator in enumerate(node.generators):
             # The iterable is compiled before this `for` binds its variables, and the conditions afterwards.
-            source = self.hole(generator.iter)
-            self.query = self.query.nested(self.query.inside or "comprehension", self.bound_names(generator.target))
-            tests = [self.hole(test) for test in generator.ifs]
+            source = ast.Name(self.part(generator.iter), ast.Load())
+            self.query = self.query.in_comprehension(generator, self.parts[-1], [*self.bound_names(generator.target)])
+            tests: list[ast.expr] = []
+            for test in generator.ifs:
+                outer.names.tested_for_truth.update(tested_operands(test))
+                tests.append(ast.Name(self.part(test), ast.Load()))
+                self.query.clauses_so_far.append(Condition(self.parts[-1], outer.span(test)))
             generators.append(ast.comprehension(generator.target, source, tests, generator.is_async))
             if generator.is_async:
                 raise UnsupportedStatement(
@@ -199,7 +205,7 @@ class _TemplateSplitter:
 
     def bound_names(self, target: ast.expr) -> Iterator[str]:
         """Yield the variables in the target of a `for`."""
-        for node in ast.walk(target):
+        for node in all_nodes(target):
             if isinstance(node, ast.Name):
                 yield self.checked_name(node.id, node)
 

@@ -2,7 +2,7 @@
 
 For example, `len(self.vote)` needs a temporary that holds the count. The modules `scalar_subqueries` and `mixed_aggregates` request such
 temporaries.
-The temporaries that users assign themselves are handled in `compile`.
+The temporaries that users assign themselves are handled in `statement_compiler`.
 """
 
 from __future__ import annotations

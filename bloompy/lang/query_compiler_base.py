@@ -34,6 +34,7 @@ class QueryBindings(ABC):
         inside: "comprehension" or "lambda" while we compile inside a plain Python comprehension or a lambda; otherwise "".
         aggregates_allowed: True while we compile the head of a comprehension, outside any aggregate.
         clauses_so_far: the clauses of the enclosing queries, followed by the clauses of this query that are already compiled.
+        unlisted: the variables whose values these clauses do not give, such as the parameters of a lambda.
     """
 
     def __init__(self, names: MethodNames, rows: dict[str, str], values: dict[str, Any], bound_later: Iterable[str] = ()) -> None:
@@ -44,12 +45,13 @@ class QueryBindings(ABC):
         self.inside = ""
         self.aggregates_allowed = False
         self.clauses_so_far: list[nodes.Clause] = []
+        self.unlisted: frozenset[str] = frozenset()
 
     def span(self, node: ast.AST) -> Span:
         """Return the position of a node in the source file."""
         return self.names.span(node)
 
-    def nested(self, inside: str, bound: Iterable[str]) -> Self:
+    def nested(self, inside: str, bound: list[str]) -> Self:
         """Return the bindings for the inside of a plain Python comprehension or a lambda.
 
         Args:
@@ -58,7 +60,8 @@ class QueryBindings(ABC):
         """
         inner = type(self)(self.names, self.rows, self.values, self.bound_later)
         inner.inside = inside
-        inner.clauses_so_far = self.clauses_so_far
+        inner.clauses_so_far = [*self.clauses_so_far]
+        inner.unlisted = self.unlisted.union(bound)
         for name in bound:
             inner.rows.pop(name, None)
             inner.values[name] = Any
@@ -91,7 +94,12 @@ class QueryBindings(ABC):
         """Return the bindings for a subquery, which can use all variables that this query has bound so far."""
         inner = type(self)(self.names, self.rows, self.values)
         inner.clauses_so_far = [*self.clauses_so_far]
+        inner.unlisted = self.unlisted
         return inner
+
+    @abstractmethod
+    def in_comprehension(self, loop: ast.comprehension, source: nodes.Expression, variables: list[str]) -> Self:
+        """Return the bindings after one `for` of a plain Python comprehension, which binds these variables to the items of `source`."""
 
     @abstractmethod
     def clauses(self, generators: list[ast.comprehension]) -> Iterator[nodes.Clause]:

@@ -32,16 +32,19 @@ from bloompy.ir.lookup_key_expressions import key_of, row_of
 from bloompy.ir.walk import free_names, walk
 from bloompy.lang import hidden_temporaries, subquery_display_text, subquery_variable_renaming
 from bloompy.lang.correlated_subquery_variables import outer_uses, substituted
+from bloompy.lang.mistakes.rows_as_scalars import check_number
 from bloompy.lang.mistakes.wrong_types import type_of
 from bloompy.lang.query_compiler_base import QueryBindings
+from bloompy.lang.support_functions import max_by, min_by
 from bloompy.schema import Column
 
 BUILTINS = {"len": len, "sum": sum, "min": min, "max": max, "sorted": sorted, "set": set, "frozenset": frozenset}
-"""The Python builtins that can take a query as their argument."""
+BUILTINS |= {"min_by": min_by, "max_by": max_by}
+"""The functions that can take a query as their argument. `min_by` and `max_by` stand for `min` and `max` with a `key=`."""
 
 # The aggregate that computes each builtin.
 _AGGREGATES = {"len": "count", "sum": "sum", "min": "min", "max": "max", "sorted": "collect"}
-_AGGREGATES |= {"set": "collect_set", "frozenset": "collect_set"}
+_AGGREGATES |= {"set": "collect_set", "frozenset": "collect_set", "min_by": "argmin", "max_by": "argmax"}
 # The result of each aggregate if there are no rows. `min` and `max` have no such result.
 _EMPTY_RESULTS: dict[str, Any] = {"count": 0, "count_distinct": 0, "sum": 0, "collect": (), "collect_set": frozenset()}
 
@@ -66,6 +69,11 @@ class _Decorrelated(NamedTuple):
     key_uses: _Keys
 
 
+def name_of(function: Any) -> str | None:
+    """Return the name of a function in `BUILTINS`, or None for any other value."""
+    return next((name for name, builtin in BUILTINS.items() if function is builtin), None)
+
+
 def read(query: QueryBindings, node: ast.Call | ast.SetComp, function: str) -> nodes.Expression:
     """Compile a subquery such as `len(…)`, `sum(… for …)` or `{… for …}` to a lookup in a hidden temporary.
 
@@ -86,8 +94,14 @@ def read(query: QueryBindings, node: ast.Call | ast.SetComp, function: str) -> n
     body = tuple(inner.clauses(comprehension.generators))
     span = query.span(node)
     aggregate_name = "count_distinct" if function == "len" and isinstance(comprehension, ast.SetComp) else _AGGREGATES[function]
-    if aggregate_name != "count":
+    if aggregate_name in ("argmin", "argmax"):
+        assert isinstance(comprehension.elt, ast.Call)
+        key, item = map(inner.without_aggregates, comprehension.elt.args)
+        aggregate = nodes.Aggregate(aggregate_name, (item, key), False, span)
+    elif aggregate_name != "count":
         value = inner.without_aggregates(comprehension.elt)
+        if aggregate_name == "sum" and isinstance(value, nodes.RowVariable) and query.names.collections[value.collection].schema.width == 1:
+            check_number(inner, value, comprehension.elt)
         aggregate = nodes.Aggregate(aggregate_name, (value,), False, span)
     else:
         aggregate = nodes.Aggregate(aggregate_name, (), False, span)
@@ -98,12 +112,12 @@ def read(query: QueryBindings, node: ast.Call | ast.SetComp, function: str) -> n
     return nodes.Python("[*_0]", (result,), span) if function == "sorted" else result
 
 
-def takes_set(node: ast.Call) -> bool:
+def takes_set(node: ast.Call, function: str) -> bool:
     """Return whether the call is `sum({… for …})` or `sorted({… for …})`, where equal values must count only once.
 
     In such a call, only the set is compiled as a subquery. Python's own `sum` or `sorted` is then applied to the set.
     """
-    return isinstance(node.args[0], ast.SetComp) and isinstance(node.func, ast.Name) and node.func.id in ("sum", "sorted")
+    return isinstance(node.args[0], ast.SetComp) and function in ("sum", "sorted")
 
 
 def _comprehension(query: QueryBindings, node: ast.Call | ast.SetComp, function: str) -> ast.ListComp | ast.SetComp | ast.GeneratorExp:
@@ -129,15 +143,11 @@ def _comprehension(query: QueryBindings, node: ast.Call | ast.SetComp, function:
 
 def _check_arguments(query: QueryBindings, node: ast.Call, function: str) -> None:
     """Reject any argument besides the query, except `default=` for `min` and `max`."""
-    allowed = ["default"] if function in ("min", "max") else []
+    allowed = ["default"] if function in ("min", "max", "min_by", "max_by") else []
     if len(node.args) == 1 and all(keyword.arg in allowed for keyword in node.keywords):
         return
     hint = f"write {function}(… for …{', default=…' if allowed else ''})"
-    if any(keyword.arg == "key" for keyword in node.keywords):
-        hint = f"compare tuples: {function}((x.cost, x.name) for …); or write agg.argmax(what, by) in a head"
-    elif function == "sum":
-        hint = "add the start yourself: start + sum(… for …)"
-    raise AggregateError(f"{function}(…) over a query takes no other arguments", query.span(node), hint=hint)
+    raise AggregateError(f"{function}(…) over a query does not take these arguments", query.span(node), hint=hint)
 
 
 def _default(query: QueryBindings, node: ast.Call | ast.SetComp, aggregate: str) -> nodes.Expression | None:
@@ -214,14 +224,15 @@ class _ScalarSubquery:
         query's clauses up to this point. The subquery scans this temporary first, and reads its columns instead of the outer variables.
 
         Raises:
-            UnsupportedStatement: the subquery is inside a lambda or a plain Python comprehension. The variables of a lambda or Python
-                comprehension do not come from the query's clauses, so the temporary cannot collect their values.
+            UnsupportedStatement: the subquery is inside a lambda. Its parameters do not come from the query's clauses, so the temporary
+                cannot collect their values.
         """
         query = self.query
         span = self.query.span(self.node)
-        if query.inside:
+        text = hidden_temporaries.source_text(query.names, self.node)
+        if query.unlisted:
             raise UnsupportedStatement(
-                f"{hidden_temporaries.source_text(query.names, self.node)} can only compare names of a Python {query.inside} with ==",
+                f"{text} can only compare names of a Python {query.inside or 'lambda'} with ==",
                 span,
                 hint="bind them with a `for` of the query itself",
             )
@@ -229,7 +240,7 @@ class _ScalarSubquery:
         outer_values = list(dict.fromkeys(uses))
         column_names = hidden_temporaries.column_names(outer_values)
         values_text = ", ".join(dict.fromkeys(map(self._text, outer_values)))
-        display_name = f"{values_text} for {hidden_temporaries.source_text(query.names, self.node)}"
+        display_name = f"{values_text} for {text}"
         select = nodes.Select(tuple(outer_values), tuple(query.clauses_so_far), span)
         source = hidden_temporaries.temporary_for(
             query, display_name, hidden_temporaries.ASKED, [Column(name) for name in column_names], select

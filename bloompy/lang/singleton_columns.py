@@ -29,7 +29,7 @@ def of_one_row(query: QueryBindings, source: nodes.Collection, node: ast.Attribu
     name = node.attr
     collection_text = ast.unparse(node.value)
     span = query.span(node)
-    if name in HANDLE_ATTRIBUTES:
+    if name in HANDLE_ATTRIBUTES and name not in schema.index:
         raise misplaced_error(query, source, node)
     if name not in schema.index:
         hint = did_you_mean(name, schema.names, f"its columns are {schema}", "" if schema.key_indexes else f"{collection_text}.")
@@ -51,16 +51,13 @@ def misplaced_error(query: QueryBindings, source: nodes.Collection, node: ast.At
 
 def _hint(source: nodes.Collection, name: str, collection_text: str) -> str:
     """Return a hint that says what to write instead of `self.c.<name>`. `collection_text` is "self.c" as the rule spells it."""
-    if name in HANDLE_ATTRIBUTES and name in source.schema.index:
-        column = f"(row.{name} for row in {collection_text})" if source.schema.key_indexes else f"{collection_text}[()].{name}"
-        return f"{name} is an attribute of the collection itself; for the column, write {column}"
     if name in STAGING:
         return staging_hint(collection_text, name)
     if source.lattice:
         return f"write {collection_text}.value"
     if name == "get":
         return f"write {collection_text}.get(key, default)"
-    return f"read columns from rows: (row.{'column' if name in HANDLE_ATTRIBUTES else name} for row in {collection_text})"
+    return f"read columns from rows: (row.{name if name in source.schema.index else 'column'} for row in {collection_text})"
 
 
 def staging_hint(collection_text: str, name: str) -> str:

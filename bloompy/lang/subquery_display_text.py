@@ -9,17 +9,14 @@ of the subquery's temporary. The template is stored in `Collection.form`, so tha
 from __future__ import annotations
 
 import ast
-import copy
 from collections.abc import Iterable
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.base.source_span import Span
 from bloompy.errors import UnsupportedStatement
 from bloompy.ir.ast_templates import hole
 from bloompy.lang.symbol_table import MethodNames
-
-_Place: TypeAlias = tuple[int, int, int, int]
-"""The position of a node in the source: (line, column, end line, end column)."""
+from bloompy.lang.syntax_trees import all_nodes, copied
 
 
 def form(names: MethodNames, node: ast.Call | ast.SetComp, holes: Iterable[tuple[int, Span]]) -> str:
@@ -35,40 +32,36 @@ def form(names: MethodNames, node: ast.Call | ast.SetComp, holes: Iterable[tuple
     Raises:
         UnsupportedStatement: the subquery has a name that looks like a hole, such as `_0`.
     """
-    numbers_by_place: dict[_Place, list[int]] = {}
+    numbers_by_place: dict[Span, list[int]] = {}
     for number, span in holes:
-        numbers = numbers_by_place.setdefault((span.line, span.column, span.end_line, span.end_column), [])
+        numbers = numbers_by_place.setdefault(span, [])
         if number not in numbers:
             numbers.append(number)
-    reserved_name = next((part for part in ast.walk(node) if hole(part) is not None), None)
+    reserved_name = next((part for part in all_nodes(node) if hole(part) is not None), None)
     if reserved_name is not None:
         raise UnsupportedStatement(
             f"the name {ast.unparse(reserved_name)} is taken by the compiler", names.span(reserved_name), hint="choose another name"
         )
-    node = copy.deepcopy(node)
+    node = copied(node)
     if isinstance(node, ast.Call):
         node.keywords = []
-    return ast.unparse(_TemplateBuilder(names, numbers_by_place).visit(node))
+    return ast.unparse(_TemplateBuilder(names, numbers_by_place).generic_visit(node))
 
 
 class _TemplateBuilder(ast.NodeTransformer):
     """Replaces the nodes at the given source positions with holes, and inlines the values that the method has assigned to names."""
 
-    def __init__(self, names: MethodNames, holes: dict[_Place, list[int]]) -> None:
+    def __init__(self, names: MethodNames, holes: dict[Span, list[int]]) -> None:
         self.names = names
         self.holes = holes
 
     def visit_Name(self, node: ast.Name) -> ast.expr:
         value = self.names.value_of(node)
-        return node if value is None else self.visit(copy.deepcopy(value))
+        return node if value is None else self.visit(copied(value))
 
     def visit(self, node: ast.AST) -> Any:
-        if isinstance(node, ast.expr) and (numbers := self.holes.get(_place(node))):
+        if isinstance(node, ast.expr) and (numbers := self.holes.get(self.names.span(node))):
             hole_nodes: list[ast.expr] = [ast.Name(f"_{number}", ast.Load()) for number in numbers]
             # One node can supply several key columns, as the row `x` does in `self.c(x)`. It then becomes a tuple of holes.
             return hole_nodes[0] if len(hole_nodes) == 1 else ast.Tuple(hole_nodes, ast.Load())
         return super().visit(node)
-
-
-def _place(node: ast.expr) -> _Place:
-    return node.lineno, node.col_offset, node.end_lineno or 0, node.end_col_offset or 0

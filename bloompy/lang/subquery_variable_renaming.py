@@ -9,11 +9,11 @@ So the compiler first gives the inner variable a fresh name: if `x` is taken, `(
 from __future__ import annotations
 
 import ast
-import copy
 from collections.abc import Callable, Collection, Iterator
 from typing import TypeAlias, TypeVar
 
 from bloompy.lang.symbol_table import AsValue, MethodNames
+from bloompy.lang.syntax_trees import all_nodes, copied
 
 Comprehension: TypeAlias = ast.GeneratorExp | ast.ListComp | ast.SetComp | ast.DictComp
 C = TypeVar("C", bound=ast.expr)
@@ -31,9 +31,9 @@ def rename_apart(query: C, outer: Collection[str], fresh: Callable[[str], str]) 
         outer: the names to avoid.
         fresh: a function that returns an unused name to replace a given name.
     """
-    if not any(name in outer for node in ast.walk(query) for name in _bound_names(node)):
+    if not outer or not any(name in outer for node in all_nodes(query) for name in bound_names(node)):
         return query
-    renamed = _VariableRenamer(outer, fresh).visit(copy.deepcopy(query))
+    renamed = _VariableRenamer(outer, fresh).visit(copied(query))
     assert isinstance(renamed, type(query))
     return renamed
 
@@ -43,8 +43,8 @@ def reads_outer(query: Comprehension) -> bool:
 
     As in Python, the first iterable sees the outer variable, and the rest of the comprehension sees the inner one.
     """
-    read_by_first_loop = {node.id for node in ast.walk(query.generators[0].iter) if isinstance(node, ast.Name)}
-    return any(name in read_by_first_loop for name in _bound_names(query))
+    read_by_first_loop = {node.id for node in all_nodes(query.generators[0].iter) if isinstance(node, ast.Name)}
+    return any(name in read_by_first_loop for name in bound_names(query))
 
 
 def free_names_of_values(node: ast.AST, names: MethodNames) -> Iterator[str]:
@@ -53,31 +53,33 @@ def free_names_of_values(node: ast.AST, names: MethodNames) -> Iterator[str]:
     After `limit = base + 1`, the result for a node that uses `limit` includes "base". `limit` will be replaced by `base + 1`, so no
     variable of the query may be called `base`.
     """
-    for part in ast.walk(node):
+    for part in all_nodes(node) if names.named_values else ():
         if (value := names.value_of(part)) is not None:
-            yield from _free_names(value)
+            yield from free_names(value)
             yield from free_names_of_values(value, names)
 
 
-def _free_names(node: ast.AST, bound: frozenset[str] = frozenset()) -> Iterator[str]:
+def free_names(node: ast.AST, bound: frozenset[str] = frozenset()) -> Iterator[str]:
     """Yield the names that the node reads, except those in `bound` and those that the node binds itself."""
-    if isinstance(node, ast.Name) and node.id not in bound:
-        yield node.id
-    bound_inside = bound.union(_bound_names(node))
+    if isinstance(node, ast.Name):
+        if node.id not in bound:
+            yield node.id
+        return
+    bound_inside = bound.union(bound_names(node))
     first_iterable = node.generators[0].iter if isinstance(node, Comprehension) else None
     if first_iterable is not None:
         # The first iterable of a comprehension is evaluated in the enclosing scope.
-        yield from _free_names(first_iterable, bound)
+        yield from free_names(first_iterable, bound)
     for child in ast.iter_child_nodes(node):
-        yield from _free_names(child, bound_inside)
+        yield from free_names(child, bound_inside)
 
 
-def _bound_names(node: ast.AST) -> Iterator[str]:
+def bound_names(node: ast.AST) -> Iterator[str]:
     """Yield the variables that a comprehension or lambda binds. Keyword-only parameters are left out, since they cannot be renamed."""
     match node:
         case ast.GeneratorExp(_, generators) | ast.ListComp(_, generators) | ast.SetComp(_, generators) | ast.DictComp(_, _, generators):
             for generator in generators:
-                yield from (part.id for part in ast.walk(generator.target) if isinstance(part, ast.Name) and part.id != "_")
+                yield from (part.id for part in all_nodes(generator.target) if isinstance(part, ast.Name) and part.id != "_")
         case ast.Lambda(arguments):
             yield from (parameter.arg for parameter in (*arguments.posonlyargs, *arguments.args))
 
@@ -139,7 +141,7 @@ class _VariableRenamer(ast.NodeTransformer):
     def _enter_scope(self, node: ast.AST) -> dict[str, str]:
         """Set `new_names` for the inside of a comprehension or lambda. Return its previous value, which the caller must restore."""
         enclosing_names = self.new_names
-        variables = dict.fromkeys(_bound_names(node))
+        variables = dict.fromkeys(bound_names(node))
         self.new_names = {name: new_name for name, new_name in enclosing_names.items() if name not in variables}
         self.new_names |= {name: self.fresh(name) for name in variables if name in self.outer}
         return enclosing_names

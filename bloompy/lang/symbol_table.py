@@ -16,27 +16,29 @@ import builtins
 import itertools
 import re
 from functools import cached_property
-from types import ModuleType
-from typing import TYPE_CHECKING, Any
+from types import FunctionType, ModuleType
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from bloompy.base.human_readable_text import did_you_mean
 from bloompy.base.source_span import Span
 from bloompy.errors import InterfaceError, UnknownCollection, UnsupportedStatement
 from bloompy.ir.nodes import Collection
 from bloompy.ir.program import plain_name
-from bloompy.lang.class_scope import ClassScope
+from bloompy.lang.borrowed_names import MISSING as MISSING
+from bloompy.lang.borrowed_names import Borrowed, FixedValue, ModuleOf, NameOf, current_value, object_in
+from bloompy.lang.class_scope import TICK_VALUES, ClassScope
 from bloompy.lang.rule_decorators import RuleMethod
+from bloompy.lang.syntax_trees import all_nodes, copied, names_in
 
 if TYPE_CHECKING:
     from bloompy.lang.hidden_temporaries import SubqueryTemporary
 
-TICK_VALUES = ("me", "now", "step", "rand")
-"""The attributes of `self` that every program has, and that are constant during a tick."""
 _IDENTIFIER = re.compile(r"[^\W\d]\w*")
 shown = plain_name
 """Returns the name of a collection for messages. It strips the prefix "method:" from the name of a temporary."""
-MISSING: Any = object()
-"""The result of looking up a name that is undefined, at least for now."""
+_LINES_PER_FILE = 10_000_000
+"""A node from the nth file of `MethodNames.files` has n times this number added to its line. So each copy of a position keeps the file."""
+N = TypeVar("N", bound=ast.AST)
 
 
 class AsValue(ast.Load):
@@ -47,13 +49,32 @@ class AsVariable(ast.Load):
     """A mark in the `ctx` of an `ast.Name`: this use means a variable of a query or lambda, which hides any assigned name."""
 
 
+class AsRow(AsVariable):
+    """The mark of a variable that holds a row of `collection`. `is_scanned` is false if its `for` runs over a Python value."""
+
+    collection: Collection
+    is_scanned: bool
+
+    @classmethod
+    def of(cls, collection: Collection, is_scanned: bool) -> AsRow:
+        mark = cls()
+        mark.collection = collection
+        mark.is_scanned = is_scanned
+        return mark
+
+
+class NoLoop(ast.Store):
+    """The mark of the `_` in a generated `for _ in (None,)`. That `for` only carries the conditions before a query's first loop."""
+
+
 class MethodNames:
     """The names of one rule method. All its queries share this object, and add to it as the statements are compiled in order.
 
     Attributes:
         function: the method's Python function.
         scope: everything that the method can reach through `self`.
-        file: the name of the source file.
+        files: the method's source file, and then those of the helper methods that are inlined from elsewhere.
+        syntax: the statements of the method, and the inlined helper methods.
         owner: the qualified name of the class that defines the method.
         self_name: the name of the method's first parameter, usually "self".
         locals: every name that the method assigns, even in statements that are not compiled yet.
@@ -64,13 +85,19 @@ class MethodNames:
         read_as_value: the named values that a statement has used as a value, rather than as rows.
         subquery_temporaries: the hidden temporaries created so far, such as the one that holds the count for `len(self.vote)`.
         original_names: for each name that `fresh` has generated, the name that it was derived from.
+        written_queries: the right side of each temporary's assignment, by the temporary's full name.
+        warnings: the place and text of each warning so far. The dict serves as an ordered set.
+        else_conditions: for each statement number, the places of the conditions that lead to an `else` or past a `continue`.
+        certain_lookups: the collection and place of each generated lookup, which always finds its row.
+        borrowed, members, inlined, block_loops, flag_tests: as in `CompiledMethod`.
     """
 
     def __init__(self, method: RuleMethod, scope: ClassScope, body: list[ast.stmt]) -> None:
         self.function = method.function
         self.scope = scope
         code = method.function.__code__
-        self.file = code.co_filename
+        self.files = [code.co_filename]
+        self.syntax: list[ast.AST] = [*body]
         self.owner = method.function.__qualname__.rpartition(".")[0]
         self.self_name = code.co_varnames[0]
         assignments = (statement for statement in body if isinstance(statement, ast.Assign))
@@ -82,11 +109,35 @@ class MethodNames:
         self.read_as_value: set[str] = set()
         self.subquery_temporaries: list[SubqueryTemporary] = []
         self.original_names: dict[str, str] = {}
-        self._body = body
+        self.written_queries: dict[str, ast.expr] = {}
+        self.warnings: dict[tuple[Span, str], None] = {}
+        self.else_conditions: dict[int, set[Span]] = {}
+        self.certain_lookups: set[tuple[str, Span]] = set()
+        self.borrowed: dict[str, Borrowed] = {}
+        self.members: set[str] = set()
+        self.inlined: set[str] = set()
+        self.block_loops: list[Span] = []
+        self.flag_tests: dict[Span, str] = {}
 
     def span(self, node: ast.AST) -> Span:
-        """Return the position of a node in the source file."""
-        return Span.of(node, self.file)
+        """Return the position of a node in its source file."""
+        span = Span.of(node, self.files[0])
+        if span.line < _LINES_PER_FILE:
+            return span
+        file_number, line = divmod(span.line, _LINES_PER_FILE)
+        return Span(line, span.column, span.end_line % _LINES_PER_FILE, span.end_column, self.files[file_number])
+
+    def adopted(self, syntax: N, helper: FunctionType) -> N:
+        """Return the syntax of a helper method in a form that can become part of this method's statements."""
+        file = helper.__code__.co_filename
+        if file not in self.files:
+            self.files.append(file)
+        if file != self.files[0]:
+            syntax = ast.increment_lineno(copied(syntax), self.files.index(file) * _LINES_PER_FILE)
+        self._variables.update(_variables_in(syntax))
+        self._taken_names.update(_variables_in(syntax))
+        self.syntax.append(syntax)
+        return syntax
 
     # -- self.…
 
@@ -139,6 +190,10 @@ class MethodNames:
         self.original_names[fresh_name] = base
         return fresh_name
 
+    def fresh_variable(self, name: str) -> str:
+        """Return a new name for a variable, whose present name may be generated too."""
+        return self.fresh(self.original_names.get(name, name))
+
     def as_written(self, text: str) -> str:
         """Return a message with each name from `fresh` replaced by its original, so that users see only names that they wrote."""
         if not self.original_names:
@@ -148,7 +203,12 @@ class MethodNames:
     @cached_property
     def _taken_names(self) -> set[str]:
         """All names that occur in the method. `fresh` adds the names that it generates."""
-        return {node.id for statement in self._body for node in ast.walk(statement) if isinstance(node, ast.Name)}
+        return names_in(*self.syntax)
+
+    @cached_property
+    def _variables(self) -> set[str]:
+        """All names that the method and its inlined helpers bind in any way. Each of them may hide a global."""
+        return {self.self_name, *_variables_in(*self.syntax)}
 
     # -- access to collections
 
@@ -210,6 +270,7 @@ class MethodNames:
             (self.scope.parameters, "a parameter"),
             (TICK_VALUES, "a value of the tick"),
             (self.scope.methods, "a method"),
+            (self.scope.members, "a value of the class"),
             (self.scope.modules, "a module"),
         ):
             if path in names_of_kind:
@@ -221,11 +282,8 @@ class MethodNames:
     def unknown(self, node: ast.AST) -> UnknownCollection:
         """Return the error for a `self.name` that rules cannot see. The hint suggests a similar name, if there is one."""
         path = self.path(node) or ""
-        if path in self.scope.constants:
-            hint = f"declare `{path} = param(…)`, or define {path} in the module and write it without `{self.self_name}.`"
-            return UnknownCollection(f"rules cannot read {path}, an attribute of the class", self.span(node), hint=hint)
         visible = [name for name in self.collections if "." not in name or self._is_interface(name)]
-        visible += [*self.scope.parameters, *self.scope.methods, *self.scope.modules, *TICK_VALUES]
+        visible += [*self.scope.parameters, *self.scope.members, *self.scope.modules, *TICK_VALUES]
         reachable = ", ".join(sorted(name for name in visible if name in self.collections and name != "dead_letter"))
         hint = did_you_mean(path, visible, f"it has {reachable}" if reachable else "declare it in the class body", "self.")
         return UnknownCollection(f"{self.scope.name} has no {path!r}", self.span(node), hint=hint)
@@ -263,14 +321,46 @@ class MethodNames:
 
     def object(self, name: str) -> Any:
         """Return the current value of a closure variable, global or builtin. Return MISSING if the name is not defined yet."""
-        function = self.function
-        if name in function.__code__.co_freevars:
-            try:
-                return (function.__closure__ or ())[function.__code__.co_freevars.index(name)].cell_contents
-            except ValueError:
-                # The closure's cell is empty: the enclosing function has not assigned the variable yet.
-                return MISSING
-        return function.__globals__.get(name, getattr(builtins, name, MISSING))
+        return current_value(self.borrowed[name]) if name in self.borrowed else object_in(self.function, name)
+
+    def name_from(self, helper: FunctionType, name: str) -> str:
+        """Return the name under which this method's rules reach a closure variable, global or builtin of an inlined helper."""
+        if name not in helper.__code__.co_freevars:
+            if helper.__globals__ is self.function.__globals__ and self._is_plain_global(name):
+                self._taken_names.add(name)
+                return name
+            if name not in helper.__globals__ and hasattr(builtins, name):
+                return self.name_for_value(name, getattr(builtins, name))
+        return self._borrow(name, NameOf(helper, name))
+
+    def name_for_value(self, name: str, value: Any) -> str:
+        """Return a name under which this method's rules reach a fixed value. It is `name`, unless that means something else here."""
+        if self._is_plain_global(name) and name not in self.function.__globals__ and getattr(builtins, name, MISSING) is value:
+            self._taken_names.add(name)
+            return name
+        known = (source for source in self.borrowed.values() if isinstance(source, FixedValue) and source.value is value)
+        return self._borrow(name, next(known, FixedValue(value)))
+
+    def name_for_module(self, helper: FunctionType) -> str:
+        """Return a name whose attributes are the globals of an inlined helper."""
+        name = str(helper.__module__).rpartition(".")[2].strip("_")
+        known = (s for s in self.borrowed.values() if isinstance(s, ModuleOf) and s.function.__globals__ is helper.__globals__)
+        return self._borrow(name if name.isidentifier() else "module", next(known, ModuleOf(helper)))
+
+    def _is_plain_global(self, name: str) -> bool:
+        return name not in self._variables and name not in self.borrowed and name not in self.function.__code__.co_freevars
+
+    def _borrow(self, name: str, source: Borrowed) -> str:
+        """Return a name for something outside the method's scope. No variable so far hides it."""
+        for alias, known in self.borrowed.items():
+            if known == source and alias not in self._variables:
+                return alias
+        # Other parts of bloompy take the name of a builtin for that builtin.
+        is_taken = name in self._taken_names or name in self._variables or hasattr(builtins, name)
+        alias = self.fresh(name) if is_taken else name
+        self._taken_names.add(alias)
+        self.borrowed[alias] = source
+        return alias
 
     def object_of(self, node: ast.expr, bound: Any = ()) -> Any:
         """Return the Python object that a name such as `len` or `math.floor` currently refers to, or MISSING.
@@ -281,11 +371,26 @@ class MethodNames:
             return self.object_of(value)
         if isinstance(node, ast.Name):
             is_local = node.id in bound or self.is_assigned(node.id) or node.id == self.self_name
-            return MISSING if is_local else self.object(node.id)
+            return MISSING if is_local or isinstance(node.ctx, AsVariable) else self.object(node.id)
         if isinstance(node, ast.Attribute):
+            if isinstance(member := self.scope.members.get(self.path(node) or ""), type):
+                # The rules may now depend on the fields of this class, which a subclass can replace.
+                self.members.add(node.attr)
+                self.inlined.add(node.attr)
+                return member
             owner = self.object_of(node.value, bound)
             if isinstance(owner, ModuleType):
                 return vars(owner).get(node.attr, MISSING)
             if isinstance(owner, type):
                 return getattr(owner, node.attr, MISSING)
         return MISSING
+
+
+def _variables_in(*trees: ast.AST) -> set[str]:
+    """Return the names that are assigned, captured, or bound by a `for` or as a parameter."""
+    variables: set[str] = set()
+    for node in all_nodes(*trees):
+        match node:
+            case ast.Name(name, ast.Store()) | ast.arg(name) | ast.MatchAs(_, str(name)):
+                variables.add(name)
+    return variables

@@ -16,7 +16,6 @@ In all other cases we choose the value. This module follows the table in docs/me
 from __future__ import annotations
 
 import ast
-import copy
 from collections.abc import Callable, Mapping
 
 from bloompy.ir.ast_templates import filled
@@ -25,6 +24,7 @@ from bloompy.lang.local_variable_type_inference import NameKind
 from bloompy.lang.loop_variable_uses import UseClassifier, VariableUse
 from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.symbol_table import MethodNames
+from bloompy.lang.syntax_trees import all_nodes, copied, names_in
 from bloompy.lang.variable_name_resolution import MarkedExpression
 from bloompy.schema import Schema
 
@@ -50,9 +50,9 @@ def resolved(names: MethodNames, kinds: Mapping[str, NameKind], query: ast.expr,
         head_width: the number of columns that the query must yield, or None if that is not fixed.
         define: a callback for adding a temporary, in case the statement needs a new one.
     """
-    if not any(isinstance(node, ast.Name) and names.is_assigned(node.id) for node in ast.walk(query)):
+    if not (names.temporaries or names.named_values) or not any(map(names.is_assigned, names_in(query))):
         return query
-    query = copy.deepcopy(query)
+    query = copied(query)
     _Resolver(names, kinds, query, head_width, define).resolve()
     return query
 
@@ -80,11 +80,11 @@ class _Resolver:
 
     def resolve(self) -> None:
         """Decide every use. The `for` clauses come first, because the other decisions depend on which variables are rows."""
-        all_nodes = list(ast.walk(self.query))
-        for node in all_nodes:
+        query_nodes = all_nodes(self.query)
+        for node in query_nodes:
             if isinstance(node, ast.comprehension) and isinstance(node.iter, ast.Name) and self._has_both_readings(node.iter):
                 self._resolve_loop(node, node.iter)
-        for node in all_nodes:
+        for node in query_nodes:
             if isinstance(node, ast.Name) and self._has_both_readings(node) and self._is_rows(node):
                 _mark_as_rows(node)
 
@@ -173,7 +173,7 @@ class _Resolver:
             loop.iter = _located_at(name, filled(_ITEMS, [name, single_item]))
             return False
         # A loop that ignores its variable runs once for each item, or once for each row. The counts differ if a list has duplicates.
-        counts_duplicates = kind is NameKind.LIST and not uses and not _has_distinct_constants(self.names.named_values[name.id])
+        counts_duplicates = kind is NameKind.LIST and not uses and not has_distinct_constants(self.names.named_values[name.id])
         same_either_way = kind in (NameKind.SET, NameKind.LIST) and VariableUse.EITHER not in uses and not counts_duplicates
         fits_only_rows = kind is NameKind.TUPLE and uses == {VariableUse.WHOLE} and self.uses.head_width is not None
         if not same_either_way and not fits_only_rows:
@@ -252,7 +252,7 @@ class _Resolver:
 
     def _is_constant(self, name: ast.Name) -> bool:
         """Return whether the definition of a named value refers to no collection, and to no other named value."""
-        parts = ast.walk(self.names.named_values[name.id])
+        parts = all_nodes(self.names.named_values[name.id])
         return all(self.names.collection(part) is None and self.names.value_of(part) is None for part in parts)
 
     def _rename_to_items(self, name: ast.Name) -> None:
@@ -261,7 +261,7 @@ class _Resolver:
         The type of the value is unknown. If the value is a text or a number, it counts as a single item.
         """
         item = self.names.fresh("item")
-        items = _located_at(name, filled(f"({item} for {item} in ({_ITEMS}))", [copy.deepcopy(name)] * 2))
+        items = _located_at(name, filled(f"({item} for {item} in ({_ITEMS}))", [copied(name)] * 2))
         name.id = self.names.fresh(name.id)
         self.define(name.id, items)
 
@@ -318,7 +318,7 @@ class _Resolver:
         We warn if a list may have duplicates, because its temporary has each row only once.
         """
         value = self.names.named_values[name.id]
-        if self.kinds[name.id] is NameKind.LIST and not _has_distinct_constants(value):
+        if self.kinds[name.id] is NameKind.LIST and not has_distinct_constants(value):
             message = f"len({name.id}) counts rows, so equal items count once"
             warn_at(self.names, name, message, f"write len(tuple({name.id})) to count all items, or assign it a set")
         return isinstance(value, ast.List | ast.Set | ast.ListComp | ast.GeneratorExp)
@@ -331,7 +331,7 @@ def _mark_as_rows(name: ast.Name) -> None:
 
 def _located_at(name: ast.Name, generated: ast.expr) -> ast.expr:
     """Give all nodes of a generated expression the source position of the name, so that errors point there. Return the expression."""
-    for node in ast.walk(generated):
+    for node in all_nodes(generated):
         ast.copy_location(node, name)
     return generated
 
@@ -341,7 +341,7 @@ def _example_pattern(schema: Schema) -> str:
     return "`for a, in …`" if schema.width == 1 else "`for a, b in …`"
 
 
-def _has_distinct_constants(node: ast.expr) -> bool:
+def has_distinct_constants(node: ast.expr) -> bool:
     """Return whether the node is a literal whose items are constants without duplicates, like `[1, 2, 3]`."""
     try:
         items = ast.literal_eval(node)

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 
 from bloompy.lang.subquery_variable_renaming import Comprehension
 from bloompy.lang.symbol_table import AsValue, AsVariable, MethodNames
+from bloompy.lang.syntax_trees import all_nodes
 
 _Scope = Mapping[str, "ast.comprehension | ast.Lambda"]
 """For each variable in scope, the `for` clause or lambda that binds it."""
@@ -26,7 +27,7 @@ class MarkedExpression:
 
     def __init__(self, names: MethodNames, root: ast.expr) -> None:
         self._names = names
-        self.parents = {child: node for node in ast.walk(root) for child in ast.iter_child_nodes(node)}
+        self.parents = {child: node for node in all_nodes(root) for child in ast.iter_child_nodes(node)}
         self.binders: dict[ast.Name, ast.comprehension | ast.Lambda] = {}
         self._mark(root, {})
 
@@ -61,7 +62,7 @@ class MarkedExpression:
         """Mark the names in a comprehension. A variable is in scope only after its `for`, so `for vote in vote` reads the outer `vote`."""
         for loop in node.generators:
             self._mark(loop.iter, scope)
-            variables = [part.id for part in ast.walk(loop.target) if isinstance(part, ast.Name) and part.id != "_"]
+            variables = [part.id for part in all_nodes(loop.target) if isinstance(part, ast.Name) and part.id != "_"]
             scope = {**scope, **dict.fromkeys(variables, loop)}
             for test in loop.ifs:
                 self._mark(test, scope)

@@ -6,9 +6,11 @@ Begin with `Bloom._compile` and `Bloom.__init__` in `bloom.py`, which call these
 - `class_body.py`: prepares and checks the members of a class body.
 - `inheritance.py`: merges them with the members of the base classes.
 - `batching.py`: decides whether each tick takes only one input.
-- `assembly.py`: compiles the rule methods, and assembles collections, rules and inner modules into a program.
+- `rule_methods.py`: compiles the rule methods.
+- `assembly.py`: assembles collections, rules and inner modules into a program.
 - `param_values.py`: computes and checks the values of params.
 - `instance_setup.py`: gives an instance its collections, and gives its rules access to Python variables and helper methods.
+- `stand_in.py`: the `self` of these helper methods.
 - `flow_declarations.py`: finds the collections for which an instance wants flow control.
 - `impure_rules.py`: warns if these variables and methods lead to the clock or to random numbers.
 

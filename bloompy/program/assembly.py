@@ -3,7 +3,7 @@
 The steps are:
 
 1. `all_collections` lists the collections of the class, of its base classes and of its inner modules.
-2. `compile_rule_methods` compiles the rule methods in the class body. Inherited methods were compiled with their own classes.
+2. `rule_methods.py` compiles the rule methods in the class body. Most inherited methods were compiled with their own classes.
 3. `node_program` combines collections and rules, and applies the stages. A *stage* is a function that rewrites a program, like a compiler
    pass. The result is `program_ir`, which each node runs.
 
@@ -29,11 +29,9 @@ from bloompy.errors import DeclarationError
 from bloompy.ir import nodes
 from bloompy.ir.program import has_places
 from bloompy.ir.rewrite import of_cluster, prefixed
-from bloompy.lang.class_scope import ClassScope
-from bloompy.lang.compile import compile_method
 from bloompy.lang.rule_decorators import RuleMethod
-from bloompy.program.class_body import is_constant, is_helper
 from bloompy.program.param_values import param_defaults
+from bloompy.program.rule_methods import compile_rule_methods, compiled_method
 from bloompy.schema import parse_schema
 
 if TYPE_CHECKING:
@@ -50,9 +48,6 @@ DEAD_LETTER = Table[Any, int, str, Any, str, float](
 
 _SHARED_COLLECTIONS = frozenset({"dead_letter"})
 """The collections that a program shares with all its inner modules. Their names never get the prefix of a module."""
-
-CompiledMethod: TypeAlias = tuple[list[nodes.Rule], list[nodes.Collection]]
-"""The rules of a rule method, and the temporary collections that these rules use."""
 
 _ModuleForm: TypeAlias = Literal["program_ir", "global_ir"]
 """Selects which program of an inner module to use. The value is the name of the class attribute that holds this program."""
@@ -115,48 +110,6 @@ def _module_program(declaration: ModuleDeclaration, name: str, form: _ModuleForm
 # --- rules ------------------------------------------------------------------------------------------------------
 
 
-def compile_rule_methods(cls: type[ProgramClass], collections: Mapping[str, nodes.Collection], root: type) -> dict[str, CompiledMethod]:
-    """Compile the rule methods in the body of a class, but not the inherited ones. Return the results by the name of the method."""
-    scope = _class_scope(cls, collections, root)
-    methods = {name: method for name, method in vars(cls).items() if isinstance(method, RuleMethod)}
-    compiled = {}
-    for name, method in methods.items():
-        rules, temporaries = compile_method(method, _cluster_scope(scope) if method.scope == "cluster" else scope)
-        compiled[name] = [attrs.evolve(rule, scope=method_scope_name(name, method)) for rule in rules], temporaries
-    return compiled
-
-
-def _class_scope(cls: type[ProgramClass], collections: Mapping[str, nodes.Collection], root: type) -> ClassScope:
-    """Return what the compiler must know to resolve `self.name` in the rules of a class."""
-    return ClassScope(
-        name=cls.__qualname__,
-        collections=collections,
-        parameters=param_defaults(cls),
-        modules=frozenset(name for name, declaration in cls._declared.items() if isinstance(declaration, ModuleDeclaration)),
-        # Base classes come first, so that a method of a subclass replaces the method that it overrides.
-        methods={name: value for base in reversed(cls.__mro__) for name, value in vars(base).items() if is_helper(base, name, value, root)},
-        constants=frozenset(name for base in cls.__mro__ for name, value in vars(base).items() if is_constant(base, name, value, root)),
-    )
-
-
-def _cluster_scope(scope: ClassScope) -> ClassScope:
-    """Return the scope for an `@invariant(scope="cluster")`.
-
-    In this scope, each collection has the rows of all nodes, and an extra column that names the node.
-    """
-    return attrs.evolve(scope, collections={name: of_cluster(collection) for name, collection in scope.collections.items()})
-
-
-def method_scope_name(name: str, method: RuleMethod) -> str:
-    """Return the `Rule.scope` for the rules of a method. An instance uses this key to find the globals and the closure of the method.
-
-    The name of the class alone would not be a unique key. One program can inherit from two classes of the same name, for example if a
-    function defines a class and is called twice.
-    """
-    class_name = method.function.__qualname__.rpartition(".")[0]
-    return f"{name}@{method.function.__module__}:{class_name}"
-
-
 def bottom_scope_name(name: str) -> str:
     """Return the `Rule.scope` for the rule that `_bottom_rule` creates for the lattice collection `name`."""
     return f"{name}\u00b7bottom"
@@ -169,12 +122,6 @@ def _bottom_rule(cls: type[ProgramClass], collection: LatticeCollection) -> node
     return nodes.Rule(label, -1, "rule", collection.name, "<=", query, scope=bottom_scope_name(collection.name), span=collection.span)
 
 
-def _compiled_method(cls: type[ProgramClass], name: str) -> CompiledMethod:
-    """Look up a compiled rule method in the class that defines it, which is `cls` or a base class."""
-    owner: type[ProgramClass] = cls._owners[name]
-    return owner._own_rules[name]
-
-
 # --- programs ---------------------------------------------------------------------------------------------------
 
 
@@ -183,7 +130,7 @@ def node_program(cls: type[ProgramClass], collections: Mapping[str, nodes.Collec
 
     Also store the collections and functions that the stages have added, in `cls._added`.
     """
-    program = _unstaged_program(cls, collections)
+    program = unstaged_program(cls, collections)
     # An `@` column spreads a table over several nodes. A program with such a table always needs the stage that turns its rules into
     # messages.
     if not cls._stages and not has_places(program):
@@ -208,11 +155,11 @@ def global_program(cls: type[ProgramClass]) -> nodes.Program:
         return cls.program_ir
     from bloompy.stages.pipeline import apply_stages_before_localization
 
-    program = _unstaged_program(cls, all_collections(cls, "global_ir"), "global_ir")
+    program = unstaged_program(cls, all_collections(cls, "global_ir"), "global_ir")
     return apply_stages_before_localization(program, _bound_stages(cls), _name_is_taken(cls))
 
 
-def _unstaged_program(
+def unstaged_program(
     cls: type[ProgramClass], collections: Mapping[str, nodes.Collection], form: _ModuleForm = "program_ir"
 ) -> nodes.Program:
     """Return the program of a class before its stages change it: its own rules, its inherited rules, and the rules of its inner modules."""
@@ -220,9 +167,9 @@ def _unstaged_program(
     temporaries: list[nodes.Collection] = []
     for name, declaration in cls._declared.items():
         if isinstance(declaration, RuleMethod) and declaration.scope == "node":
-            method_rules, method_temporaries = _compiled_method(cls, name)
-            rules += method_rules
-            temporaries += method_temporaries
+            method = compiled_method(cls, name)
+            rules += method.rules
+            temporaries += method.temporaries
         elif isinstance(declaration, ModuleDeclaration):
             rules += _module_program(declaration, name, form).rules
     return nodes.Program(cls.__qualname__, (*collections.values(), *temporaries), tuple(rules), tuple(param_defaults(cls)))
@@ -251,9 +198,9 @@ def cluster_program(cls: type[ProgramClass], collections: Mapping[str, nodes.Col
     cluster_collections: list[nodes.Collection] = []
     for name, declaration in cls._declared.items():
         if isinstance(declaration, RuleMethod) and declaration.scope == "cluster":
-            method_rules, temporaries = _compiled_method(cls, name)
-            rules += method_rules
-            cluster_collections += temporaries
+            method = compiled_method(cls, name)
+            rules += method.rules
+            cluster_collections += method.temporaries
         elif isinstance(declaration, ModuleDeclaration):
             inner = prefixed(declaration.program.cluster_ir, name, _SHARED_COLLECTIONS)
             rules += inner.rules

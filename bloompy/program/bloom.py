@@ -17,7 +17,6 @@ import math
 import time
 from collections.abc import Callable, Iterable
 from numbers import Real
-from types import FunctionType
 from typing import TYPE_CHECKING, Any, ClassVar, TypeAlias
 
 from bloompy.analysis.on_demand_views import check_readers
@@ -32,24 +31,22 @@ from bloompy.engine.rule_codegen.disk_cache import rules_cache_entry
 from bloompy.errors import ParameterError, RuleError, UsageError
 from bloompy.errors.cell_tracebacks import shorten_tracebacks_in_cells
 from bloompy.ir import nodes
-from bloompy.lang.compile import check_helper
+from bloompy.lang.compiled_method import CompiledMethod
 from bloompy.program.assembly import (
     DEAD_LETTER,
-    CompiledMethod,
     LazyClassAttribute,
     all_collections,
     assemble_lazily,
     cluster_program,
-    compile_rule_methods,
     global_program,
     node_program,
+    unstaged_program,
 )
 from bloompy.program.batching import check_batch_attribute, takes_one_input
 from bloompy.program.class_body import (
     add_migrations_table,
     check_declaration,
     collect_stages,
-    is_helper,
     prepare_members,
     reserved_names,
 )
@@ -57,10 +54,11 @@ from bloompy.program.flow_declarations import named_collections
 from bloompy.program.impure_rules import warn_if_impure
 from bloompy.program.inheritance import DECLARATIONS, Declaration, check_mixins, merge_declarations
 from bloompy.program.instance_setup import ModuleHandle as ModuleHandle
-from bloompy.program.instance_setup import bound_helpers, instance_attributes, rule_scopes
+from bloompy.program.instance_setup import bound_helpers, instance_attributes, is_constant_of_rules, rule_scopes
 from bloompy.program.param_values import ITSELF as ITSELF
 from bloompy.program.param_values import param_values
 from bloompy.program.reloaded_bases import note_sources, warn_if_outdated
+from bloompy.program.rule_methods import compile_rule_methods, warn_of_surprises
 
 if TYPE_CHECKING:
     from bloompy.analysis.dataflow.graph import Dataflow
@@ -179,7 +177,7 @@ class Bloom:
 
     @classmethod
     def _compile(cls) -> None:
-        """Compile the body of a new subclass into `program_ir`, `cluster_ir` and `global_ir`. Raise a RuleError for the first mistake."""
+        """Compile the body of a new subclass into `program_ir`, `cluster_ir` and `global_ir`. Raise a RuleError for its mistakes."""
         prepare_members(cls, Bloom)
         add_migrations_table(cls)
         body_declarations = {name: value for name, value in cls.__dict__.items() if isinstance(value, DECLARATIONS)}
@@ -208,9 +206,7 @@ class Bloom:
         # Compile the rule methods, and reject Bloom statements in methods that lack a decorator.
         collections = all_collections(cls)
         cls._own_rules = compile_rule_methods(cls, collections, Bloom)
-        for name, value in cls.__dict__.items():
-            if isinstance(value, FunctionType) and is_helper(cls, name, value, Bloom):
-                check_helper(value)
+        warn_of_surprises(cls, unstaged_program(cls, collections))
 
         cls.program_ir = node_program(cls, collections)
         LazyClassAttribute.install(cls, "global_ir", lambda: global_program(cls))
@@ -412,6 +408,9 @@ class Bloom:
         """Reject assignments to collections, params, modules and rule methods, since the running program would not see them."""
         if name in self._declared or (self._added is not None and name in self._added.collections):
             raise UsageError(f"{name!r} belongs to the program and cannot be set", hint="use .insert(…), .upsert(…), or a parameter")
+        if is_constant_of_rules(type(self), name):
+            hint = f"declare `{name} = param(…)` and pass the value to the constructor, or set it in a subclass"
+            raise UsageError(f"the rules read {name} from the class, so an instance cannot have its own", hint=hint)
         super().__setattr__(name, value)
 
     def __repr__(self) -> str:

@@ -3,8 +3,8 @@
 A class body has three kinds of members:
 
 - Declarations are collections, params, modules and rule methods. They form the program.
-- Helper methods are ordinary methods. Rules can call them.
-- Constants are all other attributes. Rules cannot read them.
+- Helper methods are ordinary methods and properties. Rules can call them.
+- Constants are all other attributes. Rules can read them.
 
 In this module, `root` is always the class `Bloom`. A *stage* is a function that rewrites a program, like a compiler pass.
 """
@@ -130,16 +130,18 @@ def _constructor_keywords(root: Any) -> tuple[str, ...]:
 # --- members that are not declarations --------------------------------------------------------------------------
 
 
-def is_helper(owner: type, name: str, value: object, root: type) -> bool:
-    """Return whether a member of the class `owner` is a helper method, which rules can call."""
-    is_built_in = owner is object or owner is root or name.startswith("__")
-    return not is_built_in and isinstance(value, FunctionType | staticmethod | classmethod)
+def members_of(cls: type, root: type) -> dict[str, Any]:
+    """Return the helper methods, properties and constants that the user has defined in a class and its bases, by name."""
+    # Base classes come first, so that a member of a subclass replaces the one that it overrides.
+    attributes = {name: value for base in reversed(cls.__mro__) if base not in root.__mro__ for name, value in vars(base).items()}
+    reserved = reserved_names(root)
+    return {
+        name: value
+        for name, value in attributes.items()
+        if not isinstance(value, DECLARATIONS) and not name.startswith("__") and (name not in reserved or is_helper(value))
+    }
 
 
-def is_constant(owner: type, name: str, value: object, root: type) -> bool:
-    """Return whether a member of the class `owner` is a plain attribute that the user defined.
-
-    Declarations and helper methods do not count.
-    """
-    is_built_in = name in reserved_names(root) or name.startswith("__")
-    return not is_built_in and not isinstance(value, DECLARATIONS) and not is_helper(owner, name, value, root)
+def is_helper(member: object) -> bool:
+    """Return whether a member of a class is a method, with any decorators."""
+    return isinstance(member, classmethod) or (callable(member) and hasattr(type(member), "__get__"))

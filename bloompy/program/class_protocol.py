@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
 if TYPE_CHECKING:
     from bloompy.ir import nodes
+    from bloompy.lang.compiled_method import CompiledMethod
     from bloompy.program.inheritance import Declaration
     from bloompy.stages.pipeline import StageAdditions
 
@@ -37,8 +38,8 @@ class ProgramClass(Protocol):
     _owners: ClassVar[dict[str, type[Any]]]
     """For each name in `_declared`, the class whose body declares it."""
 
-    _own_rules: ClassVar[dict[str, tuple[list[nodes.Rule], list[nodes.Collection]]]]
-    """The compiled rules and the temporaries of each rule method in the body of this class, by the method's name."""
+    _own_rules: ClassVar[dict[str, CompiledMethod]]
+    """The rule methods in the body of this class, and the inherited ones whose helpers it changes, by name."""
 
     _helper_names: ClassVar[tuple[str, ...]]
-    """A cache of the names of the helper methods. It is set when the first instance is created."""
+    """A cache of the names of the helper methods and properties. It is set when the first instance is created."""

@@ -10,14 +10,19 @@ such as "kvs.". For the outermost program, the prefix is empty. `root` is always
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from types import MethodType
 from typing import TYPE_CHECKING, Any
 from weakref import WeakValueDictionary
 
 from bloompy.declarations import Collection, CollectionHost, LatticeCollection, ModuleDeclaration, Param
 from bloompy.engine.rows.tick_types import Scope
+from bloompy.lang.borrowed_names import MISSING, NameOf, OwnClass, current_value
+from bloompy.lang.helper_methods import getter_of, is_property
 from bloompy.lang.rule_decorators import RuleMethod
-from bloompy.program.assembly import DEAD_LETTER, bottom_scope_name, method_scope_name
-from bloompy.program.class_body import is_helper
+from bloompy.program.assembly import DEAD_LETTER, bottom_scope_name
+from bloompy.program.class_body import is_helper, members_of
+from bloompy.program.rule_methods import compiled_method, method_scope_name
+from bloompy.program.stand_in import stand_in
 from bloompy.user_code.variables import closure_of
 
 if TYPE_CHECKING:
@@ -68,8 +73,11 @@ def _new_scopes(cls: type[ProgramClass]) -> _ClassScopes:
     for name, declaration in cls._declared.items():
         if isinstance(declaration, RuleMethod):
             function = declaration.function
-            scopes[method_scope_name(name, declaration)] = Scope(function.__globals__, closure_of(function))
-            scopes.has_closures |= function.__closure__ is not None
+            borrowed = compiled_method(cls, name).borrowed
+            closure = closure_of(function)
+            closure |= {alias: value for alias, source in borrowed.items() if (value := current_value(source, cls)) is not MISSING}
+            scopes[method_scope_name(name, declaration)] = Scope(function.__globals__, closure)
+            scopes.has_closures |= function.__closure__ is not None or any(isinstance(source, NameOf) for source in borrowed.values())
         elif isinstance(declaration, ModuleDeclaration):
             inner_scopes = _new_scopes(declaration.program)
             scopes.update({f"{name}.{scope_name}": scope for scope_name, scope in inner_scopes.items()})
@@ -84,16 +92,17 @@ def bound_helpers(cls: type[ProgramClass], params: Mapping[str, Any], root: type
 
     The result also has the functions that stages (compiler passes) have added.
 
-    The methods are not bound to the real instance, but to a stand-in that has only the params. So a helper method can read params, but
-    cannot read the rows of a collection.
+    The methods are not bound to the real instance, but to a stand-in that has only the params. For a property, the result has its getter.
     """
-    stand_in = object.__new__(cls)
-    # Take the params of this class only. A name that still has a dot after the prefix belongs to an inner module.
-    start = len(prefix)
-    stand_in.__dict__.update({name[start:]: value for name, value in params.items() if name.startswith(prefix) and "." not in name[start:]})
     helpers: dict[str, Callable[..., Any]] = {}
-    for name in _helper_names(cls, root):
-        helpers[prefix + name] = getattr(stand_in, name)
+    if helper_names := _helper_names(cls, root):
+        # Take the params of this class only. A name that still has a dot after the prefix belongs to an inner module.
+        start = len(prefix)
+        own_params = {name[start:]: value for name, value in params.items() if name.startswith(prefix) and "." not in name[start:]}
+        instance = stand_in(cls, own_params)
+        for name in helper_names:
+            member = getattr(cls, name)
+            helpers[prefix + name] = MethodType(getter_of(member), instance) if is_property(member) else getattr(instance, name)
     for name, declaration in cls._declared.items():
         if isinstance(declaration, ModuleDeclaration):
             helpers |= bound_helpers(declaration.program, params, root, f"{prefix}{name}.")
@@ -103,13 +112,21 @@ def bound_helpers(cls: type[ProgramClass], params: Mapping[str, Any], root: type
 
 
 def _helper_names(cls: type[ProgramClass], root: type) -> Sequence[str]:
-    """Return the names of the helper methods of a class. They are cached in the class, because simulations create very many instances."""
+    """Return the names of the helper methods and properties of a class. They are cached, because simulations create very many instances."""
     # Read `__dict__` and not the attribute, or a subclass would find the cached names of its base class.
     cached_names = cls.__dict__.get("_helper_names")
     if cached_names is None:
-        names = (name for base in cls.__mro__ for name, value in vars(base).items() if is_helper(base, name, value, root))
-        cached_names = cls._helper_names = tuple(dict.fromkeys(names))
+        members = members_of(cls, root).items()
+        cached_names = cls._helper_names = tuple(name for name, member in members if is_helper(member) or is_property(member))
     return cached_names
+
+
+def is_constant_of_rules(cls: type[ProgramClass], name: str) -> bool:
+    """Return whether a rule reads `self.<name>` from the class, and so would not see an attribute of the instance."""
+    if not hasattr(cls, name) or name in vars(cls).get("_helper_names", ()):
+        return False
+    methods = (compiled_method(cls, method) for method, declaration in cls._declared.items() if isinstance(declaration, RuleMethod))
+    return any(name in method.members and OwnClass() in method.borrowed.values() for method in methods)
 
 
 class ModuleHandle:

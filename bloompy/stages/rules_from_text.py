@@ -113,11 +113,11 @@ def _compile_text(program: Program, kind: MethodKind, text: str, method_name: st
     paths = (name.split(".") for name in (*program.by_name, *program.parameters) if ":" not in name)
     modules = frozenset(".".join(path[:end]) for path in paths for end in range(1, len(path)))
     scope = ClassScope(program.name, program.by_name, dict.fromkeys(program.parameters), modules, {}, encapsulated=False)
-    rules, temporaries = compile_method(RuleMethod(function, kind), scope)
-    for node in (node for rule in rules for node in expressions(rule.query)):
+    method = compile_method(RuleMethod(function, kind), scope)
+    for node in (node for rule in method.rules for node in expressions(rule.query)):
         if isinstance(node, Global) and not hasattr(builtins, node.name):
             raise StageError(f"{node.name} is not defined", hint="use only `self`, `agg` and Python's builtins; write values into the text")
-    return rules, temporaries
+    return method.rules, method.temporaries
 
 
 def _with_span(nodes: tuple[Any, ...], span: Span) -> tuple[Any, ...]:

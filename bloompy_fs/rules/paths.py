@@ -59,7 +59,7 @@ class Paths(Bloom):
 def _paths_if_read(cls: type[Bloom], program: Program) -> Program:
     """Return the program without the rules for `fqpath`, unless another rule reads that view. Cluster invariants count as readers."""
     bases = [base for base in cls.__mro__ if issubclass(base, Bloom) and "_own_rules" in vars(base)]
-    statements = [statement for base in bases for rules, _ in base._own_rules.values() for statement in rules]
+    statements = [statement for base in bases for method in base._own_rules.values() for statement in method.rules]
     other_statements = (statement for statement in statements if statement.head != NAME)
     if any(reference.collection == NAME for statement in other_statements for reference in references(statement, {})):
         return program

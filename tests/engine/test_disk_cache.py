@@ -33,7 +33,7 @@ STEPS = "\n".join([
 MAIN = """
 import sys, traceback
 from bloompy.engine.rule_codegen import prepared_program
-from bloompy.program import assembly
+from bloompy.program import rule_methods
 from bloompy.engine.rule_codegen.rule_function import FunctionGenerator
 
 made = []
@@ -41,11 +41,11 @@ def noting(owner, name):
     function = getattr(owner, name)
     setattr(owner, name, lambda *given: made.append(name) or function(*given))
 
-compile_method = assembly.compile_method
-noting(assembly, "compile_method")
+compile_method = rule_methods.compile_method
+noting(rule_methods, "compile_method")
 from bloompy.std.routing import Routing
 routing = Routing("a")
-assembly.compile_method = compile_method  # the user's own rules are compiled each time
+rule_methods.compile_method = compile_method  # the user's own rules are compiled each time
 
 noting(prepared_program, "_prepare")
 noting(FunctionGenerator, "template")

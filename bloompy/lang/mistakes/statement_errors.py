@@ -1,6 +1,6 @@
 """Builds the errors for Python statements that are not valid in a rule method, each with a hint on what to write instead.
 
-`statement_error` is the entry point. Most statements, such as `for` loops, have a fixed message in `_STATEMENTS`.
+`statement_error` is the entry point. Most statements, such as `while` loops, have a fixed message in `_STATEMENTS`.
 Others are near misses, such as `self.c += rows`. `_ERROR_BUILDERS` maps each of those to a function that inspects the syntax.
 """
 
@@ -17,18 +17,18 @@ from bloompy.lang.statement_operators import parse_statement
 from bloompy.lang.symbol_table import MethodNames
 
 _GENERAL_HINT = "write self.collection <= query, with one of the operators <= <+ <- <+- <~"
+_CHOOSE_HINT = "choose one row: x = min((x for x in self.collection if …), key=lambda x: x.column)"
 _RETURN_HINT = "rules do not return values: write self.collection <= query"
 
 # For each kind of statement: its description in the error message, and a hint.
 _STATEMENTS: dict[type[ast.AST], tuple[str, str]] = {
-    ast.For: ("a for loop", "write a query: self.collection <= (… for row in self.other)"),
-    ast.AsyncFor: ("a for loop", "write a query: self.collection <= (… for row in self.other)"),
-    ast.While: ("a while loop", "write a recursive rule, which runs until nothing changes, or use <+ for one step per tick"),
-    ast.If: ("an if statement", "put the condition into the query: (… for row in self.other if condition)"),
+    ast.For: ("a for loop with an else", "to run lines if the loop has no rows, put them under `if not self.collection:`"),
+    ast.AsyncFor: ("an async for", "leave out the async: rules cannot wait"),
+    ast.Break: ("a break", f"rows have no order, so {_CHOOSE_HINT}"),
+    ast.While: ("a while loop", "write a recursive rule, which runs until nothing changes, or move the loop into a plain function"),
     ast.With: ("a with statement", "rules only derive rows: do this outside, and .insert(…) the result"),
     ast.AsyncWith: ("a with statement", "rules only derive rows: do this outside, and .insert(…) the result"),
     ast.Try: ("a try statement", "put it into a function of the module, and call that in the query"),
-    ast.Return: ("a return", _RETURN_HINT),
     ast.Raise: ("a raise", "to stop a tick, write an @invariant method with a query that must stay empty"),
     ast.Assert: ("an assert", "write an @invariant method with a query that must stay empty"),
     ast.FunctionDef: ("a function inside a rule method", "define it in the module, or as a static method of the class"),
@@ -39,8 +39,6 @@ _STATEMENTS: dict[type[ast.AST], tuple[str, str]] = {
     ast.Global: ("a global statement", "leave it out: rules can read the names of the module"),
     ast.Nonlocal: ("a nonlocal statement", "leave it out: rules can read the names of enclosing functions"),
     ast.Delete: ("a del statement", "to delete rows, write self.table <- query"),
-    ast.Pass: ("a pass", "leave it out: for a method without rules, a docstring is enough"),
-    ast.Match: ("a match statement", "put the condition into the query, or call a function of the module"),
     ast.Yield: ("a yield", _RETURN_HINT),
     ast.YieldFrom: ("a yield", _RETURN_HINT),
     ast.Await: ("an await", "rules cannot wait: read messages as rows of a channel"),
@@ -62,29 +60,54 @@ def _is_statement(names: MethodNames, node: ast.AST) -> bool:
     return isinstance(node, ast.Compare) and names.path(node.left) is not None and isinstance(node.ops[0], ast.LtE | ast.Lt)
 
 
+def assigned_twice_error(names: MethodNames, name: str, at: ast.AST) -> UnsupportedStatement:
+    """Return the error for a second assignment to a name."""
+    hint = "choose another name for the second value, or assign it once in each branch of an `if` with an `else`"
+    return UnsupportedStatement(f"{name!r} is assigned twice", names.span(at), hint=hint)
+
+
+def _return(names: MethodNames, node: ast.Return) -> UnsupportedStatement:
+    """Return the error for a `return` with a value, or in a loop."""
+    if node.value is not None:
+        return UnsupportedStatement("a return is not a Bloom statement", names.span(node), hint=_RETURN_HINT)
+    hint = f"write `continue` to skip this row, or {_CHOOSE_HINT}"
+    return UnsupportedStatement("a loop cannot return, because rows have no order", names.span(node), hint=hint)
+
+
 def _assignment(names: MethodNames, node: ast.Assign | ast.AnnAssign) -> UnsupportedStatement:
-    """Return the error for an assignment other than `name = …`, such as `self.c = rows` or `a = b = rows`."""
+    """Return the error for an assignment to something other than names, such as `self.c = rows` or `self.c[k] = v`."""
     targets = node.targets if isinstance(node, ast.Assign) else [node.target]
-    message = "only a single name can be assigned"
-    hint = "write name = query"
-    if names.path(targets[0]) is not None:
-        target_text = ast.unparse(targets[0])
-        message = f"rules cannot assign to {target_text}"
-        hint = f"write {target_text} <= query, or <+- to replace rows at the next tick"
-    elif isinstance(node, ast.AnnAssign):
-        message = "a temporary cannot have an annotation"
-        hint = "write name = query: it has the columns of the query"
-    elif len(targets) > 1:
-        message = "one temporary cannot have two names"
-        hint = "write one name = query for each"
-    return UnsupportedStatement(message, names.span(node), hint=hint)
+    target = next((target for target in targets if not isinstance(target, ast.Name)), targets[0])
+    hint = _upsert_hint(names, target, node.value or ast.Constant(...)) or "give the new value a name: name = …"
+    if names.path(target) is not None:
+        hint = f"write {ast.unparse(target)} <= query, or <+- to replace rows at the next tick"
+    return UnsupportedStatement(f"rules cannot assign to {ast.unparse(target)}", names.span(node), hint=hint)
+
+
+def _upsert_hint(names: MethodNames, target: ast.expr, value: ast.expr) -> str | None:
+    """Return the statement that gives a value to `self.c[k]`, `self.c[k].v` or `self.c.v`. Return None for any other target."""
+    row = target.value if isinstance(target, ast.Attribute) else target
+    source = row.value if isinstance(row, ast.Subscript) else row
+    table = names.collection(source)
+    if table is None or table.kind != "table":
+        return None
+    key = getattr(row.slice, "elts", [row.slice]) if isinstance(row, ast.Subscript) else []
+    if isinstance(target, ast.Attribute) and table.schema.width > len(key) + 1:
+        new_row = f"row({ast.unparse(row)}{'' if key else '[()]'}, {target.attr}={ast.unparse(value)})"
+    else:
+        values = getattr(value, "elts", [value]) if table.schema.width > len(key) + 1 else [value]
+        new_row = ast.unparse(ast.Tuple([*key, *values], ast.Load()))
+    return f"write {ast.unparse(source)} <+- {new_row}, which replaces the row at the next tick"
 
 
 def _augmented_assignment(names: MethodNames, node: ast.AugAssign) -> UnsupportedStatement:
     """Return the error for an augmented assignment, such as `self.c += rows`."""
     target_text = ast.unparse(node.target)
     operator = "<-" if isinstance(node.op, ast.Sub) else "<="
-    hint = f"write {target_text} {operator} query" if names.path(node.target) is not None else "assign a temporary only once: name = query"
+    hint = _upsert_hint(names, node.target, ast.BinOp(node.target, node.op, node.value))
+    if names.path(node.target) is not None:
+        hint = f"write {target_text} {operator} query"
+    hint = hint or "a name keeps its value: choose a second name, or add up with sum(… for …)"
     return UnsupportedStatement(f"rules cannot change {target_text} in place", names.span(node), hint=hint)
 
 
@@ -116,7 +139,7 @@ def _chain(names: MethodNames, node: ast.Compare) -> UnsupportedStatement:
 def _conditional(names: MethodNames, node: ast.IfExp) -> UnsupportedStatement:
     """Return the error for a conditional expression, such as `self.a <= b if p else c`."""
     if _is_statement(names, node.body) or _is_statement(names, node.orelse):
-        hint = "Python reads (self.a <= b) if p else c; put the condition into the query: (… for row in self.other if p)"
+        hint = "Python reads (self.a <= b) if p else c; write self.a <= (b if p else c), or an `if` block"
         return UnsupportedStatement("`if … else` cannot surround a statement", names.span(node.test), hint=hint)
     return UnsupportedStatement("a conditional expression is not a Bloom statement", names.span(node), hint=_GENERAL_HINT)
 
@@ -156,10 +179,15 @@ def _call(names: MethodNames, node: ast.Call) -> UnsupportedStatement:
         return UnsupportedStatement(f"rules cannot call {text}.{function.attr}", names.span(node), hint=hint)
     if isinstance(function, ast.Name) and function.id == "print":
         return UnsupportedStatement("rules cannot call print", names.span(node), hint="declare out = stdio(), and write self.out <~ query")
-    text = ast.unparse(function)
-    return UnsupportedStatement(
-        f"a call of {text} is not a Bloom statement", names.span(node), hint="call it inside a query, or outside the rules"
-    )
+    hint = "call it inside a query, or outside the rules"
+    match function:
+        case ast.Attribute(ast.Name(names.self_name)):
+            hint = "a helper method only returns a value; to share statements, fill a scratch here, and loop over it in a @rule method"
+        case ast.Attribute(ast.Name(name), "append" | "add" | "extend" | "update"):
+            hint = f"a name keeps its value, so collect the items at once: {name} = [… for … if …]"
+        case ast.Attribute(ast.Name(name), "sort"):
+            hint = f"a name keeps its value, so write in_order = sorted({', '.join([name, *map(ast.unparse, node.keywords)])})"
+    return UnsupportedStatement(f"a call of {ast.unparse(function)} is not a Bloom statement", names.span(node), hint=hint)
 
 
 def _walrus(names: MethodNames, node: ast.NamedExpr) -> UnsupportedStatement:
@@ -193,6 +221,7 @@ def _bare_value(names: MethodNames, node: ast.expr) -> UnsupportedStatement:
 
 
 _ERROR_BUILDERS: dict[type[ast.AST], Callable[[MethodNames, Any], RuleError]] = {
+    ast.Return: _return,
     ast.Assign: _assignment,
     ast.AnnAssign: _assignment,
     ast.AugAssign: _augmented_assignment,

@@ -16,21 +16,24 @@ query would yield the user. A query that tests `key in self.c` first never reach
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Literal, TypeAlias
 
 from attrs import evolve, field, frozen
 
+from bloompy.analysis.dependencies import expressions
+from bloompy.base.source_span import Span
 from bloompy.ir import nodes
 from bloompy.ir.ast_templates import hole, parsed
 from bloompy.ir.equality_condition_classes import EquivalenceClasses, column, equalities
 from bloompy.ir.lookup_key_expressions import columns_of
 from bloompy.ir.walk import parts
-from bloompy.lang.hidden_temporaries import source_text
+from bloompy.lang.hidden_temporaries import ASKED, source_text
 from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.symbol_table import MethodNames, shown
+from bloompy.lang.syntax_trees import all_nodes
 
-Way: TypeAlias = Literal["", "invariant", "all", "not", "if", "or"]
+Way: TypeAlias = Literal["", "invariant", "all", "not", "if", "or", "else"]
 """The construct that makes a skipped result surprising, such as the `not` in `not self.c[k].v`.
 
 We call such a construct a *way*. The value "" means that the skip is not surprising.
@@ -49,6 +52,7 @@ _INDEPENDENT: frozenset[Outcome] = frozenset({(None, True), (None, False)})
 # The end of the warning's message for each way. If several ways apply, the one that comes first in this dict is reported.
 _MESSAGE_ENDS: dict[Way, str] = {
     "invariant": "and the invariant sees no violation",
+    "else": "neither in this branch, nor in an `else` or after a `continue` or `return`",
     "all": "even in the last condition of all(…)",
     "not": "even under `not`",
     "if": "not even from the `else` part",
@@ -56,22 +60,65 @@ _MESSAGE_ENDS: dict[Way, str] = {
 }
 
 
-def check_rows(names: MethodNames, rules: Sequence[nodes.Rule], method: ast.AST) -> None:
-    """Warn about the lookups of a rule method where a missing row would unexpectedly drop a result.
-
-    Args:
-        names: the names of the method.
-        rules: the rules compiled from the method.
-        method: the syntax tree of the method.
-    """
+def check_rows(names: MethodNames, rules: Sequence[nodes.Rule]) -> None:
+    """Warn about the lookups in the rules of a method where a missing row would unexpectedly drop a result."""
     violation_heads = _violation_heads(rules)
+    warned: set[Span] = set()
     for rule in rules:
-        for lookup in _lookups(rule.query):
-            source = names.collections[lookup.collection]
-            if source.lattice:
-                continue  # A lattice always has its one row.
-            if way := _QueryWithoutRow(source, lookup, rule.head in violation_heads).surprise(rule.query):
-                _warn(names, lookup, way, method)
+        if rule.head and names.collections[rule.head].form == ASKED:
+            continue  # It only repeats the first clauses of another rule.
+        for lookup in _uncertain_lookups(names, rule.query):
+            query = _QueryWithoutRow(names.collections[lookup.collection], lookup, rule.head in violation_heads)
+            way = evolve(query, else_conditions=names.else_conditions.get(rule.statement, ())).surprise(rule.query)
+            if way and lookup.span not in warned and (node := _syntax_of(names, lookup)) is not None:
+                warned.add(lookup.span)
+                message = f"if {source_text(names, node)} finds no row, the query derives nothing, {_MESSAGE_ENDS[way]}"
+                warn_at(names, node, message, _hint(query.source, node, way))
+
+
+def unguarded_in_head(names: MethodNames, query: nodes.Select) -> list[nodes.Lookup]:
+    """Return the lookups that the head of a query can reach while their row is missing."""
+    lookups = _uncertain_lookups(names, query)
+    return [lookup for lookup in lookups if any(way is not None for way, _ in _head_outcomes(names, query, lookup))]
+
+
+def applies_without(names: MethodNames, query: nodes.Select, lookup: nodes.Lookup) -> bool:
+    """Return whether a query can yield a result while the row of the lookup is missing."""
+    return any(way is None for way, _ in _head_outcomes(names, query, lookup))
+
+
+def remedy(names: MethodNames, lookup: nodes.Lookup) -> str:
+    """Return the hint that says how to handle the missing row of a lookup."""
+    node = _syntax_of(names, lookup)
+    return "test for the row first" if node is None else _hint(names.collections[lookup.collection], node, "")
+
+
+def _head_outcomes(names: MethodNames, query: nodes.Select, lookup: nodes.Lookup) -> frozenset[Outcome]:
+    """Return the outcomes of a query's head while a row is missing. There are none if no binding then gets as far as the head."""
+    without_row = _QueryWithoutRow(names.collections[lookup.collection], lookup, False)
+    return _needing_all(map(without_row.outcomes, query.head)) if without_row.can_pass(query.body) else frozenset()
+
+
+def _uncertain_lookups(names: MethodNames, query: nodes.Select) -> Iterator[nodes.Lookup]:
+    """Yield the lookups of a query that may find no row."""
+    for lookup in _lookups(query):
+        source = names.collections[lookup.collection]
+        # A lattice always has its one row.
+        is_certain = source.lattice or (lookup.collection, lookup.span) in names.certain_lookups
+        if not is_certain and not (source.form and _tests_for_items(names, query, lookup)):
+            yield lookup
+
+
+def _tests_for_items(names: MethodNames, query: nodes.Select, lookup: nodes.Lookup) -> bool:
+    """Return whether a query tests or counts the rows whose `min` or `max` the lookup gives. Its author has then thought of none."""
+    bodies = {subquery.collection.name: subquery.query.body for subquery in names.subquery_temporaries}
+
+    def scanned(body: Iterable[nodes.Clause]) -> set[str]:
+        return {clause.collection for clause in body if isinstance(clause, nodes.Scan) and clause.collection not in bodies}
+
+    tested = [node.body for node in expressions(query) if isinstance(node, nodes.Exists)]
+    tested += [bodies.get(node.collection, ()) for node in expressions(query) if isinstance(node, nodes.Get)]
+    return scanned(bodies[lookup.collection]) in map(scanned, tested)
 
 
 def _violation_heads(rules: Sequence[nodes.Rule]) -> set[str]:
@@ -113,6 +160,8 @@ class _QueryWithoutRow:
         source: the collection in which the row is missing.
         row: the lookup that finds nothing.
         violates: whether the query finds violations of an invariant. Then any skipped result hides a violation.
+        else_conditions: the places of the conditions that lead to an `else` or past a `continue`.
+        in_subquery: whether the clause being evaluated is inside `any(…)` or `all(…)`.
         before: the clauses that come before the clause being evaluated.
         ways: the surprising constructs found so far. Copies made with `evolve` share this set, so they all add to the same result.
     """
@@ -120,6 +169,8 @@ class _QueryWithoutRow:
     source: nodes.Collection
     row: nodes.Lookup
     violates: bool
+    else_conditions: Collection[Span] = ()
+    in_subquery: bool = False
     before: tuple[nodes.Clause, ...] = ()
     ways: set[Way] = field(factory=set)
 
@@ -140,6 +191,8 @@ class _QueryWithoutRow:
             if not isinstance(clause, nodes.Scan):
                 outcomes = current.outcomes(clause.test if isinstance(clause, nodes.Condition) else clause.source)
                 self.record(outcomes, is_value=isinstance(clause, nodes.Iterate))
+                if clause.span in self.else_conditions and any(way is not None for way, _ in outcomes):
+                    self.ways.add("else")
                 # To pass, the clause must be true without reaching the lookup.
                 if (None, True) not in outcomes:
                     return False
@@ -182,7 +235,7 @@ class _QueryWithoutRow:
                 if negated and isinstance(last := body[-1], nodes.Condition) and isinstance(last.test, nodes.Member):
                     body = (*body[:-1], evolve(last, test=_with_explicit_not(last.test)))
                 # In `not any(…)`, a skipped row can only make the condition true. The invariant then reports more violations, not fewer.
-                inner = evolve(self, violates=self.violates and not negated)
+                inner = evolve(self, violates=self.violates and not negated, else_conditions=(), in_subquery=True)
                 # The subquery can always be empty. It can have rows only if something passes its body.
                 return frozenset({(None, negated), (None, negated != inner.can_pass(body))})
             case nodes.Const(value):
@@ -201,7 +254,7 @@ class _QueryWithoutRow:
         match node:
             case ast.UnaryOp(ast.Not(), operand):
                 # `all(p for …)` is compiled as `not any(not p for …)`. That generated `not` has the same source position as `p`.
-                construct: Way = "all" if python.span == python.parts[0].span else "not"
+                construct: Way = "all" if self.in_subquery and python.span == python.parts[0].span else "not"
                 return frozenset(
                     (construct if way is not None and not is_true else way, not is_true)
                     for way, is_true in self.condition_outcomes(operand, python)
@@ -274,20 +327,17 @@ def _needing_all(outcomes_of_parts: Iterable[frozenset[Outcome]]) -> frozenset[O
     return reaching_lookup | _INDEPENDENT if can_avoid_lookup else reaching_lookup
 
 
-def _warn(names: MethodNames, row: nodes.Lookup, way: Way, method: ast.AST) -> None:
-    """Find the lookup `row` in the syntax tree of the method, and issue the warning there."""
-    for node in ast.walk(method):
-        if isinstance(node, ast.Subscript | ast.Attribute | ast.Call) and names.span(node) == row.span:
-            message = f"if {source_text(names, node)} finds no row, the query derives nothing, {_MESSAGE_ENDS[way]}"
-            warn_at(names, node, message, _hint(names.collections[row.collection], node, way))
-            return
+def _syntax_of(names: MethodNames, lookup: nodes.Lookup) -> ast.Subscript | ast.Attribute | ast.Call | None:
+    """Find a lookup in the source of the method or its helpers."""
+    candidates = (node for node in all_nodes(*names.syntax) if isinstance(node, ast.Subscript | ast.Attribute | ast.Call))
+    return next((node for node in candidates if names.span(node) == lookup.span), None)
 
 
 def _hint(source: nodes.Collection, node: ast.Subscript | ast.Attribute | ast.Call, way: Way) -> str:
     """Return the hint that says how to handle the missing row of the lookup `node`."""
     if isinstance(node, ast.Call):
-        # The call is `min(…)` or `max(…)` over a query, which is compiled to a lookup.
-        return "give it a default="
+        # The call is `min(…)` or `max(…)` over a query, which is compiled to a lookup in a hidden temporary, or it is `self.c.get(k)`.
+        return "give it a default=" if source.form else "test the row with `is not None` first"
     row_test = ast.Compare(node.slice, [ast.In()], [node.value]) if isinstance(node, ast.Subscript) else node.value
     hint = "put the part that needs no row first" if way == "or" else f"also check `{ast.unparse(row_test)}`"
     return f"{hint}, or declare {shown(source.name)} with a default=" if source.kind in ("table", "scratch") else hint

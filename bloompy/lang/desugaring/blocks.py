@@ -1,0 +1,321 @@
+"""Goes through the statements of a rule method, and hands each to the compiler as a flat statement. `BlockFlattener` is the entry point.
+
+A statement outside blocks that needs no rewriting goes to the compiler as written. So it means the same in every method.
+"""
+
+from __future__ import annotations
+
+import ast
+
+from bloompy import declarations
+from bloompy.errors import RuleError, UnsupportedStatement
+from bloompy.ir import nodes
+from bloompy.lang import statement_operators
+from bloompy.lang.desugaring.branches import Branch, branches_of
+from bloompy.lang.desugaring.expressions import Rewriter
+from bloompy.lang.desugaring.flat_statements import flat_queries, parts_of, under
+from bloompy.lang.desugaring.local_names import AFTER_LOOP, FAILED, FollowUpError, LocalNames, assigned_names, is_pattern, unpack
+from bloompy.lang.desugaring.missing_rows import MissingRows
+from bloompy.lang.desugaring.paths import Assignment, Path, Test, clauses_of, conditions_of
+from bloompy.lang.desugaring.row_idioms import as_bool, as_row
+from bloompy.lang.desugaring.shapes import aggregate_in, calls, has_star, holds_queries, is_choice, is_query, is_row
+from bloompy.lang.desugaring.stale_reads import Change, warn_of_stale_reads
+from bloompy.lang.desugaring.templates import Query, all_of, built, negated, placed, tuple_of
+from bloompy.lang.mistakes.statement_errors import statement_error
+from bloompy.lang.statement_compiler import StatementCompiler
+from bloompy.lang.syntax_trees import all_nodes, changed, copied
+
+
+class BlockFlattener:
+    """Compiles one method. Create it, then call `run` once.
+
+    Outside blocks, the name of a list or selection is a temporary, which has each row once. But if the method uses it in a way that only
+    Python's list allows, it is that list in all statements. We learn this only at that use, so the caller must then begin again.
+
+    Args:
+        compiler: takes the flat statements.
+        python_lists: the names that are known to mean Python's list.
+
+    Attributes:
+        errors: the mistakes of all statements.
+        needed_lists: the temporaries that a statement has used as Python's list.
+        suspected_lists: the temporaries in statements that the compiler has refused. They may be right as Python's list.
+        missing_rows: what the warnings of missing rows must know about the blocks.
+    """
+
+    def __init__(self, compiler: StatementCompiler, python_lists: set[str]) -> None:
+        self.errors: list[RuleError] = []
+        self.needed_lists: set[str] = set()
+        self.suspected_lists: set[str] = set()
+        self.missing_rows = MissingRows(compiler)
+        self._compiler = compiler
+        self._names = compiler.names
+        self._rewriter = Rewriter(compiler.names)
+        self._python_lists = python_lists
+        self._temporary_lists: set[str] = set()
+        self._changes: list[Change] = []  # the changes of tables that Python could have passed in the current outermost block
+        self._loop_depth = 0
+        self._is_in_block = False
+
+    def run(self) -> None:
+        """Compile all statements."""
+        local = LocalNames.at_start(self._names, self._compiler.body)
+        path: Path | None = ()
+        for statement in self._compiler.body:
+            if path is None:
+                return
+            if not path:
+                self._changes = []
+            # After `if …: return`, the rest of the method is a block.
+            self._is_in_block = bool(path) or isinstance(statement, ast.For | ast.If | ast.Match)
+            path = self._block([statement], local, path)
+            if path is not None and not clauses_of(path):
+                path = ()
+
+    def _block(self, body: list[ast.stmt], local: LocalNames, path: Path) -> Path | None:
+        """Compile statements. Return the path to their end, or None if Python never gets there."""
+        for statement in body:
+            self._rewriter.begin()
+            try:
+                next_path = self._statement(statement, local, path)
+            except (RuleError, FollowUpError) as error:
+                if isinstance(error, RuleError):
+                    self.errors.append(self._compiler.with_written_names(error))
+                local.unset(statement, FAILED)
+                continue
+            if next_path is None:
+                return None
+            path = next_path
+        return path
+
+    def _statement(self, statement: ast.stmt, local: LocalNames, path: Path) -> Path | None:
+        """Compile one statement. Return the path to the next one, or None if Python never gets there."""
+        match statement:
+            case ast.Pass() | ast.AnnAssign(ast.Name(), _, None):
+                pass
+            case ast.Expr(ast.Constant(constant)) if constant is ...:
+                pass
+            case ast.Continue():
+                return None
+            case ast.Return(None | ast.Constant(None)) if not self._loop_depth:
+                return None
+            case ast.Assign(targets, right_side) if all(map(is_pattern, targets)):
+                return self._assignment(statement, targets, right_side, local, path)
+            case ast.AnnAssign(ast.Name() as target, _, ast.expr() as right_side):
+                return self._assignment(statement, [target], right_side, local, path)
+            case ast.For(orelse=[]):
+                self._loop(statement, local, path)
+            case ast.If() | ast.Match():
+                branches = branches_of(self._rewriter, statement, local)
+                self._accept_rewriting(statement, path)
+                return self._branches(branches, local, path)
+            case ast.Expr(value) if self._compiler.method.kind == "invariant":
+                self._invariant(statement, value, local, path)
+            case ast.Expr(ast.Compare(_, [_]) as comparison) if parsed := statement_operators.parse_statement(self._names, comparison):
+                self._rule(statement, parsed, local, path)
+            case _:
+                raise statement_error(self._names, statement)
+        return path
+
+    def _is_flat(self) -> bool:
+        """Return whether the compiler can take the statement that was just rewritten as it is written."""
+        return not self._is_in_block and not self._rewriter.has_changed
+
+    def _compile_as_written(self, statement: ast.stmt) -> None:
+        try:
+            self._compiler.compile_statement(statement)
+        except RuleError:
+            self.suspected_lists |= self._rewriter.compiled_names & self._temporary_lists
+            raise
+
+    def _accept_rewriting(self, statement: ast.stmt, path: Path) -> None:
+        """Note that we use the rewritten form of a statement, or of the head of a block."""
+        rewriter = self._rewriter
+        self._names.read_as_value |= rewriter.compiled_names
+        self.needed_lists |= rewriter.compiled_names & self._temporary_lists
+        warn_of_stale_reads(self._names, rewriter.reads, self._changes, path, statement)
+
+    # -- statements that derive rows
+
+    def _rule(self, statement: ast.stmt, parsed: statement_operators.ParsedStatement, local: LocalNames, path: Path) -> None:
+        rewriter = self._rewriter
+        left = rewriter.value(parsed.left, local)
+        if self._names.collection(left) is None:
+            left = parsed.left  # The error must speak of what the author wrote.
+        target = self._compiler.target(left, parsed.operator)
+        rewriter.reads.clear()
+        width = len(target.schema.key_indexes) if parsed.operator == "<-" else target.schema.width
+        right_side = self._right_side(parsed.query, target, local)
+        queries = [*flat_queries(self._names, right_side, path, target, width)]
+        if self._is_flat() and queries == [right_side]:
+            self._compile_as_written(statement)
+            return
+        if parsed.operator == "<-":
+            # To delete rows, a statement must read them. It does not expect another deletion to have happened.
+            has_insert = any(change.table == target.name and change.operator != "<-" for change in self._changes)
+            rewriter.reads = [name for name in rewriter.reads if name != target.name or has_insert]
+        self._accept_rewriting(statement, path)
+        if target.kind == "table" and parsed.operator != "<=":
+            self._changes.append(Change(target.name, parsed.operator, statement.lineno, path))
+        queries = [copied(query) for query in queries if not isinstance(query, ast.List) or query.elts]
+        self.missing_rows.note_rules(self._compiler.compile_rule(target, parsed.operator, queries, statement), path)
+
+    def _right_side(self, written: ast.expr, target: nodes.Collection, local: LocalNames) -> ast.expr:
+        """Rewrite the right side of a rule. If the target has one column, a name for a longer tuple is the value of that column."""
+        right_side = self._rewriter.value(written, local)
+        if isinstance(written, ast.DictComp) and not isinstance(right_side, ast.DictComp) and not target.lattice:
+            hint = f"rows are tuples: {ast.unparse(ast.GeneratorExp(tuple_of([written.key, written.value], written), written.generators))}"
+            raise UnsupportedStatement(f"{ast.unparse(written)[:60]} is not a query", self._names.span(written), hint=hint)
+        if target.schema.width > 1:
+            return right_side
+        head = right_side.elt if isinstance(right_side, Query) else right_side
+        written_head = written.elt if isinstance(written, Query) else written
+        if isinstance(head, ast.Tuple) and len(head.elts) != 1 and not isinstance(written_head, ast.Tuple):
+            whole = tuple_of([head], head)
+            return changed(right_side, elt=whole) if isinstance(right_side, Query) else whole
+        return right_side
+
+    def _invariant(self, statement: ast.stmt, written: ast.expr, local: LocalNames, path: Path) -> None:
+        """Compile a query of an invariant. In a block, a tuple or a row is the violation that each binding gives."""
+        names = self._names
+        value = self._rewriter.value(written, local)
+        if self._is_flat():
+            self._compile_as_written(statement)
+            return
+        self._accept_rewriting(statement, path)
+        has_rows = isinstance(value, Query | ast.Tuple) or holds_queries(names, value) or is_row(names, value)
+        queries = [copied(query) for query in flat_queries(names, value, path, None, None)] if has_rows else [value]
+        self.missing_rows.note_rules(self._compiler.compile_invariant(queries, statement), path)
+
+    # -- names
+
+    def _assignment(self, statement: ast.stmt, targets: list[ast.expr], right_side: ast.expr, local: LocalNames, path: Path) -> Path:
+        """Define the names of an assignment, and return the path after it."""
+        value = self._rewriter.value(right_side, local)
+        for name in assigned_names(*targets):
+            local.check_is_new(name, statement)
+        match targets:
+            case [ast.Name(name)] if self._give_to_compiler(statement, name, right_side, value, local, path):
+                return path
+        self._accept_rewriting(statement, path)
+        for name, part in [pair for target in targets for pair in unpack(self._names, target, value)]:
+            local.define(name, part)
+            if self._is_in_block:
+                assignment = Assignment(name, part, statement)
+                self.missing_rows.note_assignment(assignment, path)
+                path = (*path, assignment)
+        return path
+
+    def _give_to_compiler(self, statement: ast.stmt, name: str, written: ast.expr, value: ast.expr, local: LocalNames, path: Path) -> bool:
+        """Compile `name = value` if it makes a temporary, or is flat. Return False if the name only stands for its expression."""
+        names = self._names
+        is_flat = self._is_flat() and isinstance(statement, ast.Assign)
+        compiled_names = frozenset({name, *self._rewriter.compiled_names})
+        has_aggregate = isinstance(value, Query) and aggregate_in(names, value) is not None
+        is_generator = isinstance(written, ast.GeneratorExp) and is_query(names, value) and not self._is_in_block
+        if isinstance(value, Query) and (has_aggregate or (is_generator and not is_choice(names, value.elt))):
+            # Two blocks may use the same name for different temporaries.
+            temporary = names.fresh(name) if self._is_in_block else name
+            if is_flat:
+                self._compile_as_written(statement)
+            else:
+                self._accept_rewriting(statement, path)
+                query = under(names, changed(value, elt=as_row(names, value.elt)), path)
+                self._compiler.compile_assignment(temporary, copied(query), statement)
+            items = value if not has_aggregate and self._has_plain_items(name, value) else None
+            local.define(name, placed(ast.Name(temporary, ast.Load()), statement), compiled_names, items)
+            return True
+        is_composed = is_choice(names, value) or (holds_queries(names, value) and not is_query(names, value))
+        if not is_flat or is_composed or name in self._python_lists:
+            return False
+        self._compile_as_written(statement)
+        if is_query(names, value):
+            self._temporary_lists.add(name)
+        local.define(name, value, compiled_names)
+        return True
+
+    def _has_plain_items(self, name: str, generator: Query) -> bool:
+        """Return whether a named generator yields single values, and no `for` block reads them as rows."""
+        names = self._names
+        schema = names.temporaries[name].schema
+        if schema.width > 1 or isinstance(generator.elt, ast.Tuple) or is_row(names, generator.elt):
+            return False
+        for loop in all_nodes(*self._compiler.body):
+            if isinstance(loop, ast.For) and isinstance(loop.iter, ast.Name) and loop.iter.id == name:
+                variable = ast.unparse(loop.target)
+                for use in all_nodes(*loop.body):
+                    if isinstance(use, ast.Attribute) and ast.unparse(use) == f"{variable}.{schema.names[0]}":
+                        return False
+                    if isinstance(use, ast.Call) and calls(names, use, declarations.row) and variable in map(ast.unparse, use.args):
+                        return False
+        return True
+
+    # -- blocks
+
+    def _loop(self, statement: ast.For, local: LocalNames, path: Path) -> None:
+        names = self._names
+        source = self._rewriter.items(statement.iter, local)
+        self._accept_rewriting(statement, path)
+        for name in assigned_names(statement.target):
+            local.check_is_new(name, statement.target)
+        rounds: list[tuple[LocalNames, Path]] = []
+        for part, part_path in parts_of(names, source, path):
+            if isinstance(part, ast.Tuple | ast.List) and self._must_unroll(part.elts):
+                for item in part.elts:
+                    inner = local.copy()
+                    for name, value in unpack(names, statement.target, item):
+                        inner.define(name, value)
+                    rounds.append((inner, part_path))
+            else:
+                inner = local.copy()
+                loops = self._rewriter.loop(statement.target, self._unsorted(part), inner)
+                names.block_loops += [names.span(loop.target) for loop in loops]
+                rounds.append((inner, (*part_path, *loops)))
+        before = self._changes
+        after = [*before]
+        self._loop_depth += 1
+        for inner, inner_path in rounds:
+            self._changes = [*before]
+            self._block(statement.body, inner, inner_path)
+            after += self._changes[len(before) :]
+        self._loop_depth -= 1
+        self._changes = after
+        local.unset(statement, AFTER_LOOP)
+
+    def _must_unroll(self, items: list[ast.expr]) -> bool:
+        """Return whether a loop over these items needs a copy of its body for each, because they are no plain values."""
+        names = self._names
+        return not has_star(items) and (not items or any(holds_queries(names, item) or is_row(names, item) for item in items))
+
+    def _unsorted(self, source: ast.expr) -> ast.expr:
+        """Drop the `sorted` or `tuple` around a query. The rounds of a loop cannot see each other, so their order means nothing."""
+        match source:
+            case ast.Call(_, [query], []) if calls(self._names, source, sorted, tuple) and is_query(self._names, query):
+                return query
+        return source
+
+    def _branches(self, branches: list[Branch], local: LocalNames, path: Path) -> Path | None:
+        """Compile the branches of an `if` or `match`, and give their names to `local`. Return the path to the statement after them."""
+        (test, then_names, body), *others = branches
+        if test is None:
+            local.meanings = then_names.meanings
+            return self._block(body, local, path)
+        before = [*self._changes]
+        then_path = self._block(body, then_names, (*path, Test(test)))
+        then_changes = self._changes
+        self._changes = [*before]
+        else_path = self._branches(others, local, (*path, Test(negated(test), is_else=True)))
+        if then_path is None:
+            return else_path
+        if else_path is None:
+            local.meanings = then_names.meanings
+            self._changes = then_changes
+            return then_path
+        local.join(test, then_names, local.copy())
+        self._changes += then_changes[len(before) :]
+        # A `continue` deeper inside a branch has added the conditions under which that branch reaches its end.
+        ends = [conditions_of(end[len(path) + 1 :]) for end in (then_path, else_path)]
+        if not any(ends):
+            return path
+        then_ends, else_ends = (as_bool(self._names, all_of(conditions, test)) for conditions in ends)
+        return *path, Test(built(self._names, "_0 if _1 else _2", test, then_ends, test, else_ends), is_else=True)

@@ -1,0 +1,211 @@
+"""Rewrites Python's builtins over queries, such as `max(self.c, key=…)`, `x in [… for …]` and `{k: v for … in self.c}`.
+
+Rows have no order. So a query may go only where the order of its items makes no difference, or where the sorted items decide a tie.
+"""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Callable
+
+from attrs import frozen
+
+from bloompy.ir.nodes import Collection
+from bloompy.lang.desugaring.local_names import known_items
+from bloompy.lang.desugaring.row_idioms import as_bool, as_condition, as_row, in_each_branch
+from bloompy.lang.desugaring.shapes import (
+    aggregate_in,
+    calls,
+    has_star,
+    holds_queries,
+    is_none,
+    is_query,
+    is_row,
+    item_shape_of,
+    reads_collections,
+)
+from bloompy.lang.desugaring.templates import Query, built, negated, opened, placed, query_of, tuple_of
+from bloompy.lang.support_functions import dict_of
+from bloompy.lang.symbol_table import AsRow, MethodNames
+from bloompy.lang.syntax_trees import changed
+
+FOLDS = (sum, min, max, sorted, any, all, set, frozenset)
+"""The builtins that read all items of their argument, and whose result does not depend on the order of the items."""
+
+
+def as_items(names: MethodNames, node: ast.expr) -> ast.expr:
+    """Turn the queries in an expression such as `[0] + [x.v for x in self.c]` into sorted lists, which are Python values."""
+    if not holds_queries(names, node):
+        return node
+    match node:
+        case ast.IfExp():
+            return in_each_branch(names, node, lambda chosen: as_items(names, chosen))
+        case ast.BinOp(left, _, right):
+            return changed(node, left=as_items(names, left), right=as_items(names, right))
+        case ast.BoolOp(_, operands):
+            return changed(node, values=[as_items(names, operand) for operand in operands])
+        case ast.List(items) | ast.Tuple(items) | ast.Set(items):
+            return changed(node, elts=[as_items(names, item) if isinstance(item, ast.Starred) else item for item in items])
+        case ast.Starred(inner):
+            return changed(node, value=as_items(names, inner))
+        case ast.Call(_, [inner]) if calls(names, node, tuple, list):
+            return changed(node, args=[as_items(names, inner)])
+    return built(names, "sorted(_0)", node, query_of(*opened(names, node), node))
+
+
+@frozen
+class BuiltinCalls:
+    """Rewrites one node at a time, after its children.
+
+    Attributes:
+        names: the names of the rule method.
+        apply: returns the expression for a function applied to one argument. For a lambda, that is its body.
+    """
+
+    names: MethodNames
+    apply: Callable[[ast.expr, ast.expr], ast.expr]
+
+    def rewritten(self, node: ast.expr) -> ast.expr:
+        """Return the rewritten node, or the very same node if there is nothing to do."""
+        names = self.names
+        match node:
+            case ast.Call(ast.Name(), [_, *_]) if all(keyword.arg for keyword in node.keywords):
+                return self._call(node)
+            case ast.Compare(_, [ast.In() | ast.NotIn()], [source]) if names.collection(source) is None:
+                return self._membership(node, source)
+            case ast.Compare(ast.ListComp() as items, [ast.Eq() | ast.NotEq() as operator], [ast.List([])]) if is_query(names, items):
+                has_items = as_condition(names, items)
+                return negated(has_items) if isinstance(operator, ast.Eq) else has_items
+            case ast.DictComp(key, value, loops) if any(is_query(names, loop.iter) for loop in loops):
+                return self._dict(key, value, loops, node)
+            case ast.Subscript(mapping) | ast.Attribute(mapping, "get" | "items" | "keys" | "values"):
+                if (shared := self._without_copy(mapping)) is not mapping:
+                    return changed(node, value=shared)
+            case ast.Set(items) if has_star(items):
+                return as_items(names, node)
+        return node
+
+    def _call(self, node: ast.Call) -> ast.expr:
+        names = self.names
+        function = names.object_of(node.func)
+        source, *more = node.args
+        is_only_argument = not more and not node.keywords
+        if function is bool and is_only_argument:
+            test = as_condition(names, source)
+            return node if test is source else changed(node, args=[test])
+        if function is list and is_only_argument and is_query(names, source):
+            return query_of(*opened(names, source), node, ast.ListComp)
+        if function is dict and is_only_argument and is_query(names, source):
+            head, loops = opened(names, source)
+            match known_items(names, head):
+                case [key, value]:
+                    return self._dict(key, value, loops, node)
+        if (function is map or function is filter) and len(more) == 1 and not node.keywords and reads_collections(names, node):
+            return self._map_or_filter(node, function is map)
+        if any(function is fold for fold in (len, *FOLDS)):
+            return self._fold(node, function.__name__)
+        return node
+
+    def _fold(self, node: ast.Call, function: str) -> ast.expr:
+        """Rewrite a call of `len` or of one of `FOLDS`."""
+        names = self.names
+        source, *more = node.args
+        options = {keyword.arg: keyword.value for keyword in node.keywords}
+        if function in ("min", "max") and (more or has_star(node.args)):
+            starred = [argument for argument in node.args if isinstance(argument, ast.Starred)]
+            if any(holds_queries(names, argument) for argument in starred) or any(reads_collections(names, o) for o in options.values()):
+                return self._fold(changed(node, args=[tuple_of(node.args, node)]), function)
+            return node
+        if isinstance(source, ast.IfExp) and holds_queries(names, source):
+            return in_each_branch(names, source, lambda chosen: self._fold(changed(node, args=[chosen, *more]), function))
+        if not is_query(names, source) and holds_queries(names, source):
+            source = as_items(names, source)
+            node = changed(node, args=[source, *more])
+        if function in ("min", "max", "sorted") and not more:
+            return self._ordered(node, function, source)
+        if function == "sum" and len(more) + len(options) == 1 and options.keys() <= {"start"} and self._is_over_rows(source):
+            start = more[0] if more else options["start"]
+            if isinstance(start, ast.Constant):
+                return built(names, "_0 + sum(_1)", node, start, source)
+            # The start may be a tuple or a timedelta, to which we cannot add the 0 of an empty sum.
+            return built(names, "sum(sorted(_1), _0)", node, start, source)
+        if function in ("any", "all") and isinstance(source, Query):
+            test = as_condition(names, source.elt) if self._is_over_rows(source) else as_bool(names, source.elt)
+            return node if test is source.elt else changed(node, args=[changed(source, elt=test), *more])
+        return node
+
+    def _is_over_rows(self, source: ast.expr) -> bool:
+        """Return whether the node is a comprehension over a collection, in any brackets."""
+        return isinstance(source, Query) and any(is_query(self.names, loop.iter) for loop in source.generators)
+
+    def _ordered(self, node: ast.Call, function: str, source: ast.expr) -> ast.expr:
+        """Rewrite `min`, `max` or `sorted`. The result is Python's over the sorted items, so the least item wins a tie."""
+        names = self.names
+        key = next((keyword.value for keyword in node.keywords if keyword.arg == "key" and not is_none(keyword.value)), None)
+        options = [keyword for keyword in node.keywords if keyword.arg != "key"]
+        if any(option.arg != ("reverse" if function == "sorted" else "default") for option in options):
+            return node
+        if key is not None and isinstance(source, ast.SetComp) and self._is_over_rows(source):
+            source = built(names, "sorted(_0)", source, source)
+            node = changed(node, args=[source])
+        over_rows = is_query(names, source)
+        if key is not None and (over_rows or (isinstance(key, ast.Lambda) and reads_collections(names, key))):
+            item, loops = self._opened(source)
+            pairs = query_of(built(names, "keyed(_0, _1)", key, self.apply(key, item), item), loops, source)
+            template = "sorted_by(sorted(_0))" if function == "sorted" and over_rows else f"{function}_by(_0)"
+            return changed(built(names, template, node, pairs), keywords=options)
+        if not over_rows:
+            return node
+        if function == "sorted" and options:
+            return changed(node, args=[as_items(names, source)], keywords=options)
+        collection = names.scanned_collection(source)
+        if collection is None:
+            return node if options == node.keywords else changed(node, keywords=options)
+        is_single = collection.schema.width == 1
+        if is_single and not all(is_none(option.value) for option in options):
+            return node  # The author of `max(self.c, default=0)` means the column. The compiler says so.
+        result = changed(node, args=[query_of(*opened(names, source), source)], keywords=options)
+        # As a lookup, a row of one column gets the compiler's errors where the author means its value.
+        return as_row(names, result) if is_single and not options else result
+
+    def _opened(self, source: ast.expr) -> tuple[ast.expr, list[ast.comprehension]]:
+        """Do what `opened` does, and also mark the item of a Python value if it is a row."""
+        item, loops = opened(self.names, source)
+        collection = item_shape_of(self.names, source)
+        if isinstance(collection, Collection) and not is_row(self.names, item):
+            item = changed(item, ctx=AsRow.of(collection, is_scanned=False))
+        return item, loops
+
+    def _map_or_filter(self, node: ast.Call, is_map: bool) -> ast.expr:
+        function, source = node.args
+        if has_star(node.args):
+            return node
+        item, loops = self._opened(source)
+        result = item if is_none(function) else self.apply(function, item)
+        return query_of(result, loops, node) if is_map else query_of(item, [*loops, as_condition(self.names, result)], node)
+
+    def _membership(self, node: ast.Compare, source: ast.expr) -> ast.expr:
+        """Rewrite `x in source`, where the source is not a collection."""
+        names = self.names
+        if not is_query(names, source):
+            items = self._without_copy(as_items(names, source))
+            return node if items is source else changed(node, comparators=[items])
+        if isinstance(source, ast.Call) and not (is_row(names, node.left) or isinstance(node.left, ast.Tuple)):
+            return node  # A selection holds rows, but the author means a key. The compiler reports that.
+        item, loops = opened(names, source)
+        if reads_collections(names, node.left) or aggregate_in(names, node.left):
+            # Inside `any(…)`, a missing row would only make the test false. It must drop the binding.
+            return changed(node, comparators=[query_of(item, loops, source, ast.SetComp)])
+        test = built(names, "any(_0)", node, query_of(placed(ast.Compare(item, [ast.Eq()], [node.left]), node), loops, source))
+        return test if isinstance(node.ops[0], ast.In) else negated(test)
+
+    def _dict(self, key: ast.expr, value: ast.expr, loops: list[ast.comprehension], at: ast.expr) -> ast.expr:
+        pairs = query_of(built(self.names, "keyed(_0, _1)", at, key, value), loops, at, ast.SetComp)
+        return built(self.names, "dict(dict_of(_0))", at, pairs)
+
+    def _without_copy(self, node: ast.expr) -> ast.expr:
+        """Return the shared dict behind a result of `_dict`. A rule that only reads it need not copy it for each binding."""
+        match node:
+            case ast.Call(_, [shared], []) if calls(self.names, shared, dict_of) and calls(self.names, node, dict):
+                return shared
+        return node

@@ -1,0 +1,206 @@
+"""`Rewriter`, which rewrites expressions: it replaces names and helper methods, and then each idiom, from the leaves up."""
+
+from __future__ import annotations
+
+import ast
+from typing import Any, TypeVar
+
+from bloompy.errors import UnknownName
+from bloompy.ir.nodes import Collection
+from bloompy.lang.desugaring import row_idioms
+from bloompy.lang.desugaring.builtin_calls import FOLDS, BuiltinCalls, as_items
+from bloompy.lang.desugaring.inlining import Inliner
+from bloompy.lang.desugaring.local_names import FAILED, Definition, FollowUpError, LocalNames, Unset, is_pattern, unpack
+from bloompy.lang.desugaring.shapes import Shape, aggregate_in, calls, is_query, item_at, item_shape_of
+from bloompy.lang.desugaring.templates import Clause, loops_of, opened, placed, tuple_of
+from bloompy.lang.subquery_variable_renaming import Comprehension
+from bloompy.lang.symbol_table import AsRow, AsVariable, MethodNames
+from bloompy.lang.syntax_trees import LEAVES, all_nodes, changed
+
+N = TypeVar("N", bound=ast.AST)
+
+
+class Rewriter:
+    """Rewrites the expressions of one rule method. Call `begin` before each statement.
+
+    Attributes:
+        names: the names of the rule method.
+        has_changed: whether the statement has a form that the compiler does not take as written.
+        compiled_names: the names in the statement whose assignments the compiler has got as written.
+        reads: the collections that the statement reads, also in helper methods. Those behind a local name do not count.
+    """
+
+    def __init__(self, names: MethodNames) -> None:
+        self.names = names
+        self._builtins = BuiltinCalls(names, self._applied)
+        self._inliner = Inliner(self)
+        self.begin()
+
+    def begin(self) -> None:
+        """Forget what is known about the previous statement."""
+        self.has_changed = False
+        self.compiled_names: set[str] = set()
+        self.reads: list[str] = []
+
+    def value(self, node: ast.expr, local: LocalNames) -> ast.expr:
+        """Return the rewritten expression.
+
+        Raises:
+            RuleError: the expression has a mistake.
+            FollowUpError: it uses a name whose assignment has a mistake.
+        """
+        match node:
+            case ast.Name():
+                return self._name(node, local)
+            case ast.Constant():
+                return node
+            case ast.Attribute():
+                attribute = changed(node, value=self.value(node.value, local))
+                if (path := self.names.path(attribute)) in self.names.collections:
+                    self.reads.append(str(path))
+                    return attribute
+                return self._idiom(attribute, self._inliner.attribute(attribute, local))
+            case ast.Call():
+                call = self._children(node, local)
+                if node.args and isinstance(node.args[0], ast.Name) and calls(self.names, call, *FOLDS):
+                    call.args[0] = self.items(node.args[0], local)
+                return self._idiom(self._keep_tuple_key(node, call), self._inliner.call(call, local))
+            case ast.GeneratorExp() | ast.ListComp() | ast.SetComp() | ast.DictComp():
+                return self._idiom(self._comprehension(node, local.copy()))
+            case ast.Lambda():
+                return self._lambda(node, local.copy())
+            case ast.NamedExpr(ast.Name(name), right_side):
+                value = self.value(right_side, local)
+                local.check_is_new(name, node)
+                local.define(name, value)
+                self.has_changed = True
+                return value
+            case ast.IfExp(test, then, otherwise):
+                return changed(node, test=self.condition(test, local), body=self.value(then, local), orelse=self.value(otherwise, local))
+            case ast.UnaryOp(ast.Not(), operand):
+                return changed(node, operand=self.condition(operand, local))
+        return self._idiom(self._keep_tuple_key(node, self._children(node, local)))
+
+    def condition(self, node: ast.expr, local: LocalNames) -> ast.expr:
+        """Return a rewritten expression of which only the truth counts."""
+        value = self.value(node, local)
+        return self._noted(value, row_idioms.as_condition(self.names, value))
+
+    def items(self, node: ast.expr, local: LocalNames) -> ast.expr:
+        """Return a rewritten expression over which Python iterates. The name of a generator then gives its values, and not rows."""
+        if isinstance(node, ast.Name) and isinstance(meaning := local.meanings.get(node.id), Definition) and meaning.items is not None:
+            self.compiled_names |= meaning.compiled_names
+            return self._noted(node, meaning.items)
+        return self.value(node, local)
+
+    def loop(self, target: ast.expr, source: ast.expr, local: LocalNames) -> list[ast.comprehension]:
+        """Return the clauses for `for target in source`, and define the names of the target. The source is rewritten already."""
+        names = self.names
+        if not is_pattern(target):
+            return [ast.comprehension(target, source, [], 0)]  # The compiler reports this mistake.
+        if not is_query(names, source):
+            source = self._noted(source, as_items(names, source))
+        is_nested = isinstance(source, ast.GeneratorExp | ast.ListComp) and is_query(names, source) and not aggregate_in(names, source)
+        if is_nested or any(isinstance(part, ast.Starred) for part in all_nodes(target)):
+            item, loops = opened(names, source)
+            for name, value in unpack(names, target, item):
+                local.define(name, value)
+            self.has_changed = True
+            return loops
+        variables = self._variables(target, item_shape_of(names, source), names.scanned_collection(source) is not None, local)
+        return [ast.comprehension(variables, source, [], 0)]
+
+    def _noted(self, before: ast.expr, after: ast.expr) -> ast.expr:
+        self.has_changed |= after is not before
+        return after
+
+    def _idiom(self, node: ast.expr, inlined: ast.expr | None = None) -> ast.expr:
+        """Rewrite a node whose children are rewritten. `inlined` is its replacement if it is a use of a helper method."""
+        result = inlined or row_idioms.rewritten(self.names, node)
+        return self._noted(node, self._builtins.rewritten(node) if result is node else result)
+
+    def _children(self, node: N, local: LocalNames) -> N:
+        """Return a copy of the node with rewritten children."""
+        return changed(node, **{field: self._child(getattr(node, field, None), local) for field in node._fields})
+
+    def _child(self, child: Any, local: LocalNames) -> Any:
+        if isinstance(child, ast.expr):
+            return self.value(child, local)
+        if isinstance(child, list):
+            return [self._child(item, local) for item in child]
+        return self._children(child, local) if isinstance(child, ast.AST) and not isinstance(child, LEAVES) else child
+
+    def _name(self, node: ast.Name, local: LocalNames) -> ast.expr:
+        meaning = local.meanings.get(node.id)
+        if meaning is None:
+            return node if local.helper is None or node.id == "_" else changed(node, id=self.names.name_from(local.helper, node.id))
+        if meaning is FAILED:
+            raise FollowUpError
+        if isinstance(meaning, Unset):
+            raise UnknownName(f"{node.id!r} {meaning.message}", self.names.span(node), hint=meaning.hint)
+        value = meaning.value
+        if isinstance(value, ast.Name) and (value.id == node.id or self.names.original_names.get(value.id) == node.id):
+            return changed(node, id=value.id, ctx=value.ctx)  # This is a variable or a temporary.
+        self.compiled_names |= meaning.compiled_names
+        self.has_changed |= not meaning.compiled_names
+        return changed(node, id=value.id, ctx=value.ctx) if isinstance(value, ast.Name) else value
+
+    def _keep_tuple_key(self, written: ast.expr, node: ast.expr) -> ast.expr:
+        """Keep a named tuple whole if it is the key of a single column. The compiler would take its items for several columns."""
+        match written, node:
+            case (
+                (ast.Subscript(_, ast.Name() | ast.Call()), ast.Subscript(source, ast.Tuple() as key))
+                | (ast.Compare(ast.Name() | ast.Call()), ast.Compare(ast.Tuple() as key, _, [source]))
+                | (ast.Call(_, [ast.Name() | ast.Call(), *_]), ast.Call(ast.Attribute(source, "get") | source, [ast.Tuple() as key, *_]))
+            ):
+                collection = self.names.collection(source)
+                if collection is not None and len(collection.schema.key_indexes) == 1 and len(key.elts) != 1:
+                    whole = tuple_of([key], key)
+                    if isinstance(node, ast.Call):
+                        return changed(node, args=[whole, *node.args[1:]])
+                    return changed(node, slice=whole) if isinstance(node, ast.Subscript) else changed(node, left=whole)
+        return node
+
+    def _variables(self, target: ast.expr, shape: Shape, is_scanned: bool, local: LocalNames) -> ast.expr:
+        """Define the variables in the target of a `for`. Return the target, with new names for those that would hide another."""
+        if isinstance(target, ast.Tuple | ast.List):
+            return changed(target, elts=[self._variables(part, item_at(shape, i), False, local) for i, part in enumerate(target.elts)])
+        assert isinstance(target, ast.Name)
+        if target.id == "_":
+            return target
+        name = self.names.fresh_variable(target.id) if local.is_needed(target.id) else target.id
+        mark = AsRow.of(shape, is_scanned) if isinstance(shape, Collection) else AsVariable()
+        local.define(target.id, changed(target, id=name, ctx=mark))
+        return changed(target, id=name)
+
+    def _comprehension(self, node: Comprehension, local: LocalNames) -> ast.expr:
+        clauses: list[Clause] = []
+        for generator in node.generators:
+            loops = self.loop(generator.target, self.value(generator.iter, local), local)
+            clauses += [changed(loop, is_async=True) for loop in loops] if generator.is_async else loops
+            clauses += [self.condition(test, local) for test in generator.ifs]
+        if isinstance(node, ast.DictComp):
+            return changed(node, generators=loops_of(clauses), key=self.value(node.key, local), value=self.value(node.value, local))
+        return changed(node, generators=loops_of(clauses), elt=self.value(node.elt, local))
+
+    def _lambda(self, node: ast.Lambda, local: LocalNames) -> ast.expr:
+        # The default values belong to the scope around the lambda, so they come before we define the parameters.
+        signature = self._children(node.args, local)
+        for parameter in ast.iter_child_nodes(signature):
+            if isinstance(parameter, ast.arg):
+                variable = self._variables(placed(ast.Name(parameter.arg, ast.Store()), parameter), None, False, local)
+                parameter.arg = ast.unparse(variable)
+        return changed(node, args=signature, body=self.value(node.body, local))
+
+    def _applied(self, function: ast.expr, argument: ast.expr) -> ast.expr:
+        """Return the expression for a call with one argument. Both parts are rewritten already."""
+        match function:
+            case ast.Lambda(ast.arguments([], [parameter], None, [], [], None, []), body):
+                local = LocalNames(self.names, {})
+                local.define(parameter.arg, argument)
+                # The body has been rewritten before. Its names are replaced by now, and would count as reads.
+                reads = [*self.reads]
+                result = self.value(body, local)
+                self.reads = reads
+                return result
+        return self._idiom(placed(ast.Call(function, [argument], []), function))

@@ -1,0 +1,191 @@
+"""`LocalNames`: what the names of a rule method or helper method stand for, at one place in its body."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Iterator
+from types import FunctionType
+
+from attrs import define, evolve, frozen
+
+from bloompy.errors import ArityError, UnsupportedStatement
+from bloompy.lang.desugaring.shapes import direct_row, has_star
+from bloompy.lang.desugaring.templates import built, placed
+from bloompy.lang.mistakes.statement_errors import assigned_twice_error
+from bloompy.lang.subquery_variable_renaming import free_names
+from bloompy.lang.symbol_table import MethodNames
+from bloompy.lang.syntax_trees import all_nodes
+
+MAX_NODES = 10_000
+"""The greatest size of the expression that one name stands for. Each line such as `b = a + a` can double that size."""
+
+
+@frozen
+class Definition:
+    """A name that has a value.
+
+    Attributes:
+        value: the rewritten expression.
+        free_names: the variables and globals in the value. No variable around a use of the name may hide them.
+        compiled_names: if the compiler has got the assignment as written, the name itself and all such names in the value. A statement that
+            uses only these names needs no rewriting.
+        items: for a temporary from a generator of single values, that generator. `sum(name)` and `for x in name:` take these values.
+    """
+
+    value: ast.expr
+    free_names: frozenset[str]
+    compiled_names: frozenset[str] = frozenset()
+    items: ast.expr | None = None
+
+
+@frozen
+class Unset:
+    """A local name that has no value here. The message follows the name in the error."""
+
+    message: str
+    hint: str
+
+
+NOT_YET = Unset("is used before it is assigned", "assign it above the statements that use it")
+AFTER_LOOP = Unset(
+    "has no value after its loop, because rows have no order",
+    "move this line into the loop, or choose one row, as in `x = max(self.c, key=lambda x: x.column)`",
+)
+SOME_BRANCHES = Unset("has a value only in some branches", "assign it in each branch, also under `else:` or `case _:`, or move this line")
+FAILED = Unset("has a mistake in its assignment", "correct that first")
+
+
+class FollowUpError(Exception):
+    """A statement uses a name whose assignment has a mistake. The user sees only the error of that assignment."""
+
+
+@define
+class LocalNames:
+    """The local names at one place. Each block, comprehension and lambda works on a copy.
+
+    Attributes:
+        names: the names of the rule method that is being compiled.
+        meanings: what each local name stands for.
+        helper: the inlined function whose names these are, or None for the rule method.
+    """
+
+    names: MethodNames
+    meanings: dict[str, Definition | Unset]
+    helper: FunctionType | None = None
+
+    @classmethod
+    def at_start(cls, names: MethodNames, body: list[ast.stmt], helper: FunctionType | None = None) -> LocalNames:
+        """Return the names at the start of a function. As in Python, a name that it assigns anywhere is never a global."""
+        return cls(names, dict.fromkeys(assigned_names(*body), NOT_YET), helper)
+
+    def copy(self) -> LocalNames:
+        return evolve(self, meanings=dict(self.meanings))
+
+    def has_value(self, name: str) -> bool:
+        return isinstance(self.meanings.get(name), Definition)
+
+    def check_is_new(self, name: str, at: ast.AST) -> None:
+        """Raise UnsupportedStatement if the name has a value already."""
+        if self.has_value(name) or name == self.names.self_name:
+            raise assigned_twice_error(self.names, name, at)
+
+    def define(self, name: str, value: ast.expr, compiled_names: frozenset[str] = frozenset(), items: ast.expr | None = None) -> None:
+        """Let a name stand for a rewritten expression."""
+        check_size(self.names, value, name)
+        self.meanings[name] = Definition(value, frozenset(free_names(value)), compiled_names, items)
+
+    def is_needed(self, name: str) -> bool:
+        """Return whether the value of another name contains this one, so that a new variable must not hide it."""
+        others = (meaning for other, meaning in self.meanings.items() if other != name)
+        return any(isinstance(meaning, Definition) and name in meaning.free_names for meaning in others)
+
+    def join(self, test: ast.expr, if_true: LocalNames, if_false: LocalNames) -> None:
+        """Take over the names of two branches. A name that both assign stands for `a if test else b`."""
+        for name in if_true.meanings | if_false.meanings:
+            first = if_true.meanings.get(name, NOT_YET)
+            second = if_false.meanings.get(name, NOT_YET)
+            if first is second:
+                self.meanings[name] = first
+            elif isinstance(first, Definition) and isinstance(second, Definition):
+                self.define(name, placed(ast.IfExp(test, first.value, second.value), test))
+            else:
+                self.meanings[name] = next((cause for cause in (FAILED, AFTER_LOOP) if cause in (first, second)), SOME_BRANCHES)
+
+    def unset(self, statement: ast.stmt, cause: Unset) -> None:
+        """Note why the names that a statement assigns have no value after it."""
+        self.meanings |= {name: cause for name in assigned_names(statement) if not self.has_value(name)}
+
+
+def check_size(names: MethodNames, value: ast.expr, name: str) -> None:
+    """Raise UnsupportedStatement if a name or a helper method stands for too large an expression."""
+    if len(all_nodes(value)) > MAX_NODES:
+        message = f"{name} stands for an expression with more than {MAX_NODES:,} parts, because each use of a name repeats its expression"
+        raise UnsupportedStatement(message, names.span(value), hint="move some steps into a plain function, or into a scratch")
+
+
+def assigned_names(*statements: ast.AST) -> list[str]:
+    """Return the names that statements assign. The variables of comprehensions do not count, and neither does `_`."""
+    assigned: list[str] = []
+    variables: set[ast.AST] = set()
+    for node in all_nodes(*statements):
+        if isinstance(node, ast.Name):
+            if isinstance(node.ctx, ast.Store) and node not in variables:
+                assigned.append(node.id)
+        elif isinstance(node, ast.comprehension):
+            variables.update(all_nodes(node.target))
+        elif isinstance(node, ast.MatchAs | ast.MatchStar) and node.name:
+            assigned.append(node.name)
+    return [name for name in assigned if name != "_"]
+
+
+def is_pattern(target: ast.expr) -> bool:
+    """Return whether the target of an assignment or a `for` consists only of names."""
+    return all(isinstance(node, ast.Name | ast.Tuple | ast.List | ast.Starred) for node in all_nodes(target))
+
+
+def unpack(names: MethodNames, target: ast.expr, value: ast.expr) -> Iterator[tuple[str, ast.expr]]:
+    """Yield each name of `target = value` with its expression.
+
+    Raises:
+        ArityError: the value is a tuple or a row of another length than the target.
+    """
+    match target:
+        case ast.Name(name):
+            if name != "_":
+                yield name, value
+        case ast.Starred(inner):
+            yield from unpack(names, inner, value)
+        case ast.Tuple(targets) | ast.List(targets):
+            for inner, item in zip(targets, _items(names, targets, value, target), strict=True):
+                yield from unpack(names, inner, item)
+        case _:
+            raise UnsupportedStatement(f"rules cannot assign to {ast.unparse(target)}", names.span(target), hint="write a name here")
+
+
+def _items(names: MethodNames, targets: list[ast.expr], value: ast.expr, at: ast.expr) -> list[ast.expr]:
+    """Return the expression for each of several targets."""
+    count = len(targets)
+    if has_star(targets):
+        star = next(i for i, target in enumerate(targets) if isinstance(target, ast.Starred))
+        return [built(names, f"unpacked(_0, {count}, {star})[{i}]", value, value) for i in range(count)]
+    if (items := known_items(names, value)) is None:
+        return [built(names, f"unpacked(_0, {count})[{i}]", value, value) for i in range(count)]
+    if len(items) != count:
+        message = f"{ast.unparse(value)[:60]} has a length of {len(items)}, but this pattern has {count}"
+        raise ArityError(message, names.span(at), hint="write a name for each value, or `_` for one that you do not need")
+    return items
+
+
+def known_items(names: MethodNames, value: ast.expr) -> list[ast.expr] | None:
+    """Return the items of a tuple in brackets, or the columns of a row. Return None if only the running rule can tell them."""
+    match value:
+        case ast.Tuple(items) | ast.List(items) if not has_star(items):
+            return items
+        case ast.IfExp(test, then, otherwise):
+            first = known_items(names, then)
+            second = known_items(names, otherwise)
+            if first is not None and second is not None and len(first) == len(second):
+                return [placed(ast.IfExp(test, a, b), value) for a, b in zip(first, second, strict=True)]
+    if (collection := direct_row(names, value)) is not None:
+        return [built(names, f"_0[{i}]", value, value) for i in range(collection.schema.shown)]
+    return None

@@ -1,0 +1,53 @@
+"""Warns if a block reads a table below a line that changes it. The lines look sequential, but the change waits for the next tick."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Iterable
+from typing import Any, NamedTuple
+
+from bloompy.lang.desugaring.paths import Path, conditions_of
+from bloompy.lang.desugaring.shapes import calls
+from bloompy.lang.desugaring.templates import negated
+from bloompy.lang.mistakes.suspicious_code import warn_at
+from bloompy.lang.symbol_table import MISSING, MethodNames
+
+
+class Change(NamedTuple):
+    """A statement in a block that changes a table with `<+`, `<-` or `<+-`."""
+
+    table: str
+    operator: str
+    line: int
+    path: Path
+
+
+def warn_of_stale_reads(names: MethodNames, reads: list[str], changes: Iterable[Change], path: Path, at: ast.AST) -> None:
+    """Warn for each table that the line `at` reads, if Python could get there after one of the changes."""
+    stale = {change.table: change for change in changes if change.table in reads and not _exclude(names, change.path, path)}
+    for table, change in stale.items():
+        message = f"self.{table} still has its old rows here, because the {change.operator} in line {change.line} waits for the next tick"
+        warn_at(names, at, message, "name the old or the new value above that line, or move this line above it")
+
+
+def _exclude(names: MethodNames, first: Path, second: Path) -> bool:
+    """Return whether two paths visibly contradict each other, as `if r.op == "put"` and `if r.op == "get"` do."""
+    return any(_contradict(names, a, b) or _contradict(names, b, a) for a in conditions_of(first) for b in conditions_of(second))
+
+
+def _contradict(names: MethodNames, first: ast.expr, second: ast.expr) -> bool:
+    if ast.dump(negated(first)) == ast.dump(second):
+        return True
+    match first, second:
+        case ast.Compare(left, [ast.Eq() | ast.Is()], [a]), ast.Compare(other_left, [ast.Eq() | ast.Is()], [b]):
+            values = [_constant(names, a), _constant(names, b)]
+            return ast.dump(left) == ast.dump(other_left) and all(value is not MISSING for value in values) and values[0] != values[1]
+        case ast.Call(_, [left, a]), ast.Call(_, [other_left, b]) if calls(names, first, isinstance) and calls(names, second, isinstance):
+            classes = [names.object_of(a), names.object_of(b)]
+            are_unrelated = all(isinstance(cls, type) for cls in classes) and not (issubclass(*classes) or issubclass(*reversed(classes)))
+            return ast.dump(left) == ast.dump(other_left) and are_unrelated
+    return False
+
+
+def _constant(names: MethodNames, node: ast.expr) -> Any:
+    return node.value if isinstance(node, ast.Constant) else names.object_of(node)

@@ -1,0 +1,109 @@
+"""Finds out what a helper method reads of `self`, and so whether a rule can simply call it.
+
+The *state* of a program is its collections, and `me`, `now`, `step` and `rand`. The engine must see each read of the state, so the compiler
+inlines a helper that has one. It also inlines properties. All other helpers stay calls, and may contain any Python.
+"""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Iterator
+from functools import cached_property
+from types import CodeType, FunctionType
+from typing import Any
+
+from bloompy.declarations import HANDLE_ATTRIBUTES
+from bloompy.errors import SourceNotAvailable
+from bloompy.lang.class_scope import TICK_VALUES, ClassScope
+from bloompy.lang.source_lookup import function_syntax
+from bloompy.lang.syntax_trees import all_nodes
+from bloompy.user_code.variables import closure_of
+
+
+def is_property(member: Any) -> bool:
+    """Return whether reading this member of a class runs a function."""
+    return isinstance(member, property | cached_property) and getter_of(member) is not None
+
+
+def getter_of(member: property | cached_property[Any]) -> Any:
+    """Return the function that computes a property."""
+    return member.fget if isinstance(member, property) else member.func
+
+
+def functions_of(member: Any) -> list[FunctionType]:
+    """Return the functions that get `self` when a rule uses this member. If it has decorators, the method as written comes last."""
+    if isinstance(member, staticmethod | classmethod) or not hasattr(type(member), "__get__"):
+        return []
+    layers = [member]
+    for layer in layers:
+        inner = [getattr(layer, name, None) for name in ("fget", "func", "__wrapped__")]
+        if isinstance(layer, FunctionType):
+            # A decorator without `functools.wraps` has the method only in its closure.
+            closure = closure_of(layer).values()
+            inner += [value for value in closure if isinstance(value, FunctionType) and value.__code__.co_varnames[:1] == ("self",)]
+        for wrapped in inner:
+            if callable(wrapped) and wrapped not in layers:
+                layers.append(wrapped)
+    return [layer for layer in layers if isinstance(layer, FunctionType)]
+
+
+def mentioned_names(code: CodeType) -> set[str]:
+    """Return the names of all attributes and globals in a function. This needs no source, and is quick."""
+    return set(code.co_names).union(*[mentioned_names(inner) for inner in code.co_consts if isinstance(inner, CodeType)])
+
+
+def state_read_by(scope: ClassScope, member: Any, is_certain: bool = False) -> str | None:
+    """Return a part of the state that a member reads, itself or through other helpers. Return None if it reads none.
+
+    Args:
+        scope: the class.
+        member: a method, a property, or any other attribute of the class.
+        is_certain: whether to ignore the code that runs only in some cases, such as the body of an `if`.
+    """
+    functions = functions_of(member)
+    for function in functions:
+        for name, definitions in _attributes_of_self(scope, function, is_certain):
+            if name in scope.collections or name in scope.modules or name in TICK_VALUES:
+                return name
+            functions += [inner for definition in definitions for inner in functions_of(definition) if inner not in functions]
+    return None
+
+
+def _attributes_of_self(scope: ClassScope, function: FunctionType, is_certain: bool) -> Iterator[tuple[str, list[Any]]]:
+    """Yield each attribute of `self` that a function reads, with the members that it can mean."""
+    code = function.__code__
+    known = (scope.collections, scope.modules, scope.members, TICK_VALUES)
+    if not code.co_argcount or not any(name in names for name in mentioned_names(code) for names in known):
+        return
+    try:
+        syntax = function_syntax(function)
+    except SourceNotAvailable:
+        return  # If the function reads the state after all, the stand-in for `self` raises an error.
+    self_name = code.co_varnames[0]
+    skipped: set[ast.AST] = set()
+    for node in all_nodes(*syntax.body):
+        if node in skipped:
+            continue
+        match node:
+            case ast.If(body=body, orelse=orelse) if is_certain:
+                skipped.update(all_nodes(*body, *orelse))
+            case ast.ExceptHandler() | ast.Raise() | ast.Assert(msg=ast.expr()) if is_certain:
+                skipped.update(all_nodes(node))
+            case ast.Attribute(ast.Attribute(_, name) as owner, attribute) if _is_declaration(scope, name, attribute):
+                skipped.add(owner)
+            case ast.Attribute(ast.Name(owner_name), name) if owner_name == self_name:
+                yield name, scope.definitions_of(name)[:1]
+            case ast.Attribute(ast.Call(ast.Name("super")), name):
+                yield name, scope.definitions_of(name)
+            case ast.Call(ast.Attribute(_, name), [ast.Name(first), *_]) if first == self_name and name in scope.members:
+                yield name, scope.definitions_of(name)  # This is `Base.name(self)`.
+
+
+def _is_declaration(scope: ClassScope, name: str, attribute: str) -> bool:
+    """Return whether `self.<name>.<attribute>` reads only how a collection is declared, as `self.log.schema` does."""
+    return name in scope.collections and describes_collection(attribute, scope.collections[name].schema.names)
+
+
+def describes_collection(attribute: str, columns: tuple[str, ...]) -> bool:
+    """Return whether an attribute of a collection is the same whatever rows it has."""
+    return attribute in HANDLE_ATTRIBUTES and attribute not in (*columns, "get", "rows", "value")

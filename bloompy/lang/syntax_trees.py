@@ -1,0 +1,58 @@
+"""Walks and copies Python's syntax trees. `ast.walk` and `copy.deepcopy` do the same, but take several times as long."""
+
+from __future__ import annotations
+
+import ast
+from typing import TypeVar
+
+N = TypeVar("N", bound=ast.AST)
+
+LEAVES = (ast.expr_context, ast.operator, ast.cmpop, ast.boolop, ast.unaryop)
+"""The nodes that have neither children nor a position. Copies share them, and walks skip them."""
+
+
+def all_nodes(*roots: ast.AST) -> list[ast.AST]:
+    """Return the roots and all nodes below them, breadth-first."""
+    queue = [*roots]
+    for node in queue:
+        if type(node) is ast.Name or type(node) is ast.Constant:
+            continue
+        for field in node._fields:
+            child = getattr(node, field, None)
+            if type(child) is list:
+                queue += [item for item in child if isinstance(item, ast.AST) and not isinstance(item, LEAVES)]
+            elif isinstance(child, ast.AST) and not isinstance(child, LEAVES):
+                queue.append(child)
+    return queue
+
+
+def changed(node: N, **fields: object) -> N:
+    """Return a node like this one, with other values in some fields. Both share their remaining children."""
+    new = ast.AST.__new__(type(node))
+    new.__dict__.update(node.__dict__, **fields)
+    return new
+
+
+def copied(node: N) -> N:
+    """Return a deep copy. If the tree has one node in two places, the copy has two nodes."""
+    new = changed(node)
+    for field in node._fields:
+        child = getattr(node, field, None)
+        if type(child) is list:
+            setattr(new, field, [copied(item) if isinstance(item, ast.AST) and not isinstance(item, LEAVES) else item for item in child])
+        elif isinstance(child, ast.AST) and not isinstance(child, LEAVES):
+            setattr(new, field, copied(child))
+    return new
+
+
+def names_in(*roots: ast.AST) -> set[str]:
+    """Return all names that the trees read or assign."""
+    return {node.id for node in all_nodes(*roots) if isinstance(node, ast.Name)}
+
+
+def without_docstring(body: list[ast.stmt]) -> list[ast.stmt]:
+    """Return the statements of a function that follow its docstring."""
+    match body[0]:
+        case ast.Expr(ast.Constant(str())):
+            return body[1:]
+    return body

@@ -1,0 +1,131 @@
+"""Compiles the rule methods of a `Bloom` class, and gives the warnings that need the whole program. `root` is always the class `Bloom`."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Mapping
+from types import FunctionType
+from typing import TYPE_CHECKING
+
+import attrs
+
+from bloompy.declarations import ModuleDeclaration
+from bloompy.errors import RuleError
+from bloompy.errors.base import all_at_once
+from bloompy.ir import nodes
+from bloompy.ir.rewrite import of_cluster
+from bloompy.lang.class_scope import ClassScope
+from bloompy.lang.compile import check_helper, compile_method
+from bloompy.lang.compiled_method import CompiledMethod
+from bloompy.lang.helper_methods import is_property, state_read_by
+from bloompy.lang.mistakes.flags import flags_tested_for_rows
+from bloompy.lang.mistakes.lost_updates import lost_updates
+from bloompy.lang.mistakes.suspicious_code import issue_warning
+from bloompy.lang.rule_decorators import RuleMethod
+from bloompy.program.batching import takes_one_input
+from bloompy.program.class_body import is_helper, members_of
+from bloompy.program.param_values import param_defaults
+
+if TYPE_CHECKING:
+    from bloompy.program.class_protocol import ProgramClass
+
+
+def compile_rule_methods(cls: type[ProgramClass], collections: Mapping[str, nodes.Collection], root: type) -> dict[str, CompiledMethod]:
+    """Compile the rule methods in the body of a class, and the inherited ones whose helpers it changes. Return the results by name.
+
+    Raises:
+        RuleError: a method has a mistake. The error also carries the mistakes of all other methods.
+    """
+    scope = _class_scope(cls, collections, root)
+    inherited = {name: method for name, method in cls._declared.items() if isinstance(method, RuleMethod) and name not in vars(cls)}
+    outdated = {name: method for name, method in inherited.items() if _is_outdated(cls._owners[name], name, scope)}
+    compiled: dict[str, CompiledMethod] = {}
+    errors: list[RuleError] = []
+    for name, member in (*vars(cls).items(), *outdated.items()):
+        try:
+            if isinstance(member, RuleMethod):
+                result = compile_method(member, _cluster_scope(scope) if member.scope == "cluster" else scope)
+                rules = [attrs.evolve(rule, scope=method_scope_name(name, member)) for rule in result.rules]
+                compiled[name] = attrs.evolve(result, rules=rules)
+            elif isinstance(member, FunctionType) and name in scope.methods:
+                check_helper(member)
+        except RuleError as error:
+            errors.append(error)
+    if errors:
+        raise all_at_once(errors)
+    return compiled
+
+
+def _is_outdated(owner: type[ProgramClass], name: str, scope: ClassScope) -> bool:
+    """Return whether a subclass with this scope needs other rules for the method `name` than its `owner` has."""
+    method = owner._own_rules[name]
+    for member_name in method.members:
+        member = scope.members.get(member_name)
+        if member_name in method.inlined:
+            # A mixin can change what `super()` reaches, so we compare all definitions.
+            before = [id(vars(base)[member_name]) for base in owner.__mro__ if member_name in vars(base)]
+            if before != [*map(id, scope.definitions_of(member_name))]:
+                return True
+            continue
+        # Each instance looks up the other members itself. They only have to be of the same kind, and read no state.
+        old = inspect.getattr_static(owner, member_name)
+        if member_name not in scope.members or (is_helper(old), is_property(old)) != (is_helper(member), is_property(member)):
+            return True
+        if state_read_by(scope, member):
+            return True
+    return False
+
+
+def compiled_method(cls: type[ProgramClass], name: str) -> CompiledMethod:
+    """Return the rules that a class has for a method: its own, or those of the base class that defines the method."""
+    owner: type[ProgramClass] = cls if name in cls._own_rules else cls._owners[name]
+    return owner._own_rules[name]
+
+
+def _class_scope(cls: type[ProgramClass], collections: Mapping[str, nodes.Collection], root: type) -> ClassScope:
+    """Return what the compiler must know to resolve `self.name` in the rules of a class."""
+    members = members_of(cls, root)
+    return ClassScope(
+        name=cls.__qualname__,
+        collections=collections,
+        parameters=param_defaults(cls),
+        modules=frozenset(name for name, declaration in cls._declared.items() if isinstance(declaration, ModuleDeclaration)),
+        methods={name: member for name, member in members.items() if is_helper(member)},
+        members=members,
+        classes=cls.__mro__,
+        keeps_duplicates=getattr(cls, "_records", False) is True,
+    )
+
+
+def _cluster_scope(scope: ClassScope) -> ClassScope:
+    """Return the scope for an `@invariant(scope="cluster")`.
+
+    In this scope, each collection has the rows of all nodes, and an extra column that names the node.
+    """
+    return attrs.evolve(scope, collections={name: of_cluster(collection) for name, collection in scope.collections.items()})
+
+
+def method_scope_name(name: str, method: RuleMethod) -> str:
+    """Return the `Rule.scope` for the rules of a method. An instance uses this key to find the globals and the closure of the method.
+
+    The name of the class alone would not be a unique key. One program can inherit from two classes of the same name, for example if a
+    function defines a class and is called twice.
+    """
+    class_name = method.function.__qualname__.rpartition(".")[0]
+    return f"{name}@{method.function.__module__}:{class_name}"
+
+
+def warn_of_surprises(cls: type[ProgramClass], program: nodes.Program) -> None:
+    """Warn of lost updates and misread flags in a program before its stages. Do not repeat the warnings that a base class has got."""
+    own_rules = [rule for method in cls._own_rules.values() for rule in method.rules]
+    shares_ticks = not takes_one_input(cls)
+    for name, declaration in cls._declared.items():
+        if not isinstance(declaration, RuleMethod) or declaration.scope != "node":
+            continue
+        method = compiled_method(cls, name)
+        is_own = cls._owners[name] is cls
+        findings = [*flags_tested_for_rows(program, method, program.rules if is_own else own_rules, checks_defaults=is_own)]
+        if method.block_loops and shares_ticks and (is_own or ("__batch__" in vars(cls) and takes_one_input(cls._owners[name]))):
+            findings += lost_updates(program, method)
+        for span, text in dict.fromkeys(findings):
+            issue_warning(declaration.function, span, text)

@@ -1,0 +1,62 @@
+"""Builds the `self` that a helper method gets when a rule calls it. It has the params of the instance, but none of its state.
+
+The compiler inlines a helper that visibly reads the state. If a helper hides such a read, for example behind `getattr`, the engine cannot
+know when its result changes. So the read raises an error.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, NoReturn
+
+from bloompy.declarations import Collection, ModuleDeclaration
+from bloompy.errors import UsageError
+from bloompy.lang.class_scope import TICK_VALUES
+from bloompy.lang.helper_methods import describes_collection
+
+if TYPE_CHECKING:
+    from bloompy.program.class_protocol import ProgramClass
+
+
+def stand_in(cls: type[ProgramClass], params: Mapping[str, Any]) -> Any:
+    """Return an instance of the class that has only these params."""
+    instance = object.__new__(cls)
+    state = {name: _HiddenState(name, part) for name, part in cls._declared.items() if isinstance(part, Collection | ModuleDeclaration)}
+    instance.__dict__.update(state, _machine=_HiddenMachine())
+    instance.__dict__.update(params)
+    return instance
+
+
+def _hidden_read_error(name: str) -> UsageError:
+    hint = f"write self.{name} in the rule, or in a helper method without decorators that only assigns names, branches and returns"
+    return UsageError(f"a helper method reads self.{name} in a way that its rule cannot follow", hint=hint)
+
+
+class _HiddenMachine:
+    """Takes the place of the machine, from which `Bloom` reads `me`, `now` and `step`."""
+
+    def __getattr__(self, name: str) -> NoReturn:
+        raise _hidden_read_error(name) if name in TICK_VALUES else AttributeError(name)
+
+
+class _HiddenState:
+    """Takes the place of a collection or an inner module. It shows only how that is declared."""
+
+    __slots__ = ("_declaration", "_name")
+
+    def __init__(self, name: str, declaration: Any) -> None:
+        self._name = name
+        self._declaration = declaration
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("_"):
+            raise AttributeError(name)
+        declaration = self._declaration
+        if describes_collection(name, declaration.schema.names) if isinstance(declaration, Collection) else hasattr(declaration, name):
+            return getattr(declaration, name)
+        raise _hidden_read_error(self._name)
+
+    def _refuse(self, *arguments: Any, **named: Any) -> NoReturn:
+        raise _hidden_read_error(self._name)
+
+    __iter__ = __len__ = __contains__ = __getitem__ = __call__ = _refuse
