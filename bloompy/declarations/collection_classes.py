@@ -11,6 +11,7 @@ One class plays both roles for the sake of type checkers. From `link = table(Lin
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, TypeVarTuple, cast, overload
@@ -38,8 +39,8 @@ Ts = TypeVarTuple("Ts")  # the types of its columns
 _METHOD_SUGGESTIONS = {"append": "insert", "add": "insert", "extend": "insert", "remove": "delete", "discard": "delete", "update": "upsert"}
 """Newcomers try the methods of lists, sets and dictionaries on a collection. This dict maps each of them to the right method."""
 
-_HIDDEN_BY_COLUMNS = ("name", "kind", "span")
-"""If a collection has no key, a column hides its handle's attribute of the same name. So `program.role.name` is the column, as in rules."""
+DESCRIBING_ATTRIBUTES = ("name", "kind", "span")
+"""The attributes of a collection that are also common names of columns. In rules, `self.role.name` is the column."""
 
 
 class CollectionHost(Protocol):
@@ -71,7 +72,8 @@ class Collection(Generic[R, *Ts]):
     """A collection of rows. You declare it in a class body, and each instance of the class has its own rows.
 
     `for`, `len`, `in`, `[]`, `get` and `rows()` read the rows as they were at the end of the last tick. Reading by key takes O(1).
-    If the collection has no key, its columns are attributes: `program.role.name`. Such a column hides `name`, `kind` or `span` below.
+    If the collection has no key, its columns are attributes: `program.promised.ballot`. For a column with the name of an attribute
+    below, write `program.role[()].name`.
 
     Attributes:
         kind: the kind of the collection, such as "table", "scratch" or "channel".
@@ -98,12 +100,12 @@ class Collection(Generic[R, *Ts]):
 
     @cached_property
     def _name(self) -> str:
-        """The name of the collection, even if a column hides the attribute `name`. `bind` sets it in a handle."""
+        """The name of the collection, without the warning for a column `name`. `bind` sets it in a handle."""
         return self.name
 
     @cached_property
     def _kind(self) -> Kind:
-        """The kind of the collection, even if a column hides the attribute `kind`. `bind` sets it in a handle."""
+        """The kind of the collection, without the warning for a column `kind`. `bind` sets it in a handle."""
         return self.kind
 
     @property
@@ -124,8 +126,8 @@ class Collection(Generic[R, *Ts]):
         handle = object.__new__(type(self))
         handle.__dict__.update(self.__dict__, name=name, _name=name, _kind=self.kind, _host=port)
         if not self.schema.key_indexes:
-            for attribute in self.schema.index.keys() & _HIDDEN_BY_COLUMNS:
-                delattr(handle, attribute)  # Python then calls `__getattr__`, which reads the column.
+            for attribute in self.schema.index.keys() & DESCRIBING_ATTRIBUTES:
+                vars(handle)[f"_{attribute}"] = vars(handle).pop(attribute)  # Python then calls `__getattr__`, which warns.
         return handle
 
     def equals(self, other: Collection[Any, *tuple[Any, ...]]) -> bool:
@@ -297,6 +299,10 @@ class Collection(Generic[R, *Ts]):
                 article = "an" if self._kind in ("input", "output") else "a"
                 kind = "a lattice" if self.lattice else f"{article} {self._kind}"
                 raise AttributeError(f"{self._name} is {kind}, and only a table can delete or replace rows")
+            if name in DESCRIBING_ATTRIBUTES and f"_{name}" in vars(self):
+                message = f"outside rules, {self._name}.{name} is the {name} of the collection itself"
+                warnings.warn(f"{message}; for the column, write {self._name}[()].{name}", RuntimeWarning, stacklevel=2)
+                return vars(self)[f"_{name}"]
             if "schema" in vars(self) and name in self.schema.index and self._host is not None:
                 return self._column_of_only_row(name)
             if name in _METHOD_SUGGESTIONS and "schema" in vars(self) and hasattr(type(self), _METHOD_SUGGESTIONS[name]):
@@ -440,5 +446,5 @@ class Expired(Collection[R, *Ts]):
     """The rows that expire in this tick. A row of a table with `ttl_s` expires if nobody refreshes it in time."""
 
 
-HANDLE_ATTRIBUTES = frozenset(name for name in dir(Table) if name[0] != "_") | {"schema", "said"}
-"""The names that handles reserve for their own attributes. A rule cannot read a column with such a name as `self.collection.column`."""
+HANDLE_ATTRIBUTES = frozenset(name for name in dir(Table) if name[0] != "_") | {"schema", "said", *DESCRIBING_ATTRIBUTES}
+"""The names that handles reserve for their own attributes. In rules, a column of the same name comes first."""
