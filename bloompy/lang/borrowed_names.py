@@ -15,6 +15,8 @@ from attrs import frozen
 
 MISSING: Any = object()
 """The result of looking up a name that is undefined, at least for now."""
+Function: TypeAlias = Any
+"""A `FunctionType` in a field of a class. With its real type, mypy would take the field for a method."""
 
 
 def object_in(function: FunctionType, name: str) -> Any:
@@ -39,7 +41,7 @@ class FixedValue:
 class NameOf:
     """A closure variable or a global of a helper method."""
 
-    function: FunctionType
+    function: Function
     name: str
 
 
@@ -47,7 +49,7 @@ class NameOf:
 class ModuleOf:
     """The globals of a helper method. A rule reads them as attributes, and so notices when they change."""
 
-    function: FunctionType
+    function: Function
 
 
 @frozen

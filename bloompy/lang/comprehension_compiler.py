@@ -386,9 +386,6 @@ def check_literal(names: MethodNames, node: ast.expr, target: nodes.Collection |
     # Some lattices accept a set or dict as one value, as `lmap` does. For such a value, we skip `_check_is_no_query`.
     if target is None or not target.lattice or not unhashable_values.is_value(query, node, target.schema.columns[0]):
         _check_is_no_query(names, node)
-    elif isinstance(node, ast.DictComp) and any(names.collection(generator.iter) is not None for generator in node.generators):
-        suggestion = ast.GeneratorExp(ast.Dict([node.key], [node.value]), node.generators)
-        raise _not_a_query_error(names, node, f"write {ast.unparse(suggestion)}")
 
 
 def _check_is_no_query(names: MethodNames, node: ast.expr) -> None:
@@ -413,10 +410,6 @@ def _check_is_no_query(names: MethodNames, node: ast.expr) -> None:
         raise _not_a_query_error(names, node, "rows are tuples: [(key, value), …] or ((key, value) for …)")
     if isinstance(node, ast.Lambda):
         raise _not_a_query_error(names, node, "write the query itself, without lambda")
-    if isinstance(node, ast.Starred):
-        raise _not_a_query_error(names, node, "write a query: (row for row in …)")
-    if isinstance(node, ast.Name) and node.id in names.locals and node.id not in names.temporaries:
-        raise _not_a_query_error(names, node, f"assign the temporary {node.id} above")
     if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id in _WRAPPING_BUILTINS:
         only_argument = node.args[0] if len(node.args) == 1 else None
         wraps_comprehension = isinstance(only_argument, ast.GeneratorExp | ast.ListComp | ast.SetComp)

@@ -52,6 +52,14 @@ def mentioned_names(code: CodeType) -> set[str]:
     return set(code.co_names).union(*[mentioned_names(inner) for inner in code.co_consts if isinstance(inner, CodeType)])
 
 
+def mangled(name: str, method: FunctionType) -> str:
+    """Return the attribute that Python reads for `self.<name>` in a method. A private name such as `__size` gets the name of the class."""
+    if not name.startswith("__") or name.endswith("__"):
+        return name
+    class_name = method.__code__.co_qualname.rpartition(".")[0].rpartition(".")[2]
+    return f"_{class_name.lstrip('_')}{name}" if class_name.isidentifier() else name
+
+
 def state_read_by(scope: ClassScope, member: Any, is_certain: bool = False) -> str | None:
     """Return a part of the state that a member reads, itself or through other helpers. Return None if it reads none.
 
@@ -92,7 +100,7 @@ def _attributes_of_self(scope: ClassScope, function: FunctionType, is_certain: b
             case ast.Attribute(ast.Attribute(_, name) as owner, attribute) if _is_declaration(scope, name, attribute):
                 skipped.add(owner)
             case ast.Attribute(ast.Name(owner_name), name) if owner_name == self_name:
-                yield name, scope.definitions_of(name)[:1]
+                yield mangled(name, function), scope.definitions_of(mangled(name, function))[:1]
             case ast.Attribute(ast.Call(ast.Name("super")), name):
                 yield name, scope.definitions_of(name)
             case ast.Call(ast.Attribute(_, name), [ast.Name(first), *_]) if first == self_name and name in scope.members:

@@ -36,8 +36,9 @@ from bloompy.lang.mistakes.statement_errors import assigned_twice_error, stateme
 from bloompy.lang.rule_decorators import RuleMethod
 from bloompy.lang.source_lookup import function_syntax
 from bloompy.lang.symbol_table import MethodNames
-from bloompy.lang.syntax_trees import without_docstring
+from bloompy.lang.syntax_trees import copied, without_docstring
 from bloompy.lang.value_or_rows_disambiguation import resolved
+from bloompy.lang.variable_name_resolution import MarkedExpression
 from bloompy.schema import Column, schema_of
 
 
@@ -256,6 +257,10 @@ class StatementCompiler:
         if not names.is_value(definition):
             self.add_temporary(name, definition, at)
             return
+        if definition is right_side:
+            # The variables inside need their marks now, because this statement or a later one may assign the same name.
+            definition = copied(definition)
+            MarkedExpression(names, definition)
         if _is_value_only(names, definition):
             self.check_is_value(name, definition)
         else:

@@ -198,7 +198,7 @@ def test_a_keyless_table_begins_with_its_defaults_and_holds_one_row() -> None:
             self.role <+- (Role(Rank.LEADER, self.role.term + 1) for _ in self.won if self.role.name is Rank.FOLLOWER)
 
     program = Replica()
-    assert (program.role.name, len(program.role)) == (Rank.FOLLOWER, 0)
+    assert (program.role[()].name, len(program.role)) == (Rank.FOLLOWER, 0)
     program.won.insert(1)
     program.tick()
     program.tick()
@@ -250,17 +250,17 @@ def test_a_keyless_class_cannot_mark_a_key() -> None:
 
 
 @pytest.mark.parametrize("column", ["name", "kind", "span", "period", "past"])
-def test_a_column_of_a_keyless_table_hides_the_attribute_of_the_collection(column: str) -> None:
+def test_outside_rules_the_attribute_of_a_collection_hides_a_column_with_a_warning(column: str) -> None:
     class Program(Bloom):
         role = table(f"-> {column}")
         member = table("name, kind")
 
     program = Program()
-    with pytest.raises(AttributeError, match=f"role has no row and no default, and so no {column}"):
-        getattr(program.role, column)
     program.role.insert("leader")
     program.tick()
-    assert getattr(program.role, column) == "leader"
+    with pytest.warns(RuntimeWarning, match=f"role.{column} is the {column} of the collection itself"):
+        assert getattr(program.role, column) == getattr(Program.role, column)
+    assert getattr(program.role[()], column) == "leader"
     assert repr(program.role) == f"<table role (-> {column}): 1 row: ('leader',)>"
     with pytest.raises(AssertionError, match="role"):
         assert_rows(program.role, f"{column}\nfollower")

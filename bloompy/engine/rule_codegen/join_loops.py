@@ -88,7 +88,8 @@ class LoopWriter(ExpressionWriter):
                 # The head is the relation that the rule writes to. A rule that scans its head adds rows to it during the loop, so the loop
                 # runs over a copy.
                 if scan.collection == self.derivation.head:
-                    source = ast.Call(load_name("list"), [source], [])
+                    # We do not call `list`, because the rule or its module may have a variable of that name.
+                    source = ast.List([ast.Starred(source, ast.Load())], ast.Load())
                 return [self._for_row(scan, source, body)]
             case Find(scan, key):
                 lookup = ast.Call(attribute(self._rows(scan.collection), "get"), [self._key(key, scan.span)], [])

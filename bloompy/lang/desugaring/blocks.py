@@ -163,7 +163,7 @@ class BlockFlattener:
     def _right_side(self, written: ast.expr, target: nodes.Collection, local: LocalNames) -> ast.expr:
         """Rewrite the right side of a rule. If the target has one column, a name for a longer tuple is the value of that column."""
         right_side = self._rewriter.value(written, local)
-        if isinstance(written, ast.DictComp) and not isinstance(right_side, ast.DictComp) and not target.lattice:
+        if isinstance(written, ast.DictComp) and not target.lattice:
             hint = f"rows are tuples: {ast.unparse(ast.GeneratorExp(tuple_of([written.key, written.value], written), written.generators))}"
             raise UnsupportedStatement(f"{ast.unparse(written)[:60]} is not a query", self._names.span(written), hint=hint)
         if target.schema.width > 1:

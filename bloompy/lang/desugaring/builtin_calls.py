@@ -10,7 +10,6 @@ from collections.abc import Callable
 
 from attrs import frozen
 
-from bloompy.ir.nodes import Collection
 from bloompy.lang.desugaring.local_names import known_items
 from bloompy.lang.desugaring.row_idioms import as_bool, as_condition, as_row, in_each_branch
 from bloompy.lang.desugaring.shapes import (
@@ -21,12 +20,12 @@ from bloompy.lang.desugaring.shapes import (
     is_none,
     is_query,
     is_row,
-    item_shape_of,
+    outcomes,
     reads_collections,
 )
 from bloompy.lang.desugaring.templates import Query, built, negated, opened, placed, query_of, tuple_of
 from bloompy.lang.support_functions import dict_of
-from bloompy.lang.symbol_table import AsRow, MethodNames
+from bloompy.lang.symbol_table import MethodNames
 from bloompy.lang.syntax_trees import changed
 
 FOLDS = (sum, min, max, sorted, any, all, set, frozenset)
@@ -149,8 +148,13 @@ class BuiltinCalls:
             source = built(names, "sorted(_0)", source, source)
             node = changed(node, args=[source])
         over_rows = is_query(names, source)
+        if over_rows and function != "sorted" and options and any(is_row(names, default) for default in outcomes(options[0].value)):
+            # The default may be a row of another collection, so the two become the branches of a choice.
+            best = self._ordered(changed(node, keywords=[keyword for keyword in node.keywords if keyword.arg == "key"]), function, source)
+            has_items = as_condition(names, query_of(*opened(names, source), source, ast.ListComp))
+            return built(names, "_0 if _1 else _2", node, best, has_items, options[0].value)
         if key is not None and (over_rows or (isinstance(key, ast.Lambda) and reads_collections(names, key))):
-            item, loops = self._opened(source)
+            item, loops = opened(self.names, source)
             pairs = query_of(built(names, "keyed(_0, _1)", key, self.apply(key, item), item), loops, source)
             template = "sorted_by(sorted(_0))" if function == "sorted" and over_rows else f"{function}_by(_0)"
             return changed(built(names, template, node, pairs), keywords=options)
@@ -168,19 +172,11 @@ class BuiltinCalls:
         # As a lookup, a row of one column gets the compiler's errors where the author means its value.
         return as_row(names, result) if is_single and not options else result
 
-    def _opened(self, source: ast.expr) -> tuple[ast.expr, list[ast.comprehension]]:
-        """Do what `opened` does, and also mark the item of a Python value if it is a row."""
-        item, loops = opened(self.names, source)
-        collection = item_shape_of(self.names, source)
-        if isinstance(collection, Collection) and not is_row(self.names, item):
-            item = changed(item, ctx=AsRow.of(collection, is_scanned=False))
-        return item, loops
-
     def _map_or_filter(self, node: ast.Call, is_map: bool) -> ast.expr:
         function, source = node.args
         if has_star(node.args):
             return node
-        item, loops = self._opened(source)
+        item, loops = opened(self.names, source)
         result = item if is_none(function) else self.apply(function, item)
         return query_of(result, loops, node) if is_map else query_of(item, [*loops, as_condition(self.names, result)], node)
 

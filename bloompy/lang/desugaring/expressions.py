@@ -5,14 +5,15 @@ from __future__ import annotations
 import ast
 from typing import Any, TypeVar
 
-from bloompy.errors import UnknownName
+from bloompy.errors import UnknownName, UnsupportedStatement
 from bloompy.ir.nodes import Collection
 from bloompy.lang.desugaring import row_idioms
 from bloompy.lang.desugaring.builtin_calls import FOLDS, BuiltinCalls, as_items
 from bloompy.lang.desugaring.inlining import Inliner
 from bloompy.lang.desugaring.local_names import FAILED, Definition, FollowUpError, LocalNames, Unset, is_pattern, unpack
-from bloompy.lang.desugaring.shapes import Shape, aggregate_in, calls, is_query, item_at, item_shape_of
+from bloompy.lang.desugaring.shapes import Shape, aggregate_in, calls, holds_queries, is_query, item_at, item_shape_of
 from bloompy.lang.desugaring.templates import Clause, loops_of, opened, placed, tuple_of
+from bloompy.lang.helper_methods import mangled
 from bloompy.lang.subquery_variable_renaming import Comprehension
 from bloompy.lang.symbol_table import AsRow, AsVariable, MethodNames
 from bloompy.lang.syntax_trees import LEAVES, all_nodes, changed
@@ -56,17 +57,25 @@ class Rewriter:
                 return node
             case ast.Attribute():
                 attribute = changed(node, value=self.value(node.value, local))
+                if node.attr.startswith("__") and self.names.path(attribute):
+                    attribute.attr = mangled(node.attr, local.helper or self.names.function)
+                    self.has_changed = True
                 if (path := self.names.path(attribute)) in self.names.collections:
                     self.reads.append(str(path))
                     return attribute
                 return self._idiom(attribute, self._inliner.attribute(attribute, local))
             case ast.Call():
+                self._check_keeps_value(node, local)
                 call = self._children(node, local)
                 if node.args and isinstance(node.args[0], ast.Name) and calls(self.names, call, *FOLDS):
                     call.args[0] = self.items(node.args[0], local)
                 return self._idiom(self._keep_tuple_key(node, call), self._inliner.call(call, local))
             case ast.GeneratorExp() | ast.ListComp() | ast.SetComp() | ast.DictComp():
-                return self._idiom(self._comprehension(node, local.copy()))
+                source = self.value(node.generators[0].iter, local)
+                if isinstance(source, ast.IfExp) and holds_queries(self.names, source):
+                    self.has_changed = True
+                    return row_idioms.in_each_branch(self.names, source, lambda chosen: self._comprehension(node, chosen, local.copy()))
+                return self._comprehension(node, source, local.copy())
             case ast.Lambda():
                 return self._lambda(node, local.copy())
             case ast.NamedExpr(ast.Name(name), right_side):
@@ -98,7 +107,10 @@ class Rewriter:
         names = self.names
         if not is_pattern(target):
             return [ast.comprehension(target, source, [], 0)]  # The compiler reports this mistake.
-        if not is_query(names, source):
+        if not is_query(names, source) and holds_queries(names, source):
+            if _mixes_rows(names, source):
+                hint = f"write a block, `for {ast.unparse(target)} in …:`, or one query for each collection"
+                raise UnsupportedStatement("this `for` of a comprehension reads several collections", names.span(target), hint=hint)
             source = self._noted(source, as_items(names, source))
         is_nested = isinstance(source, ast.GeneratorExp | ast.ListComp) and is_query(names, source) and not aggregate_in(names, source)
         if is_nested or any(isinstance(part, ast.Starred) for part in all_nodes(target)):
@@ -173,15 +185,30 @@ class Rewriter:
         local.define(target.id, changed(target, id=name, ctx=mark))
         return changed(target, id=name)
 
-    def _comprehension(self, node: Comprehension, local: LocalNames) -> ast.expr:
+    def _comprehension(self, node: Comprehension, first_source: ast.expr, local: LocalNames) -> ast.expr:
+        """Rewrite a comprehension. The source of its first `for` is rewritten already."""
+        if isinstance(first_source, ast.List | ast.Tuple) and not first_source.elts and isinstance(node, ast.GeneratorExp | ast.ListComp):
+            return placed(ast.List([], ast.Load()), node)  # Nothing tells us what its variable would hold.
         clauses: list[Clause] = []
         for generator in node.generators:
-            loops = self.loop(generator.target, self.value(generator.iter, local), local)
+            loops = self.loop(generator.target, self.value(generator.iter, local) if clauses else first_source, local)
             clauses += [changed(loop, is_async=True) for loop in loops] if generator.is_async else loops
             clauses += [self.condition(test, local) for test in generator.ifs]
-        if isinstance(node, ast.DictComp):
-            return changed(node, generators=loops_of(clauses), key=self.value(node.key, local), value=self.value(node.value, local))
-        return changed(node, generators=loops_of(clauses), elt=self.value(node.elt, local))
+        heads = {field: self.value(getattr(node, field), local) for field in node._fields if field != "generators"}
+        return self._idiom(changed(node, generators=loops_of(clauses), **heads))
+
+    def _check_keeps_value(self, call: ast.Call, local: LocalNames) -> None:
+        """Reject `items.pop()` and `next(items)` for a local name. Its next use would compute the value anew, and not see the change."""
+        match call:
+            case ast.Call(ast.Attribute(ast.Name(name), "pop" | "popitem" | "popleft" | "setdefault")):
+                hint = f"read the item without a change, as in {name}[0], {name}.get(key) or min({name})"
+            case ast.Call(ast.Name("next"), [ast.Name(name), *_]) if "next" not in local.meanings and calls(self.names, call, next):
+                hint = f"assign a list, and write {name}[0] or min({name})"
+            case _:
+                return
+        meaning = local.meanings.get(name)
+        if isinstance(meaning, Definition) and not meaning.compiled_names and not isinstance(meaning.value, ast.Name):
+            raise UnsupportedStatement(f"rules cannot change {name} in place", self.names.span(call), hint=hint)
 
     def _lambda(self, node: ast.Lambda, local: LocalNames) -> ast.expr:
         # The default values belong to the scope around the lambda, so they come before we define the parameters.
@@ -204,3 +231,13 @@ class Rewriter:
                 self.reads = reads
                 return result
         return self._idiom(placed(ast.Call(function, [argument], []), function))
+
+
+def _mixes_rows(names: MethodNames, source: ast.expr) -> bool:
+    """Return whether the items of a source are whole collections, or rows that do not all belong to one collection."""
+    match source:
+        case ast.Tuple(items) | ast.List(items):
+            return any(is_query(names, item) for item in items)
+        case ast.IfExp(_, first, second) | ast.BinOp(first, _, second) if item_shape_of(names, source) is None:
+            return any(isinstance(item_shape_of(names, part), Collection) or _mixes_rows(names, part) for part in (first, second))
+    return False

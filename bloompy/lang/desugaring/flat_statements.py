@@ -10,12 +10,23 @@ from bloompy.ir.nodes import Collection
 from bloompy.lang.comprehension_compiler import check_literal
 from bloompy.lang.desugaring.paths import Path, Test, clauses_of
 from bloompy.lang.desugaring.row_idioms import as_row, none_as_row
-from bloompy.lang.desugaring.shapes import aggregate_in, calls, has_star, holds_queries, is_choice, is_none, is_query, outcomes
+from bloompy.lang.desugaring.shapes import (
+    aggregate_in,
+    calls,
+    has_star,
+    holds_queries,
+    is_choice,
+    is_none,
+    is_query,
+    item_shape_of,
+    outcomes,
+    reads_collections,
+)
 from bloompy.lang.desugaring.shared_calls import with_shared_calls
-from bloompy.lang.desugaring.templates import Query, negated, opened, query_of, tuple_of
+from bloompy.lang.desugaring.templates import Query, built, negated, opened, query_of, tuple_of
 from bloompy.lang.local_variable_type_inference import is_row
 from bloompy.lang.subquery_variable_renaming import free_names, rename_apart
-from bloompy.lang.support_functions import raised
+from bloompy.lang.support_functions import raised, sorted_by
 from bloompy.lang.symbol_table import MethodNames
 from bloompy.lang.syntax_trees import changed, names_in
 
@@ -23,7 +34,7 @@ from bloompy.lang.syntax_trees import changed, names_in
 def parts_of(names: MethodNames, source: ast.expr, path: Path) -> Iterator[tuple[ast.expr, Path]]:
     """Take apart `a if test else b`, `a + b` and `[*a, b]`, where these are lists or queries. Yield each part with its path."""
     match source:
-        case ast.IfExp(test, then, otherwise) if holds_queries(names, source) or any(map(_is_list, outcomes(source))):
+        case ast.IfExp(test, then, otherwise) if holds_queries(names, source) or any(map(_has_rows, outcomes(source))):
             yield from parts_of(names, then, (*path, Test(test)))
             yield from parts_of(names, otherwise, (*path, Test(negated(test), is_else=True)))
         case ast.BinOp(left, ast.Add(), right) if _is_list(source) or (_is_selection(names, left) and _is_selection(names, right)):
@@ -35,6 +46,10 @@ def parts_of(names: MethodNames, source: ast.expr, path: Path) -> Iterator[tuple
                 yield part, path
         case _:
             yield source, path
+
+
+def _has_rows(node: ast.expr) -> bool:
+    return _is_list(node) or isinstance(node, ast.GeneratorExp | ast.SetComp)
 
 
 def _is_list(node: ast.expr) -> bool:
@@ -60,6 +75,8 @@ def flat_queries(names: MethodNames, right_side: ast.expr, path: Path, target: C
         width: the least number of columns that the statement takes, or None for an invariant.
     """
     for part, part_path in parts_of(names, right_side, path):
+        if _is_sorted(names, part) and reads_collections(names, part) and not (target and target.lattice):
+            part = _items_as_rows(names, part)
         if isinstance(part, Query) or (part_path and is_query(names, part)):
             query = part if isinstance(part, Query) else query_of(*opened(names, part), part)
             for head, tests in _heads(names, query.elt, (), width):
@@ -75,6 +92,21 @@ def flat_queries(names: MethodNames, right_side: ast.expr, path: Path, target: C
         for head, head_path in heads:
             check_literal(names, head, target)
             yield under(names, query_of(head, [], head), head_path) if clauses_of(head_path) else head
+
+
+def _is_sorted(names: MethodNames, node: ast.expr) -> bool:
+    """Return whether the node is the list from `sorted(…)`, or a slice of it."""
+    if isinstance(node, ast.Subscript) and isinstance(node.slice, ast.Slice):
+        return _is_sorted(names, node.value)
+    return calls(names, node, sorted, sorted_by)
+
+
+def _items_as_rows(names: MethodNames, items: ast.expr) -> Query:
+    """Return a query with one row for each item of a Python list."""
+    item, loops = opened(names, items)
+    if isinstance(shape := item_shape_of(names, items), tuple):
+        item = tuple_of([built(names, f"_0[{i}]", items, item) for i in range(len(shape))], items)
+    return query_of(item, loops, items)
 
 
 def _heads(names: MethodNames, head: ast.expr, path: Path, width: int | None) -> Iterator[tuple[ast.expr, Path]]:

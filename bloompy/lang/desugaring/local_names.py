@@ -9,6 +9,7 @@ from types import FunctionType
 from attrs import define, evolve, frozen
 
 from bloompy.errors import ArityError, UnsupportedStatement
+from bloompy.lang.borrowed_names import Function
 from bloompy.lang.desugaring.shapes import direct_row, has_star
 from bloompy.lang.desugaring.templates import built, placed
 from bloompy.lang.mistakes.statement_errors import assigned_twice_error
@@ -71,7 +72,7 @@ class LocalNames:
 
     names: MethodNames
     meanings: dict[str, Definition | Unset]
-    helper: FunctionType | None = None
+    helper: Function | None = None
 
     @classmethod
     def at_start(cls, names: MethodNames, body: list[ast.stmt], helper: FunctionType | None = None) -> LocalNames:

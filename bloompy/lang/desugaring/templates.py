@@ -8,7 +8,9 @@ from collections.abc import Iterable
 from typing import TypeAlias, TypeVar
 
 from bloompy.ir.ast_templates import hole, parsed
+from bloompy.ir.nodes import Collection
 from bloompy.lang import support_functions
+from bloompy.lang.desugaring.shapes import item_shape_of
 from bloompy.lang.subquery_variable_renaming import rename_apart
 from bloompy.lang.symbol_table import AsRow, AsVariable, MethodNames, NoLoop
 from bloompy.lang.syntax_trees import all_nodes, changed, copied, names_in
@@ -104,7 +106,11 @@ def opened(names: MethodNames, source: ast.expr) -> tuple[ast.expr, list[ast.com
     if isinstance(source, ast.GeneratorExp | ast.ListComp):
         renamed = rename_apart(source, names_in(*(loop.target for loop in source.generators)), names.fresh_variable)
         return renamed.elt, renamed.generators
-    collection = names.scanned_collection(source)
-    variable = names.fresh("item" if collection is None else collection.name)
-    head = placed(ast.Name(variable, AsVariable() if collection is None else AsRow.of(collection, is_scanned=True)), source)
+    shape = item_shape_of(names, source)
+    if isinstance(shape, Collection):
+        variable = names.fresh(shape.name)
+        head = placed(ast.Name(variable, AsRow.of(shape, is_scanned=names.scanned_collection(source) is not None)), source)
+    else:
+        variable = names.fresh("item")
+        head = placed(ast.Name(variable, AsVariable()), source)
     return head, [ast.comprehension(placed(ast.Name(variable, ast.Store()), source), source, [], 0)]

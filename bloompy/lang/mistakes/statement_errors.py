@@ -62,7 +62,7 @@ def _is_statement(names: MethodNames, node: ast.AST) -> bool:
 
 def assigned_twice_error(names: MethodNames, name: str, at: ast.AST) -> UnsupportedStatement:
     """Return the error for a second assignment to a name."""
-    hint = "choose another name for the second value, or assign it once in each branch of an `if` with an `else`"
+    hint = "choose another name for the second, or assign it once in each branch of an `if` with an `else`"
     return UnsupportedStatement(f"{name!r} is assigned twice", names.span(at), hint=hint)
 
 
