@@ -172,8 +172,8 @@ class IllegalOperator(RuleError):
 class UnsupportedStatement(RuleError):
     """A rule method contains Python that is not a Bloom statement or query.
 
-    A rule method may contain only statements such as `self.c <= query` and `name = query`. bloompy compiles these statements from their
-    source, and Python never calls the method. The hint says what to write.
+    A rule method may contain statements such as `self.c <= query`, assignments, and blocks with `for`, `if` and `match`. bloompy compiles
+    them from their source, and Python never calls the method. The hint says what to write.
 
     Example:
         class Shop(Bloom):
@@ -184,6 +184,7 @@ class UnsupportedStatement(RuleError):
             def choose(self):
                 for i in self.item:
                     self.cheap <= i.name
+                    break
     """
 
     code = "BLM206"
