@@ -8,10 +8,14 @@ from pathlib import Path
 
 from attrs import frozen
 
+RULE_DECORATORS = {"rule", "bootstrap", "migration", "invariant"}
+
 
 @frozen
 class Condition:
     """One `if` of a rule, or one of the sides of its `and`.
+
+    The condition of a block goes for all its statements at once. In `if a or b: continue`, each side of the `or` is a condition.
 
     Attributes:
         file: from the root of the repository.
@@ -53,9 +57,24 @@ def conditions(root: Path, file: str) -> Iterator[Condition]:
     def text(node: ast.expr) -> str:
         return " ".join(source[slice(*span(node))].decode().split())
 
-    for node in ast.walk(ast.parse(source)):
-        for test in node.ifs if isinstance(node, ast.comprehension) else ():
-            sides = test.values if isinstance(test, ast.BoolOp) and isinstance(test.op, ast.And) else [test]
-            for side in sides:
-                others = " and ".join(f"({text(one)})" for one in sides if one is not side)
-                yield Condition(file, side.lineno, text(side), span(test), others or "True")
+    for test, is_exit in _tests(ast.parse(source)):
+        operator, joiner, neutral = (ast.Or, " or ", "False") if is_exit else (ast.And, " and ", "True")
+        sides = test.values if isinstance(test, ast.BoolOp) and isinstance(test.op, operator) else [test]
+        for side in sides:
+            others = joiner.join(f"({text(other)})" for other in sides if other is not side)
+            yield Condition(file, side.lineno, text(side), span(test), others or neutral)
+
+
+def _tests(node: ast.AST, is_in_rule: bool = False) -> Iterator[tuple[ast.expr, bool]]:
+    """Yield the tests of all comprehensions, and of the blocks in rule methods. Each comes with whether it skips the lines below it."""
+    match node:
+        case ast.FunctionDef():
+            is_in_rule = any(ast.unparse(decorator).partition("(")[0] in RULE_DECORATORS for decorator in node.decorator_list)
+        case ast.comprehension():
+            yield from ((test, False) for test in node.ifs)
+        case ast.If() if is_in_rule:
+            yield node.test, isinstance(node.body[-1], ast.Continue | ast.Return)
+        case ast.match_case(guard=ast.expr() as guard) if is_in_rule:
+            yield guard, False
+    for child in ast.iter_child_nodes(node):
+        yield from _tests(child, is_in_rule)
