@@ -125,9 +125,10 @@ class Gather(Trees):
     @rule
     def at_the_root(self) -> None:
         # Only the root has no parent, and its subtree is the whole tree.
-        self.total <= (row(s) for s in self.subtree if not self.parent)
-        self.least_loaded <= ((rank, node, cores) for s in self.subtree if not self.parent
-                              for rank, (cores, node) in enumerate(s.ranking, 1))
+        for s in self.subtree:
+            if not self.parent:
+                self.total <= row(s)
+                self.least_loaded <= ((rank, node, cores) for rank, (cores, node) in enumerate(s.ranking, 1))
 
     @invariant
     def loads_are_not_negative_or_huge(self) -> None:

@@ -185,9 +185,10 @@ class LeaseHolder(LeaseProtocol):
         self.wanted <- self.release
         self.held <- self.release
         given = (row(h) for r in self.release for h in self.held(r))
-        self.given_up <+- (row(h) for h in given)
-        self.returning <+- (row(h) for h in given)
-        # Send the giveback at once, and again at every beat until the server acknowledges it.
-        self.giveback <~ (row(h, server=self.server, holder=self.me) for h in given)
+        for h in given:
+            self.given_up <+- row(h)
+            self.returning <+- row(h)
+            # Send the giveback at once, and again at every beat until the server acknowledges it.
+            self.giveback <~ row(h, server=self.server, holder=self.me)
         self.giveback <~ (row(x, server=self.server, holder=self.me) for b in self.beat for x in self.returning)
         self.returning <- (row(x) for x in self.returned)

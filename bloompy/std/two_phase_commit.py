@@ -96,9 +96,10 @@ class Coordinator(CommitProtocol):
         self.decide <~ (row(o, coordinator=self.me, commit=True) for b in self.beat for o in self.owed)
         self.owed <- (row(d) for d in self.done)
         # Forget the voting state of a decided transaction.
-        self.running <- (v.tx for v in self.verdict)
-        self.party <- (p for v in self.verdict for p in self.party(tx=v.tx))
-        self.yes <- (y for v in self.verdict for y in self.yes(tx=v.tx))
+        for v in self.verdict:
+            self.running <- v.tx
+            self.party <- (p for p in self.party(tx=v.tx))
+            self.yes <- (y for y in self.yes(tx=v.tx))
 
     @rule
     def answering(self) -> None:
@@ -169,9 +170,10 @@ class Participant(CommitProtocol):
         self.final <= (row(d, u) for d in self.decide for u in self.undecided(d))
         self.final <= (row(b, commit=False) for b in self.ballot(yes=False))
         self.learned <= self.final
-        self.decided <+ (row(f, time=self.now) for f in self.final)
-        self.prepared <- (row(f) for f in self.final)
-        self.asked <- (row(f) for f in self.final)
+        for f in self.final:
+            self.decided <+ row(f, time=self.now)
+            self.prepared <- row(f)
+            self.asked <- row(f)
         # Acknowledge every commit, even a duplicate, so that the coordinator can forget the transaction.
         self.done <~ (row(d, participant=self.me) for d in self.decide(commit=True))
         # After a yes this node must not decide alone. It keeps asking the coordinator, however long that takes.

@@ -165,11 +165,12 @@ class VersionedStore(Bloom):
         self.done <= (row(r) for r in self.reading if self.answers[r].n + 1 >= self.read_copies)
         # Respond from the local store. A reply updates `store` and `found` in the same tick, so `store` already includes every reply that
         # we have counted.
-        self.response <= (row(d, values=values_of(versions), context=context_of(versions)) for d in self.done
-                          for versions in (self.store.get(d.key, (d.key, lversions.bottom)).versions,))
-        self.writing <- (d.request for d in self.done)
-        self.reading <- (d.request for d in self.done)
-        self.found <- (f for d in self.done for f in self.found(request=d.request))
+        for d in self.done:
+            self.response <= (row(d, values=values_of(versions), context=context_of(versions))
+                              for versions in (self.store.get(d.key, (d.key, lversions.bottom)).versions,))
+            self.writing <- d.request
+            self.reading <- d.request
+            self.found <- (f for f in self.found(request=d.request))
 
 
 class VersionedServer(VersionedStore):

@@ -108,19 +108,19 @@ class Chunks(Writers, Racks):
 
     @rule
     def add_chunk(self) -> None:
-        # Fail if the leader found no DataNode: with EAGAIN if a retry may help, and with ENOSPC if all disks are full.
-        self.fault <= (row(a, order=6, code="EAGAIN") for a in self.to_addchunk if not a.chain)
-        self.fault <= (row(a, order=6, code="ENOSPC") for a in self.to_addchunk if a.chain == NO_ROOM)
-        self.reason <= (row(a, code="ENOSPC", words="the disks of all live DataNodes are full")
-                        for a in self.to_addchunk if a.chain == NO_ROOM)
-        # Add the chunk at the end of the file. The writer gets its id, and one DataNode for each replica that the file needs.
-        self.fchunk <+ (row(p, seq=self.last_seq[p].seq + 1, chunk=a.index, length=WRITING)
-                        for a in self.to_addchunk if a in self.allowed for p in self.found(a))
-        self.result <= (row(a, value=(a.index, a.chain[:self.by_id[self.found[a]].replication]))
-                        for a in self.to_addchunk if a in self.allowed)
-        # A writer that asks for a new chunk will not continue the previous one. So drop an uncommitted successor.
-        self.undone <= (u for a in self.to_addchunk if a in self.allowed
-                        for p in self.found(a) for u in self.unwritten(fid=p.fid) if u.seq < 0)
+        for a in self.to_addchunk:
+            # Fail if the leader found no DataNode: with EAGAIN if a retry may help, and with ENOSPC if all disks are full.
+            if not a.chain:
+                self.fault <= row(a, order=6, code="EAGAIN")
+            if a.chain == NO_ROOM:
+                self.fault <= row(a, order=6, code="ENOSPC")
+                self.reason <= row(a, code="ENOSPC", words="the disks of all live DataNodes are full")
+            if a in self.allowed:
+                # Add the chunk at the end of the file. The writer gets its id, and one DataNode for each replica that the file needs.
+                self.fchunk <+ (row(p, seq=self.last_seq[p].seq + 1, chunk=a.index, length=WRITING) for p in self.found(a))
+                self.result <= row(a, value=(a.index, a.chain[:self.by_id[self.found[a]].replication]))
+                # A writer that asks for a new chunk will not continue the previous one. So drop an uncommitted successor.
+                self.undone <= (u for p in self.found(a) for u in self.unwritten(fid=p.fid) if u.seq < 0)
 
     @rule
     def faults_of_chunks(self) -> None:

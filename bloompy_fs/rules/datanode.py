@@ -158,13 +158,15 @@ class DataNode(Reporting, PipelineMessages):
         # Send a heartbeat to every NameNode, when the timer fires or there is news. The rack and the disk are sent in separate messages.
         self.beat <= ((self.step,) for t in self.timer)
         self.beat <= ((self.step,) for n in self.nudge)
-        self.heartbeat <~ (row(b, p, node=self.node, address=self.me, data=self.data, host=self.host, cluster=self.cluster.id,
-                               free=0 if self.disk_fault.why else self.usage.free, used=self.usage.used, ballot=self.settled[p].ballot)
-                           for b in self.beat for p in self.peer)
-        self.place <~ (row(b, p, node=self.node, rack=self.rack, web=self.web) for b in self.beat for p in self.peer)
-        self.mount <~ (row(b, p, node=self.node, disk=self.disk) for b in self.beat for p in self.peer)
-        # A failed disk also has no free space in the heartbeat, so a NameNode of an earlier release places nothing here either.
-        self.disk_failure <~ (row(b, p, f, node=self.node) for b in self.beat for f in self.disk_fault if f.why for p in self.peer)
+        for b in self.beat:
+            for p in self.peer:
+                self.heartbeat <~ row(b, p, node=self.node, address=self.me, data=self.data, host=self.host, cluster=self.cluster.id,
+                                      free=0 if self.disk_fault.why else self.usage.free, used=self.usage.used,
+                                      ballot=self.settled[p].ballot)
+                self.place <~ row(b, p, node=self.node, rack=self.rack, web=self.web)
+                self.mount <~ row(b, p, node=self.node, disk=self.disk)
+            # A failed disk also has no free space in the heartbeat, so a NameNode of an earlier release places nothing here either.
+            self.disk_failure <~ (row(b, p, f, node=self.node) for f in self.disk_fault if f.why for p in self.peer)
 
     @rule
     def joining(self) -> None:
@@ -191,9 +193,10 @@ class DataNode(Reporting, PipelineMessages):
         self.lapses <+- (row(x, n=self.lapses[x].n + 1) for x in self.lapsed)
         self.member <- self.lapsed
         self.settled <- self.lapsed
-        self.acked <- (a for x in self.lapsed for a in self.acked(nn=x.nn))
-        self.said <- (s for x in self.lapsed for s in self.said(nn=x.nn))
-        self.gone <- (g for x in self.lapsed for g in self.gone(nn=x.nn))
+        for x in self.lapsed:
+            self.acked <- (a for a in self.acked(nn=x.nn))
+            self.said <- (s for s in self.said(nn=x.nn))
+            self.gone <- (g for g in self.gone(nn=x.nn))
 
     @rule
     def obeying(self) -> None:
@@ -249,10 +252,13 @@ class DataNode(Reporting, PipelineMessages):
         self.accepted <= (row(r) for r in self.report_ack if r.node == self.node and self.member(r, registration=r.registration)
                           and any(s.no <= r.no for s in self.said(r, length=r.length, state=r.state)))
         # Record what the NameNode now knows. Once it knows that a chunk is gone, no row about that chunk is left.
-        self.said <- (row(a) for a in self.accepted)
-        self.acked <+- (a for a in self.accepted if a.state != "gone" and a not in self.lapsed)
-        self.acked <- (row(a) for a in self.accepted if a.state == "gone")
-        self.gone <- (row(a) for a in self.accepted if a.state == "gone")
+        for a in self.accepted:
+            self.said <- row(a)
+            if a.state != "gone" and a not in self.lapsed:
+                self.acked <+- a
+            if a.state == "gone":
+                self.acked <- row(a)
+                self.gone <- row(a)
         # A chunk that is on disk again must not be reported as gone.
         self.gone <- (g for g in self.gone if g in self.local)
         # If more chunks wait for their report, send the next batch at once.

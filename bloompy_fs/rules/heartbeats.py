@@ -153,9 +153,12 @@ class Membership(Reporting):
                       and not any(m.no > r.no for m in self.reported(r, registration=r.registration)))
         self.reported <+- (row(t, no=agg.max(t.no)) for t in self.told)
         # Record the replica, or delete it if it is gone. Then acknowledge the report.
-        self.hb_chunk <+- (row(t) for t in self.told if t.state != "gone" and t not in self.joins)
-        self.hb_chunk <- (row(t) for t in self.told if t.state == "gone")
-        self.report_ack <~ (row(t, nn=self.me) for t in self.told)
+        for t in self.told:
+            if t.state != "gone" and t not in self.joins:
+                self.hb_chunk <+- row(t)
+            if t.state == "gone":
+                self.hb_chunk <- row(t)
+            self.report_ack <~ row(t, nn=self.me)
 
     @rule
     def sweeping(self) -> None:

@@ -225,9 +225,10 @@ class Sessions(Operations, Protocol):
     def order(self) -> None:
         # Advance `reached` over the new entries, and record a new gap.
         self.position <= (row(d) for d in self.decided)
-        self.position <= ((x.after + x.distance,) for x in self.leaping)
-        self.gap <+ (row(x, upto=x.after + x.distance) for x in self.leaping)
-        self.skipped <+- ((self.skipped.numbers + x.distance,) for x in self.leaping)
+        for x in self.leaping:
+            self.position <= (x.after + x.distance,)
+            self.gap <+ row(x, upto=x.after + x.distance)
+            self.skipped <+- (self.skipped.numbers + x.distance,)
         self.last <= (agg.max(p.index) for p in self.position)
         self.reached <+- self.last
         # The queue holds the entries that have waited, and the new ones. The statements below find the entries that must wait.

@@ -76,12 +76,16 @@ class Attempts(Windows):
         self.first <= (row(r, n=agg.min(r.n)) for r in self.report(state="DONE")
                        if r in self.live and r not in self.holder and r not in self.done and r in self.active)
 
-        # Two kinds of task have nothing to commit, and succeed at once: maps whose output goes to reduces, and all tasks of a job without
-        # output.
-        self.success <= (row(f) for f in self.first if f.taskid < self.active[f].maps and self.active[f].reduces > 0)
-        self.success <= (row(f) for f in self.first if self.destination(jobid=f.jobid, output=""))
-        # All other winners get the permission to commit.
-        self.grant <+- (row(f) for f in self.first if f not in self.success)
+        for f in self.first:
+            # Two kinds of task have nothing to commit, and succeed at once: maps whose output goes to reduces, and all tasks of a job
+            # without output.
+            if f.taskid < self.active[f].maps and self.active[f].reduces > 0:
+                self.success <= row(f)
+            if self.destination(jobid=f.jobid, output=""):
+                self.success <= row(f)
+            # All other winners get the permission to commit.
+            if f not in self.success:
+                self.grant <+- row(f)
         self.grant <- (g for r in self.retired for g in self.grant(jobid=r.jobid))
 
         # Send `commit` only once the row appears in `grant`. By then, the row is on disk.
@@ -107,10 +111,13 @@ class Attempts(Windows):
         # An attempt is killed if it is no longer needed, or if its tracker is lost or has restarted.
         # An attempt that still waits for a slot is also killed if its task moves to another tracker (`taken_back`).
         # A kill is not the task's fault, so it does not count as a failure.
-        self.ending <= (row(a, rank=2, state="KILLED", error="another attempt finished first") for a in self.live if a in self.done)
-        self.ending <= (row(a, rank=3, state="KILLED", error="the job has ended") for a in self.live if a in self.over)
-        self.ending <= (row(a, rank=4, state="KILLED", error="lost with tracker " + a.tracker)
-                        for a in self.live if not self.tracker(name=a.tracker, incarnation=a.incarnation))
+        for a in self.live:
+            if a in self.done:
+                self.ending <= row(a, rank=2, state="KILLED", error="another attempt finished first")
+            if a in self.over:
+                self.ending <= row(a, rank=3, state="KILLED", error="the job has ended")
+            if not self.tracker(name=a.tracker, incarnation=a.incarnation):
+                self.ending <= row(a, rank=4, state="KILLED", error="lost with tracker " + a.tracker)
         self.ending <= (row(t, rank=5, state="KILLED", error="it was waiting, and moved to a free slot elsewhere") for t in self.taken_back)
         # The output of a map stays at its tracker.
         # If that tracker is lost while reduces are unfinished, even a successful map attempt is killed, so that its task runs again.

@@ -86,16 +86,20 @@ class Jobs(Relations):
 
         # Store each new job with its tasks: first the maps, then the reduces, then the commit task.
         new = (row(s, n, self.wanted[n]) for n in self.new_job for s in self.submit(client=n.client, reqid=n.reqid))
-        self.submission <+ (row(n) for n in new)
-        self.job <+ (row(n, submit=self.now) for n in new)
-        self.job_code <+ (row(n) for n in new)
-        self.destination <+ (row(n) for n in new)
-        self.eager <+ (row(n) for n in new if n.early)
-        self.flow <+ (row(n) for n in new if n.run)
-        self.task <+ (row(n, taskid=taskid, kind="map", partition=taskid) for n in new for taskid in range(n.maps))
-        self.task <+ (row(n, taskid=n.maps + partition, kind="reduce", partition=partition) for n in new for partition in range(n.reduces))
-        self.task <+ (row(n, taskid=n.maps + n.reduces, kind="commit", partition=0) for n in new if n.output)
-        self.task_loc <+ (row(n, taskid=taskid, host=host) for n in new for taskid, hosts in enumerate(n.hosts) for host in hosts)
+        for n in new:
+            self.submission <+ row(n)
+            self.job <+ row(n, submit=self.now)
+            self.job_code <+ row(n)
+            self.destination <+ row(n)
+            if n.early:
+                self.eager <+ row(n)
+            if n.run:
+                self.flow <+ row(n)
+            self.task <+ (row(n, taskid=taskid, kind="map", partition=taskid) for taskid in range(n.maps))
+            self.task <+ (row(n, taskid=n.maps + partition, kind="reduce", partition=partition) for partition in range(n.reduces))
+            if n.output:
+                self.task <+ row(n, taskid=n.maps + n.reduces, kind="commit", partition=0)
+            self.task_loc <+ (row(n, taskid=taskid, host=host) for taskid, hosts in enumerate(n.hosts) for host in hosts)
 
         # Reply to new jobs, to retries, and to rejected submissions. The tables are durable, so a job is on disk before its reply is sent.
         self.submitted <~ (row(n, error="") for n in new)
@@ -187,16 +191,17 @@ class Jobs(Relations):
         self.job_code <- self.retired
         self.destination <- self.retired
         self.eager <- self.retired
-        self.task <- (t for r in self.retired for t in self.task(jobid=r.jobid))
-        self.task_loc <- (t for r in self.retired for t in self.task_loc(jobid=r.jobid))
-        self.attempt <- (a for r in self.retired for a in self.attempt(jobid=r.jobid))
-        self.ended <- (e for r in self.retired for e in self.ended(jobid=r.jobid))
-        self.progress <- (p for r in self.retired for p in self.progress(jobid=r.jobid))
-        self.waited <- (w for r in self.retired for w in self.waited(jobid=r.jobid))
-        self.slowness <- (s for r in self.retired for s in self.slowness(jobid=r.jobid))
-        self.answered <- (a for r in self.retired for a in self.answered(jobid=r.jobid))
-        self.counter <- (c for r in self.retired for c in self.counter(jobid=r.jobid))
-        self.submission <- (s for r in self.retired for s in self.submission(jobid=r.jobid))
+        for r in self.retired:
+            self.task <- (t for t in self.task(jobid=r.jobid))
+            self.task_loc <- (t for t in self.task_loc(jobid=r.jobid))
+            self.attempt <- (a for a in self.attempt(jobid=r.jobid))
+            self.ended <- (e for e in self.ended(jobid=r.jobid))
+            self.progress <- (p for p in self.progress(jobid=r.jobid))
+            self.waited <- (w for w in self.waited(jobid=r.jobid))
+            self.slowness <- (s for s in self.slowness(jobid=r.jobid))
+            self.answered <- (a for a in self.answered(jobid=r.jobid))
+            self.counter <- (c for c in self.counter(jobid=r.jobid))
+            self.submission <- (s for s in self.submission(jobid=r.jobid))
 
         # The newest `keep_jobs` jobs keep their name, status and times.
         # Count the newer jobs instead of subtracting job numbers, because a restart can leave a gap in the numbers.

@@ -69,15 +69,18 @@ class Queues(Relations):
 
     @rule
     def queue(self) -> None:
-        # Maps may start at once. Reduces may start when the fraction of finished maps reaches `slow_start`.
-        self.due <= (row(j, kind="map") for j in self.active)
-        self.due <= (row(j, kind="reduce") for j in self.active if self.finished[j.jobid, "map"].tasks >= self.slow_start * j.maps)
-        # In a job that gives partial results, reduces start as soon as the first map is launched (Condie et al., "MapReduce Online", NSDI
-        # 2010, §3.1).
-        self.due <= (row(j, kind="reduce") for j in self.active if j in self.eager and self.served(jobid=j.jobid))
-        # The commit task starts when all other tasks are done.
-        self.due <= (row(j, kind="commit") for j in self.active
-                     if self.finished[j.jobid, "map"].tasks == j.maps and self.finished[j.jobid, "reduce"].tasks == j.reduces)
+        for j in self.active:
+            # Maps may start at once. Reduces may start when the fraction of finished maps reaches `slow_start`.
+            self.due <= row(j, kind="map")
+            if self.finished[j.jobid, "map"].tasks >= self.slow_start * j.maps:
+                self.due <= row(j, kind="reduce")
+            # In a job that gives partial results, reduces start as soon as the first map is launched (Condie et al., "MapReduce Online",
+            # NSDI 2010, §3.1).
+            if j in self.eager and self.served(jobid=j.jobid):
+                self.due <= row(j, kind="reduce")
+            # The commit task starts when all other tasks are done.
+            if self.finished[j.jobid, "map"].tasks == j.maps and self.finished[j.jobid, "reduce"].tasks == j.reduces:
+                self.due <= row(j, kind="commit")
         # A task waits if it is neither running nor done (`taken`), and has not failed too often.
         self.waiting <= (row(t, d, failed=t in self.failures) for d in self.due for t in self.task(jobid=d.jobid, kind=d.kind)
                          if t not in self.taken and self.failures[t].attempts < self.max_attempts)

@@ -39,12 +39,17 @@ class Learner(Proposer):
     def begin(self) -> None:
         # At its very first start, a founding member has an empty log, and takes the membership from the param `members`.
         # A node that is being added has no `members`. It gets its rows of `applied` and `config` from a snapshot.
-        self.applied <+ ((0, 0) for s in self.starting if self.members and not self.applied)
-        self.config <+ ((self.members, self.members, 0) for s in self.starting if self.members and not self.config)
-        # After a restart, this node no longer knows the leader. But before the restart, it may have granted the leader a lease, that is,
-        # promised to help no other candidate for a while. So act as if a heartbeat had just come from an unknown leader, unless a real
-        # leader gives a `sign` of life in this tick.
-        self.following <+ (("", LOWEST, self.now, self.now + self.election_s * (1 + self.rand)) for s in self.starting if not self.sign)
+        for s in self.starting:
+            if self.members:
+                if not self.applied:
+                    self.applied <+ (0, 0)
+                if not self.config:
+                    self.config <+ (self.members, self.members, 0)
+            # After a restart, this node no longer knows the leader.
+            # But before the restart, it may have granted the leader a lease, that is, promised to help no other candidate for a while.
+            # So act as if a heartbeat had just come from an unknown leader, unless a real leader gives a `sign` of life in this tick.
+            if not self.sign:
+                self.following <+ ("", LOWEST, self.now, self.now + self.election_s * (1 + self.rand))
 
     @rule
     def learning(self) -> None:

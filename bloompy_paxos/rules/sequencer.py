@@ -183,19 +183,21 @@ class Sequencer(Admissions):
     def favouring(self) -> None:
         self.suitor <= (row(m, needs=m.group[2], time=m.group[3], tries=m.group[4]) for m in self.canvass
                         if self.is_own(m.group, self.founded.time))
-        # A candidate that would switch the tables needs a majority that can hold the new ones.
-        self.unfit <= (s.candidate for s in self.suitor if s.needs not in (0, self.about.signature))
-        # A candidate that lags would have to catch up first. But if it has the group's tables and this node has not, no other may be left.
-        self.unfit <= (s.candidate for s in self.suitor for a in self.about if (s.needs or not a.would_switch)
-                       and self.applied.slot > s.applied + (self.window if a.has_snapshots else 0) and s.candidate != self.me)
-        # Support a higher ballot only if the leader has hung up or is silent, or if this node has known no leader since its start.
-        self.favour <~ (row(s, member=self.me) for s in self.suitor for f in self.following if s.ballot > self.promised.ballot
-                        and not self.sign and s.candidate not in self.unfit
-                        and (abs(s.time - self.now) <= CLOCKS_APART_S or s.tries >= LAST_RESORT_TRIES)
-                        and (f.leader in self.gone or not f.leader or not f.heard <= self.now < f.heard + self.election_s))
-        # If the candidate's ballot is too low, tell it the promised ballot, so that its next pre-vote uses a higher ballot.
-        self.nack <~ (row(s, leader=s.candidate, acceptor=self.me, promised=p.ballot)
-                      for s in self.suitor for p in self.promised if s.ballot <= p.ballot)
+        for s in self.suitor:
+            # A candidate that would switch the tables needs a majority that can hold the new ones.
+            if s.needs not in (0, self.about.signature):
+                self.unfit <= s.candidate
+            # A candidate that lags would have to catch up first.
+            # But if it has the group's tables and this node has not, no other may be left.
+            self.unfit <= (s.candidate for a in self.about if (s.needs or not a.would_switch)
+                           and self.applied.slot > s.applied + (self.window if a.has_snapshots else 0) and s.candidate != self.me)
+            # Support a higher ballot only if the leader has hung up or is silent, or if this node has known no leader since its start.
+            self.favour <~ (row(s, member=self.me) for f in self.following if s.ballot > self.promised.ballot
+                            and not self.sign and s.candidate not in self.unfit
+                            and (abs(s.time - self.now) <= CLOCKS_APART_S or s.tries >= LAST_RESORT_TRIES)
+                            and (f.leader in self.gone or not f.leader or not f.heard <= self.now < f.heard + self.election_s))
+            # If the candidate's ballot is too low, tell it the promised ballot, so that its next pre-vote uses a higher ballot.
+            self.nack <~ (row(s, leader=s.candidate, acceptor=self.me, promised=p.ballot) for p in self.promised if s.ballot <= p.ballot)
         # A new leader can run no tick before it has all decided entries, so it fetches them without waiting for a pulse.
         self.ahead <= ((m.acceptor, m.applied) for m in self.p1b(ballot=self.ballot.ballot))
 

@@ -73,7 +73,8 @@ class Moving(Partitioning, stages=[listing_added_tables]):
         self.fault <= (row(t, order=8, code="EEXIST") for t in self.to_take for p in self.found(t.path) if p.is_dir or not t.replace)
         # Remove a file that is in the way. Then insert the inode under its old id, with its chunks and belongings.
         arrivals = (row(t, c) for t in self.to_take if t in self.allowed for c in self.cargo(t))
-        self.removed <= (row(self.found[x.path]) for x in arrivals)
-        self.inode <+- (row(x, parent=self.found[parent_of(x.path)].fid, name=name_of(x.path), is_dir=False) for x in arrivals)
-        self.fchunk <+ ((x.fid, seq, chunk, length) for x in arrivals for seq, chunk, length in x.chunks)
-        self.arriving <= ((x.fid, table, values) for x in arrivals for table, values in x.belongings)
+        for x in arrivals:
+            self.removed <= row(self.found[x.path])
+            self.inode <+- row(x, parent=self.found[parent_of(x.path)].fid, name=name_of(x.path), is_dir=False)
+            self.fchunk <+ ((x.fid, seq, chunk, length) for seq, chunk, length in x.chunks)
+            self.arriving <= ((x.fid, table, values) for table, values in x.belongings)

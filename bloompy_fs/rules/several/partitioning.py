@@ -114,12 +114,16 @@ class Partitioning(NameNode):
     def spread_requests(self) -> None:
         # All partitions have all directories, so all must take part in creating, removing, changing or renaming a directory.
         several = (c for c in self.coming if len(self.partitions) > 1)
-        self.whole <= (row(c) for c in several if c.op == "mkdir" and self.found[parent_of(c.path)].is_dir)
-        self.whole <= (row(c) for c in several if c.op in ("rm", "chmod", "chown", "utime") and c in self.on_directory)
-        self.whole <= (row(a) for c in several if c in self.on_directory for a in self.aim(c) if self.found[parent_of(a.path)].is_dir)
-        # Renaming a file needs two partitions if its source and its destination are on different ones.
-        self.crossing <= (row(c) for c in several if c not in self.on_directory
-                          and self.nearest[self.aim[c].path].partition != self.nearest[c.path].partition)
+        for c in several:
+            if c.op == "mkdir" and self.found[parent_of(c.path)].is_dir:
+                self.whole <= row(c)
+            if c.op in ("rm", "chmod", "chown", "utime") and c in self.on_directory:
+                self.whole <= row(c)
+            if c in self.on_directory:
+                self.whole <= (row(a) for a in self.aim(c) if self.found[parent_of(a.path)].is_dir)
+            # Renaming a file needs two partitions if its source and its destination are on different ones.
+            if c not in self.on_directory and self.nearest[self.aim[c].path].partition != self.nearest[c.path].partition:
+                self.crossing <= row(c)
         self.joint <= self.whole
         self.joint <= self.crossing
 

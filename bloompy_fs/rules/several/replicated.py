@@ -234,8 +234,10 @@ class ReplicatedNameNode(
     @rule
     def reads(self) -> None:
         # Ask the log whether this replica still leads. All reads of a tick share one check, which has the number of the tick as its id.
-        self.log.read <= ((self.step,) for f in self.fresh if f.op in READS)
-        self.look_now <= (row(f, id=self.step, upto=UNKNOWN) for f in self.fresh if f.op in READS)
+        for f in self.fresh:
+            if f.op in READS:
+                self.log.read <= (self.step,)
+                self.look_now <= row(f, id=self.step, upto=UNKNOWN)
         self.look_now <= (k for k in self.looking if k not in self.fresh)
         # When the check succeeds, note the highest decided index. The read must see all entries up to it.
         self.confirmed <= (row(k, upto=max(self.reached.index, self.last.index))

@@ -236,10 +236,13 @@ class Transactions(Moving):
         # The outcome is the vote. It is stored as an answer, so a repeated prepare gets the same vote. A yes also takes the locks.
         self.answered <+ (v for t in self.trial if not self.hopeless(tx=t.tx) for v in self.verdict(t))
         possible = (t for t in self.trial if not self.fault(session=t.session, reqid=t.reqid))
-        self.prepared <+ (row(t) for t in possible)
-        # A yes to a `give` has the file that moves (`Moving.pack`). A yes to a `take` names the added tables that the file may bring.
-        self.result <= (row(t, value=()) for t in possible if t.op not in ("give", "take"))
-        self.result <= (row(t, value=tuple(sorted(a.table for a in self.added_table))) for t in possible if t.op == "take")
+        for t in possible:
+            self.prepared <+ row(t)
+            # A yes to a `give` has the file that moves (`Moving.pack`). A yes to a `take` names the added tables that the file may bring.
+            if t.op not in ("give", "take"):
+                self.result <= row(t, value=())
+            if t.op == "take":
+                self.result <= row(t, value=tuple(sorted(a.table for a in self.added_table)))
         # Send each outcome to the coordinator, for a prepare and for a decision alike. A repeated instruction gets the stored answer.
         self.instructed <~ (row(v, address=address, number=v.reqid, partition=self.partition) for v in self.verdict(session=TRANSACTIONS)
                             if self.leads and self.partition != COORDINATOR for address in self.partitions[COORDINATOR])
@@ -293,17 +296,18 @@ class Transactions(Moving):
                         and (self.partition != COORDINATOR or d.reqid // STEPS in self.transaction))
         # On commit, attempt the prepared share, this time for real. Its locks have kept it valid. A new directory gets the number of the
         # transaction as its id, so all partitions agree on it.
-        self.lookup <= ((path, parent_of(path), name_of(path)) for r in self.ruling(commit=True) for p in self.prepared(r)
-                        for path in paths_sought(p.op, p.path, p.args))
-        self.attempt <= (row(r, index=r.tx, op=p.op, path=p.path, args=as_logged(p.op, p.args))
-                         for r in self.ruling(commit=True) for p in self.prepared(r))
-        # A subclass may have checks that no lock keeps true, such as a limit on all files. The other partitions commit regardless.
-        self.irrevocable <= (row(r) for r in self.ruling(commit=True))
-        self.cargo <= (row(r, fid=fid, replication=replication, time=time, chunks=chunks, belongings=belongings)
-                       for r in self.ruling(commit=True) if self.prepared(r, op="take")
-                       for fid, replication, time, chunks, belongings in [unpacked(r.cargo)])
-        # The coordinator may have no share of its own. Its decision then succeeds without an attempt.
-        self.result <= (row(r, value=()) for r in self.ruling(commit=True) if r not in self.prepared)
+        for r in self.ruling(commit=True):
+            for p in self.prepared(r):
+                self.lookup <= ((path, parent_of(path), name_of(path)) for path in paths_sought(p.op, p.path, p.args))
+                self.attempt <= row(r, index=r.tx, op=p.op, path=p.path, args=as_logged(p.op, p.args))
+            # A subclass may have checks that no lock keeps true, such as a limit on all files. The other partitions commit regardless.
+            self.irrevocable <= row(r)
+            if self.prepared(r, op="take"):
+                self.cargo <= (row(r, fid=fid, replication=replication, time=time, chunks=chunks, belongings=belongings)
+                               for fid, replication, time, chunks, belongings in [unpacked(r.cargo)])
+            # The coordinator may have no share of its own. Its decision then succeeds without an attempt.
+            if r not in self.prepared:
+                self.result <= row(r, value=())
         self.fault <= (row(r, order=0, code=CANCELLED) for r in self.ruling(commit=False))
 
     @rule
@@ -317,19 +321,24 @@ class Transactions(Moving):
     def conclude(self) -> None:
         # The coordinator answers the client. After an abort, the client gets the error that caused the abort.
         concluded = (row(t, commit=r.commit, code=r.code, step=r.reqid) for r in self.ruling for t in self.transaction(r))
-        self.transaction <- (row(c) for c in concluded)
-        self.fault <= (row(c, order=0) for c in concluded if not c.commit)
-        # A move returns the new path of the file. Any other request returns the result of the coordinator's own share.
-        self.result <= (row(c, value=(s.path,)) for c in concluded if c.commit for s in self.share(tx=c.tx, op="take"))
-        self.result <= (row(c, value=self.result[TRANSACTIONS, c.step].value) for c in concluded
-                        if c.commit and not self.share(tx=c.tx, op="take"))
+        for c in concluded:
+            self.transaction <- row(c)
+            if not c.commit:
+                self.fault <= row(c, order=0)
+            if c.commit:
+                # A move returns the new path of the file. Any other request returns the result of the coordinator's own share.
+                self.result <= (row(c, value=(s.path,)) for s in self.share(tx=c.tx, op="take"))
+                if not self.share(tx=c.tx, op="take"):
+                    self.result <= row(c, value=self.result[TRANSACTIONS, c.step].value)
         self.answered <+ (v for c in concluded for v in self.verdict(c))
 
     @rule
     def say_decide(self) -> None:
         # Record the decision durably. Send it at once, and again at each retry, to each participant that has not confirmed it.
-        self.decision <+ (row(r) for r in self.ruling if r in self.transaction)
-        self.announced <= (row(r) for r in self.ruling if r in self.transaction)
+        for r in self.ruling:
+            if r in self.transaction:
+                self.decision <+ row(r)
+                self.announced <= row(r)
         self.announced <= (d for t in self.retry for d in self.decision)
         self.owing <= (row(s) for s in self.share if s.partition != self.partition and s not in self.done)
         # Only the partition that takes a file needs the cargo.

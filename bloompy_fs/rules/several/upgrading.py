@@ -46,13 +46,14 @@ class Upgrading(NameNode):
 
     @rule
     def wait_for_the_upgrade(self) -> None:
-        # During the upgrade, the lease of an HDFS writer must not expire, even if its file has no open chunk.
-        # The writer's request for a new chunk may already be in the log. If the lease expired, the writer would fill that chunk after its
-        # lease has ended.
-        self.kept_open <= (row(p) for b in self.before_pipelines for p in self.piped)
-        # `recover` must wait, because it names no lease. It could end the lease of an HDFS writer whose `append` is still in the log.
-        self.premature <= (row(r) for b in self.before_pipelines for r in self.asked(op="recover") if r not in self.answered)
-        # A `quota` request that leaves one limit unchanged must wait, because 0.1.0 would remove that limit.
-        self.premature <= (row(r) for b in self.before_pipelines for r in self.asked(op="quota") if keeps_a_limit(r.args))
+        for b in self.before_pipelines:
+            # During the upgrade, the lease of an HDFS writer must not expire, even if its file has no open chunk.
+            # The writer's request for a new chunk may already be in the log.
+            # If the lease expired, the writer would fill that chunk after its lease has ended.
+            self.kept_open <= (row(p) for p in self.piped)
+            # `recover` must wait, because it names no lease. It could end the lease of an HDFS writer whose `append` is still in the log.
+            self.premature <= (row(r) for r in self.asked(op="recover") if r not in self.answered)
+            # A `quota` request that leaves one limit unchanged must wait, because 0.1.0 would remove that limit.
+            self.premature <= (row(r) for r in self.asked(op="quota") if keeps_a_limit(r.args))
         self.unfit <= (row(p, order=2, code="EAGAIN") for p in self.premature)
         self.reason <= (row(p, code="EAGAIN", words=UPGRADE_FIRST) for p in self.premature)

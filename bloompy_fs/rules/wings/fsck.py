@@ -26,11 +26,12 @@ class Fsck(Shortages):
     @rule
     def look_for_flaws(self) -> None:
         # Each statement joins with the request, so these views cost nothing while nobody asks.
-        self.flaw <= (row(self.owner[s], s, kind="short", node="") for a in self.to_fsck if a in self.allowed
-                       for s in self.short)
-        self.flaw <= (row(self.owner[x], x, kind="lost", node="") for a in self.to_fsck if a in self.allowed for x in self.lost)
-        self.flaw <= (row(self.owner[b], b, kind="corrupt") for a in self.to_fsck if a in self.allowed for b in self.damaged)
-        self.flaw <= (row(f, kind="writing", chunk=0, node="") for a in self.to_fsck if a in self.allowed for f in self.open_file)
+        for a in self.to_fsck:
+            if a in self.allowed:
+                self.flaw <= (row(self.owner[s], s, kind="short", node="") for s in self.short)
+                self.flaw <= (row(self.owner[x], x, kind="lost", node="") for x in self.lost)
+                self.flaw <= (row(self.owner[b], b, kind="corrupt") for b in self.damaged)
+                self.flaw <= (row(f, kind="writing", chunk=0, node="") for f in self.open_file)
         self.flawed <= (row(f, short=agg.sum(f.kind == "short"), lost=agg.sum(f.kind == "lost"), corrupt=agg.sum(f.kind == "corrupt"),
                             writing=agg.any(f.kind == "writing")) for f in self.flaw)
         # `Shortages` computes the paths of these files, into `path_of`.

@@ -45,15 +45,15 @@ class Members(Appending, Replication):
 
     @rule
     def tell_members(self) -> None:
-        # List the live DataNodes.
-        self.member <= (row(a, d, told=(d.node, d.data, d.host, h.free, h.used, h.seen, d.rack, d.web,
-                                        "live" if d not in self.retiring else "left" if d in self.free_to_go else "leaving",
-                                        self.mounted[d].disk))
-                        for a in self.allowed(op="datanodes") for d in self.located for h in self.heard(d))
-        # Add the dead DataNodes. A decommissioning DataNode also counts as dead if this NameNode has no record of it.
-        self.member <= (row(a, s, told=(s.node, "", s.host, 0, 0, s.seen, s.rack, "", "dead", ""))
-                        for a in self.allowed(op="datanodes") for s in self.silent if s not in self.datanode)
-        self.member <= (row(a, told=(x.node, "", "", 0, 0, 0.0, "", "", "dead", ""))
-                        for a in self.allowed(op="datanodes") for x in self.retiring if x not in self.datanode and x not in self.silent)
-        self.result <= (row(a, value=tuple(sorted(m.told for m in self.member(session=a.session, reqid=a.reqid))))
-                        for a in self.allowed(op="datanodes"))
+        for a in self.allowed(op="datanodes"):
+            # List the live DataNodes.
+            self.member <= (row(a, d, told=(d.node, d.data, d.host, h.free, h.used, h.seen, d.rack, d.web,
+                                            "live" if d not in self.retiring else "left" if d in self.free_to_go else "leaving",
+                                            self.mounted[d].disk))
+                            for d in self.located for h in self.heard(d))
+            # Add the dead DataNodes. A decommissioning DataNode also counts as dead if this NameNode has no record of it.
+            self.member <= (row(a, s, told=(s.node, "", s.host, 0, 0, s.seen, s.rack, "", "dead", ""))
+                            for s in self.silent if s not in self.datanode)
+            self.member <= (row(a, told=(x.node, "", "", 0, 0, 0.0, "", "", "dead", ""))
+                            for x in self.retiring if x not in self.datanode and x not in self.silent)
+            self.result <= row(a, value=tuple(sorted(m.told for m in self.member(session=a.session, reqid=a.reqid))))

@@ -132,19 +132,24 @@ class Permissions(Shortages, Lengths):
     def what_they_need(self) -> None:
         # Every request needs EXECUTE on the directories above its path, and whatever its operation needs on the path itself. Adding or
         # removing a name needs WRITE on the parent.
-        self.need <= (row(b, path=over, access=EXECUTE) for b in self.bound for over in ancestors(b.path))
-        self.need <= (row(b, access=access) for b in self.bound for access in access_to(b.op, b.args))
-        self.need <= (row(b, path=parent_of(b.path), access=WRITE) for b in self.bound if b.op in NAMING)
+        for b in self.bound:
+            self.need <= (row(b, path=over, access=EXECUTE) for over in ancestors(b.path))
+            self.need <= (row(b, access=access) for access in access_to(b.op, b.args))
+            if b.op in NAMING:
+                self.need <= row(b, path=parent_of(b.path), access=WRITE)
         # A rename also needs EXECUTE on the directories above its destination, and WRITE on the destination's parent.
-        self.need <= (row(g, path=over, access=EXECUTE) for g in self.goal if g in self.bound for over in ancestors(g.path))
-        self.need <= (row(g, path=parent_of(g.path), access=WRITE) for g in self.goal if g in self.bound)
-        # Renaming an unfinished file over another file overwrites that file, so it needs WRITE there.
-        self.need <= (row(g, access=WRITE) for g in self.goal if g in self.bound
-                       for p in self.found(g.origin) for u in self.unfinished(p))
+        for g in self.goal:
+            if g in self.bound:
+                self.need <= (row(g, path=over, access=EXECUTE) for over in ancestors(g.path))
+                self.need <= row(g, path=parent_of(g.path), access=WRITE)
+                # Renaming an unfinished file over another file overwrites that file, so it needs WRITE there.
+                self.need <= (row(g, access=WRITE) for p in self.found(g.origin) for u in self.unfinished(p))
         # `concat` reads and removes its sources.
-        self.need <= (row(t, access=READ) for t in self.concat_source if t in self.bound)
-        self.need <= (row(t, path=over, access=EXECUTE) for t in self.concat_source if t in self.bound for over in ancestors(t.path))
-        self.need <= (row(t, path=parent_of(t.path), access=WRITE) for t in self.concat_source if t in self.bound)
+        for t in self.concat_source:
+            if t in self.bound:
+                self.need <= row(t, access=READ)
+                self.need <= (row(t, path=over, access=EXECUTE) for over in ancestors(t.path))
+                self.need <= row(t, path=parent_of(t.path), access=WRITE)
         # `rm -r` empties every directory of the subtree, so it needs access to each non-empty directory there.
         # `Summaries` adds its own requests to `within`, to get the same walk and check.
         self.within <= (row(r, p) for r in self.to_rm(recursive=True) if r in self.bound for p in self.found(r.path, is_dir=True))

@@ -116,19 +116,22 @@ class Quotas(Summaries, Listings):
         # Estimate the need of each queued entry before it is applied. A new file or directory needs a name, and a new chunk at least one
         # byte.
         self.charged <= (row(w, of=q.fid) for w in self.writes for over in lineage(w.path) for q in self.quota(over))
-        self.estimate <= (row(c, names=int(q.op in MAKING), space=int(q.op == "addchunk")) for c in self.charged
-                          for q in self.queue(c.index) if q.op in MAKING or q.op == "addchunk")
-        self.estimate <= (row(c, names=0, space=ANY) for c in self.charged for q in self.queue(c.index) if wants_full_chunk(q.op, q.args))
-        # A commit needs at most its whole length, for each replica.
-        self.estimate <= (row(c, names=0, space=argument("length", q.op, q.args) * self.by_id[o.fid].replication)
-                          for c in self.charged for q in self.queue(c.index) if q.op == "commit"
-                          for o in self.owner(argument("chunk", q.op, q.args)))
-        # For these operations the need depends on state that earlier entries may still change. `ANY` forces them to be applied one per
-        # tick.
-        self.estimate <= (row(c, names=0, space=ANY) for c in self.charged for q in self.queue(c.index)
-                          if q.op in ("setrep", "concat") or (q.op == "commit" and argument("chunk", q.op, q.args) not in self.owner))
-        self.estimate <= (row(c, names=ANY, space=ANY) for c in self.charged for q in self.queue(c.index) if q.op == "rename"
-                          for x in self.quota(fid=c.of) if not is_under(q.path, x.path))
+        for c in self.charged:
+            for q in self.queue(c.index):
+                if q.op in MAKING or q.op == "addchunk":
+                    self.estimate <= row(c, names=int(q.op in MAKING), space=int(q.op == "addchunk"))
+                if wants_full_chunk(q.op, q.args):
+                    self.estimate <= row(c, names=0, space=ANY)
+                # A commit needs at most its whole length, for each replica.
+                if q.op == "commit":
+                    self.estimate <= (row(c, names=0, space=argument("length", q.op, q.args) * self.by_id[o.fid].replication)
+                                      for o in self.owner(argument("chunk", q.op, q.args)))
+                # For these operations the need depends on state that earlier entries may still change.
+                # `ANY` forces them to be applied one per tick.
+                if q.op in ("setrep", "concat") or (q.op == "commit" and argument("chunk", q.op, q.args) not in self.owner):
+                    self.estimate <= row(c, names=0, space=ANY)
+                if q.op == "rename":
+                    self.estimate <= (row(c, names=ANY, space=ANY) for x in self.quota(fid=c.of) if not is_under(q.path, x.path))
 
     @rule
     def one_after_the_other(self) -> None:

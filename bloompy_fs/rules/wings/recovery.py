@@ -125,18 +125,22 @@ class Recovery(Pipelines):
         self.answers_now <= (row(r, s, nodes=self.open_chunk_nodes[r.fid].nodes, waited_s=self.now - self.asking_since[r].since)
                              for s in self.stopped_answers if self.sweep or self.recovery_reply(generation=s.generation)
                              for r in self.recovering(s) if self.leads and not self.readonly)
-        # The answers suffice in three cases. First, all DataNodes of the pipeline have answered.
-        self.agreed <= (row(p) for p in self.answers_now if p.fid in self.pipeline and are_complete(p.answers, p.nodes))
-        # Second, an intact replica has answered. The leader still waits a moment for the others, so that their replicas can be kept, too.
-        self.agreed <= (row(p) for p in self.answers_now if is_certain(p.answers) and p.waited_s >= self.pipeline_patience_s)
-        # Third, the silent DataNodes count as dead by now, and the answers reach the length that the writer has announced. A replica that
-        # is not intact has all bytes that were synced, but a silent DataNode might have had more.
-        # If the pipeline is unknown and no answer shows any bytes, a dead DataNode may have the only replica. Then the recovery waits until
-        # all dead DataNodes are back, or are being decommissioned.
-        self.agreed <= (row(p) for p in self.answers_now
-                        if p.waited_s >= self.retention_s and is_plausible(p.answers, self.pipeline[p.fid].announced)
-                        and (p.fid in self.pipeline or anybody_has_bytes(p.answers)
-                             or not any(s not in self.datanode and s not in self.retiring for s in self.silent)))
+        for p in self.answers_now:
+            # The answers suffice in three cases. First, all DataNodes of the pipeline have answered.
+            if p.fid in self.pipeline and are_complete(p.answers, p.nodes):
+                self.agreed <= row(p)
+            # Second, an intact replica has answered.
+            # The leader still waits a moment for the others, so that their replicas can be kept, too.
+            if is_certain(p.answers) and p.waited_s >= self.pipeline_patience_s:
+                self.agreed <= row(p)
+            # Third, the silent DataNodes count as dead by now, and the answers reach the length that the writer has announced.
+            # A replica that is not intact has all bytes that were synced, but a silent DataNode might have had more.
+            # If the pipeline is unknown and no answer shows any bytes, a dead DataNode may have the only replica.
+            # Then the recovery waits until all dead DataNodes are back, or are being decommissioned.
+            if (p.waited_s >= self.retention_s and is_plausible(p.answers, self.pipeline[p.fid].announced)
+                    and (p.fid in self.pipeline or anybody_has_bytes(p.answers)
+                         or not any(s not in self.datanode and s not in self.retiring for s in self.silent))):
+                self.agreed <= row(p)
         # Propose the length, with the DataNodes that have that many bytes.
         self.proposal <= ((RECOVERED, a.generation, 0, RECOVERED, "/", (a.generation, length, having(a.answers, length)))
                           for a in self.agreed for length in [agreed_length(a.answers)])
@@ -150,7 +154,9 @@ class Recovery(Pipelines):
         # If the chunk has more bytes than were committed, commit it under the new generation, as `Chunks` does for a writer. No quota is
         # checked, because these bytes were already acknowledged.
         longer = (row(r) for r in self.recovered if r.length > r.committed)
-        self.fchunk <+- (row(r, chunk=r.generation) for r in longer)
-        self.claimed <= (row(r, node=node, chunk=r.generation) for r in longer for node in r.nodes if node in self.datanode)
-        self.outgrown <+- (row(r, successor=r.generation) for r in longer if len(r.nodes) < self.by_id[r].replication)
-        self.data_changed <= (row(r, lease=r.generation) for r in longer)
+        for r in longer:
+            self.fchunk <+- row(r, chunk=r.generation)
+            self.claimed <= (row(r, node=node, chunk=r.generation) for node in r.nodes if node in self.datanode)
+            if len(r.nodes) < self.by_id[r].replication:
+                self.outgrown <+- row(r, successor=r.generation)
+            self.data_changed <= row(r, lease=r.generation)

@@ -76,13 +76,16 @@ class Tickets(Flushes, KeyMessages):
     @rule
     def tickets_for_writers(self) -> None:
         # The chunk must belong to this file, and must be uncommitted. `Permissions` checks that the user may write the file.
-        self.named <= (row(t) for t in self.to_ticket)
-        self.fault <= (row(t, order=7, code="EINVAL") for t in self.to_ticket for o in self.owner(t) if o.length != WRITING)
-        # If the chunk continues an older chunk (`seq < 0`), the ticket must cover the older chunk too.
-        self.writable <= (row(t, base=NONE, base_length=0) for t in self.to_ticket if t in self.allowed
-                          for o in self.owner(t) if o.seq >= 0)
-        self.writable <= (row(t, base=c.chunk, base_length=c.length) for t in self.to_ticket if t in self.allowed
-                          for o in self.owner(t) if o.seq < 0 for c in self.fchunk((o.fid, ~o.seq)))
+        for t in self.to_ticket:
+            self.named <= row(t)
+            self.fault <= (row(t, order=7, code="EINVAL") for o in self.owner(t) if o.length != WRITING)
+            if t in self.allowed:
+                for o in self.owner(t):
+                    # If the chunk continues an older chunk (`seq < 0`), the ticket must cover the older chunk too.
+                    if o.seq >= 0:
+                        self.writable <= row(t, base=NONE, base_length=0)
+                    if o.seq < 0:
+                        self.writable <= (row(t, base=c.chunk, base_length=c.length) for c in self.fchunk((o.fid, ~o.seq)))
         # The result is a ticket for the first DataNode, and the chain without its dead DataNodes.
         self.ticket_hops <= (row(t, hops=agg.collect((t.nodes.index(node), node, d.data, k.key))) for t in self.to_ticket
                              for node in t.nodes for d in self.datanode(node) for k in self.ticket_key(node))

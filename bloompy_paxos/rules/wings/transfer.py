@@ -114,10 +114,12 @@ class SnapshotTransfer(SlowLinks):
         # Take pieces strictly in order, so that no row is missing or repeated. For an unknown snapshot, the expected `place` is 0.
         # Ignore a snapshot that is not ahead of this node's own state.
         self.taken <= (row(m) for m in self.piece if m.slot > self.applied.slot and m.place == self.arriving[m].place)
-        self.arriving <+- (row(t, place=t.following, time=self.now) for t in self.taken)
-        self.arrived <+ (row(t) for t in self.taken)
-        # Ask for the next piece at once.
-        self.more <~ (row(t, node=t.source, asker=self.me, place=t.following) for t in self.taken if t.following < t.size)
+        for t in self.taken:
+            self.arriving <+- row(t, place=t.following, time=self.now)
+            self.arrived <+ row(t)
+            # Ask for the next piece at once.
+            if t.following < t.size:
+                self.more <~ row(t, node=t.source, asker=self.me, place=t.following)
         # If that piece does not come, ask again every `SELDOM` pulses of the heartbeat timer.
         self.more <~ (row(s, node=s.source, asker=self.me) for p in self.pulse if p.no % SELDOM == 0 for s in self.arriving
                       if s.place < s.size and p.time - s.time > 2 * self.pulse_s)
@@ -132,10 +134,11 @@ class SnapshotTransfer(SlowLinks):
         self.restored <= ((name, rows) for r in self.arrived(stamp=self.complete.stamp) for name, rows in rows_of(r.data))
         snapshot = (row(s, members=members, coming=coming, since=since, time=founded) for s in self.arriving(self.complete.stamp)
                     for members, coming, since, founded in [s.config])
-        self.restoring <= (s.slot for s in snapshot)
-        self.applied <+- (row(s) for s in snapshot)
-        self.config <+- (row(s) for s in snapshot)
-        self.founded <+- (row(s) for s in snapshot)
+        for s in snapshot:
+            self.restoring <= s.slot
+            self.applied <+- row(s)
+            self.config <+- row(s)
+            self.founded <+- row(s)
 
         # Delete the pieces of a snapshot once it is no longer ahead of this node's state, for example because it was restored.
         # Also delete them if the sender has been silent for `PATIENCE_S`. A slow link gets more time.
