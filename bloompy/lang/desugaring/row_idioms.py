@@ -40,6 +40,10 @@ def rewritten(names: MethodNames, node: ast.expr) -> ast.expr:
             if is_choice(names, left):
                 is_there = _is_there(names, left, lambda value: built(names, "_0 is not None", node, value))
                 return is_there if isinstance(operator, ast.IsNot | ast.NotEq) else negated(is_there)
+        case ast.BoolOp(ast.Or(), [first, *rest]) if all(is_choice(names, part) or is_row(names, part) for part in node.values):
+            if direct_row(names, first) is None:  # A plain lookup is never None, and gets the compiler's warning.
+                otherwise = rest[0] if len(rest) == 1 else rewritten(names, changed(node, values=rest))
+                return built(names, "_0 if _1 else _2", node, first, as_condition(names, first), otherwise)
         case ast.Call():
             return _call(names, node)
     return node

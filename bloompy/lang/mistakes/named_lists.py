@@ -13,7 +13,7 @@ from bloompy.analysis.dependencies import aggregates, expressions
 from bloompy.analysis.lost_duplicates import OF_SETS
 from bloompy.ir import nodes
 from bloompy.ir.lookup_key_expressions import parts_of
-from bloompy.lang.mistakes.determined_rows import determined_loops
+from bloompy.lang.mistakes.determined_rows import Determined
 from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.symbol_table import MethodNames, shown
 from bloompy.lang.value_or_rows_disambiguation import has_distinct_constants
@@ -46,8 +46,7 @@ def _may_merge_items(names: MethodNames, rule: nodes.Rule, reads_merged_list: bo
         return len(written.elts) > 1 and not has_distinct_constants(written)
     if not isinstance(written, ast.ListComp) or aggregates(rule.query):
         return False
-    determined = determined_loops(names.collections, rule.query.body, rule.query.head)
-    return reads_merged_list or any(not isinstance(clause, nodes.Condition) and clause not in determined for clause in rule.query.body)
+    return reads_merged_list or bool(Determined(names.collections, rule.query.body, rule.query.head).free_loops)
 
 
 def _warn_of_count(names: MethodNames, scan: nodes.Scan) -> None:
