@@ -88,6 +88,7 @@ class _Drawing:
         self._methods: dict[str, list[str]] = {name: [] for name in _CLASSES}
         self._helpers: list[_Helper] = []
         self._helpers_begun = 0
+        self._has_return = False
         # This counts the drawn forms that can miss a row. If it grows while a value is drawn, the value's name can miss a row, too.
         self._possible_misses = 0
 
@@ -97,7 +98,7 @@ class _Drawing:
         parts = [self._draw("recursion", replace(scope, nesting=1))] if has_view else []
         parts.append(self._draw("block", replace(scope, reads_view=has_view, nesting=self._random.choice([1, 2, 2, 3]))))
         # The order of statements means nothing. But after a `return`, the view would depend on the negation of itself.
-        if "return" not in parts[-1] and not scope.assigned:
+        if not self._has_return and not scope.assigned:
             self._random.shuffle(parts)
         self._methods["Rules"].append("@rule\ndef derive(self):\n" + _indented("\n".join(parts)))
         return self._modules()
@@ -141,7 +142,8 @@ class _Drawing:
         return self._filled(form.text, inner)
 
     def _possible_forms(self, kind: str, scope: _Scope) -> list[Form]:
-        is_allowed = {"+": not self._is_flat, "?": scope.may_miss, "V": scope.reads_view, "B": scope.in_block, "T": not scope.in_block}
+        in_block = scope.in_block or self._has_return
+        is_allowed = {"+": not self._is_flat, "?": scope.may_miss, "V": scope.reads_view, "B": in_block, "T": not in_block}
         forbidden = {mark for mark, allowed in is_allowed.items() if not allowed}
         kinds = {variable.kind for variable in scope.variables.values() if scope.names_of(variable.kind)}
         return [form for form in FORMS[kind] if forbidden.isdisjoint(form.marks) and form.needs <= kinds and scope.outer_name not in form.words]
@@ -197,6 +199,7 @@ class _Drawing:
             case "no":
                 return str(next(self._numbers))
             case "exit":
+                self._has_return |= not scope.in_loop
                 return "continue" if scope.in_loop else "return"
         return self._draw(kind, scope)
 

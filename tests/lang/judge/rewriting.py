@@ -13,6 +13,7 @@ from __future__ import annotations
 import ast
 import builtins
 from collections.abc import Callable, Collection, Iterable, Iterator
+from itertools import takewhile
 from typing import Any
 
 from tests.lang.judge.stand_ins import MissingRow
@@ -86,6 +87,10 @@ def _walk(node: ast.AST, without: type[ast.AST]) -> Iterator[ast.AST]:
             yield from _walk(child, without)
 
 
+def _may_return(statement: ast.stmt) -> bool:
+    return any(isinstance(node, ast.Return) for node in _walk(statement, ast.expr))
+
+
 def _assigned_names(statement: ast.stmt) -> set[str]:
     return {node.id for node in _walk(statement, ast.comprehension) if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store)}
 
@@ -95,7 +100,8 @@ class _MethodRewriter(ast.NodeTransformer):
 
     def __init__(self, method: ast.FunctionDef, lists_as_sets: Collection[str]) -> None:
         self._is_rule = "rule" in map(ast.unparse, method.decorator_list)
-        self._outside_blocks = list(method.body) if self._is_rule else []
+        # The lines after `if …: return` are a block, too.
+        self._outside_blocks = list(takewhile(lambda statement: not _may_return(statement), method.body)) if self._is_rule else []
         self._assigned = _assigned_names(method)
         self._lists_as_sets = lists_as_sets
 
@@ -109,7 +115,7 @@ class _MethodRewriter(ast.NodeTransformer):
     def _after_missing_row(self, statement: ast.stmt) -> list[ast.stmt]:
         """Return what happens instead of a statement that misses a row. The statements inside it have their own handlers."""
         lines = [f"{name} = _NO_VALUE" for name in _assigned_names(statement)]
-        if any(isinstance(node, ast.Return) for node in _walk(statement, ast.expr)):
+        if _may_return(statement):
             lines.append("return" if self._is_rule else "raise")
         elif any(isinstance(node, ast.Continue) for node in _walk(statement, ast.For)):
             lines.append("continue")

@@ -54,7 +54,7 @@ def _with_fewer_lines(text: str) -> Iterator[str]:
 
 
 def _with_simpler_expression(text: str) -> Iterator[str]:
-    """Yield the text with a constant, a table or an operand in place of one expression."""
+    """Yield the text with a constant or an operand in place of one expression."""
     lines = text.splitlines()
     for node in ast.walk(ast.parse(text)):
         for replacement in _replacements(node):
@@ -63,11 +63,12 @@ def _with_simpler_expression(text: str) -> Iterator[str]:
 
 
 def _replacements(node: ast.AST) -> list[str]:
+    """Return simpler expressions of the same type. With another type, a program could be refused with the same words, but rightly."""
     match node:
         case ast.BinOp(left, _, right) | ast.IfExp(_, left, right) | ast.BoolOp(_, [left, right]):
-            return ["1", ast.unparse(left), ast.unparse(right)]
-        case ast.Call() | ast.Compare() | ast.Subscript() | ast.Attribute():
+            return [ast.unparse(left), ast.unparse(right)]
+        case ast.Call(ast.Name("len" | "sum" | "any" | "all" | "shift")) | ast.Compare() | ast.Attribute(_, "k" | "v" | "LIMIT"):
             return ["1"]
-        case ast.ListComp():
-            return ["self.kv"]
+        case ast.Name("LIMIT"):
+            return ["1"]
     return []
