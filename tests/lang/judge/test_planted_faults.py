@@ -44,8 +44,8 @@ FAULTS = {
     "a name comes from the wrong branch": Fault(
         local_names.LocalNames, "join", lambda right, names, test, then, otherwise: right(names, test, otherwise, then), "elif"
     ),
-    "a variable hides a name in a named value": Fault(local_names.LocalNames, "is_needed", lambda right, names, name: False, "for LIMIT,"),
-    "a helper ignores assignments in branches": Fault(inlining.Inliner, "_assign_in_branches", lambda *arguments: None, "helper2"),
+    "a variable hides a name in a named value": Fault(local_names.LocalNames, "is_needed", lambda right, names, name: False, " * "),
+    "a helper ignores assignments in branches": Fault(inlining.Inliner, "_assign_in_branches", lambda *arguments: None, "+= 1"),
     "sorted ignores reverse": Fault(builtin_calls.BuiltinCalls, "_ordered", without_reverse, "reverse=True"),
 }
 COUNTED_LIST = ["values = [r.v for r in self.pairs]", "self.out <= (1, 0, len(values))"]
