@@ -1,4 +1,4 @@
-"""The rules of this distribution give nobody a warning."""
+"""The rules of this distribution and of its realistic bugs give nobody a warning."""
 
 from __future__ import annotations
 
@@ -10,11 +10,13 @@ import pytest
 
 from bloompy import Bloom
 from bloompy.lang.rule_decorators import RuleMethod
-from bloompy.program.assembly import all_collections, compile_rule_methods
+from bloompy.program.assembly import all_collections, unstaged_program
+from bloompy.program.rule_methods import compile_rule_methods, warn_of_surprises
 from tests.errors.test_codes import PACKAGES, ROOT
 
 _METHOD = re.compile(r"^    @(rule|invariant|bootstrap|migration)\b", re.MULTILINE)
-FILES = [path for package in PACKAGES for path in sorted((ROOT / package).rglob("*.py")) if _METHOD.search(path.read_text(encoding="utf-8"))]
+FOLDERS = [*PACKAGES, "tests/bugs"]
+FILES = [path for folder in FOLDERS for path in sorted((ROOT / folder).rglob("*.py")) if _METHOD.search(path.read_text(encoding="utf-8"))]
 MODULES = [".".join(path.relative_to(ROOT).with_suffix("").parts).removesuffix(".__init__") for path in FILES]
 
 
@@ -30,3 +32,4 @@ def test_a_module_with_rules_gives_no_warning(name: str) -> None:
         for one in classes:
             assert issubclass(one, Bloom)
             compile_rule_methods(one, all_collections(one), Bloom)
+            warn_of_surprises(one, unstaged_program(one, all_collections(one)))
