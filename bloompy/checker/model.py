@@ -48,7 +48,8 @@ class Model(ModelDescription):
         loss: how many messages may be lost for good. With "set", this matters only to `at_end`, `eventually` and `leads_to`.
             A loss then removes the message with all its copies, so it arrives only if a node sends it again.
         duplication: with "bag" or "fifo", how many messages may arrive twice.
-        batch: how many messages and inputs one tick may take.
+        batch: how many messages and inputs one tick may take. If a class has `__batch__ = "message"`, this many may arrive together, and
+            each gets its own tick.
         atomic: let a node finish all pending work (`<+ <- <+-`, and messages to itself) at once. This gives fewer states, but the search
             does not see what could happen in between.
         draws: the possible values of `self.rand`.
@@ -90,6 +91,7 @@ class Model(ModelDescription):
         The counts of the result are always those of the model as you wrote it. The second searches have these limits:
 
         - With larger batches, an input with a `when` shares its tick only with messages.
+        - Larger batches leave out `every_step` if the model is atomic and a class has `__batch__ = "message"`.
         - With `atomic=False`, properties and `when` are asked only while there is no pending work, and `every_step` is left out.
         - With real timers, `at_end` and the properties of fair runs are left out. If `timer` names every timer, only a thorough search goes
           beyond their `times`.

@@ -40,8 +40,12 @@ class _QueueEntry:
 
 
 def starts_without_input(program: Program) -> bool:
-    """Return whether the rules for the first tick have deferred changes. An input in that tick would not see them."""
-    return any(rule.kind == "bootstrap" and rule.operator in ("<+", "<-", "<+-") for rule in program.rules)
+    """Return whether the start is an event of its own: its rules have deferred changes, or derive rows that last for one tick."""
+    return any(
+        rule.operator in ("<+", "<-", "<+-") or (rule.operator == "<=" and program.by_name[rule.head].kind not in ("table", "temporary"))
+        for rule in program.rules
+        if rule.kind == "bootstrap"
+    )
 
 
 class OneInputMachine(Machine):

@@ -606,6 +606,8 @@ class Driver:
         for channel, rows in sent.items():
             if channel not in self._stdio and channel not in early_channels:
                 self.outbox.add(channel, rows)
+        if self._one_input is not None:  # A later insert must not overtake the rows that this tick has sent to the node itself.
+            self._one_input.note_messages(self.mailbox.size)
         if self._store is None:
             self._release()
 

@@ -11,6 +11,7 @@ from contextlib import suppress
 from typing import Any
 from weakref import WeakKeyDictionary
 
+from bloompy.engine.one_input_machine import OneInputMachine
 from bloompy.engine.provenance import why_graph_builder
 from bloompy.engine.provenance.answers import Derivation, Fact, Message, Why, WhyNot
 from bloompy.engine.provenance.derivation_search import Prover
@@ -134,7 +135,9 @@ class SimulationProvenance(CrossNodeProvenance):
 
     def insert_site(self, fact: Fact) -> str:
         """Return the function and line of the coroutine that inserted a row, or "" if no coroutine did."""
-        return self._sim_nodes[fact.node]._host.insert_sites.site_of(fact, self.program_of(fact.node).schemas[fact.collection])
+        host = self._sim_nodes[fact.node]._host
+        site_of = host.insert_sites.queued_site_of if isinstance(host.machine, OneInputMachine) else host.insert_sites.site_of
+        return site_of(fact, self.program_of(fact.node).schemas[fact.collection])
 
     def send_site(self, fact: Fact, message: Message) -> str:
         """Return the function and line of the `main` that sent a message without a rule, or "" if no `main` did."""

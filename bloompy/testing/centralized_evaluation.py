@@ -117,7 +117,9 @@ def _centralized_class(program: Any) -> Any:
             source, collections=(*map(_without_location, source.collections), *_local_part_scratches(source), *hidden), rules=rules
         )
 
-    return staged(program, together)
+    centralized: Any = staged(program, together)
+    centralized.__batch__ = "all"  # One tick must read the rows of all nodes.
+    return centralized
 
 
 @lru_cache(maxsize=64)

@@ -110,6 +110,7 @@ class ConfluenceExecution:
             for name, rows in self.given.items():
                 machine.stage(name, "insert", tuple(rows))
             self._record_tick(machine, machine.run(machine.take(self.now)))
+            self._run_waiting_input(machine)
 
     def follow(self, plan: Iterable[tuple[Item, ...]]) -> None:
         """Deliver the inputs that `plan` has for each tick, and each message in the tick after it was sent. Then let the run settle."""
@@ -168,7 +169,7 @@ class ConfluenceExecution:
                 self.tick(node, batch)
 
     def tick(self, node: str, items: Iterable[Item]) -> None:
-        """Run one tick of `node`, with these items as its input."""
+        """Run one tick of `node`, with these items as its input. If its class takes one input in each tick, run as many as it needs."""
         machine = self.machines[node]
         for item in items:
             if machine.program.by_name[item.collection].kind == "table":
@@ -176,6 +177,11 @@ class ConfluenceExecution:
             else:
                 machine.deliver(item.collection, item.row)
         self._run_batch(machine, machine.take(self.now))
+        self._run_waiting_input(machine)
+
+    def _run_waiting_input(self, machine: Machine) -> None:
+        while machine.has_input():
+            self._run_batch(machine, machine.take(self.now))
 
     def _run_batch(self, machine: Machine, batch: TickBatch, is_last_try: bool = False) -> None:
         """Run a tick. If it raises, retry each half of its input, until the row that causes the error is found. Real nodes do the same.

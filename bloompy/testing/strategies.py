@@ -23,6 +23,7 @@ from hypothesis.strategies import SearchStrategy
 
 from bloompy import Bloom, Tick
 from bloompy.declarations import Collection
+from bloompy.engine.one_input_machine import OneInputMachine
 from bloompy.errors import UsageError
 from bloompy.ir.nodes import Collection as Declared
 from bloompy.lattices import Lattice, is_lattice
@@ -193,7 +194,7 @@ def inputs(
 
 
 def feed(program: Bloom, stream: Sequence[Input], *, start_s: float = 0.0, each: Callable[[Tick], object] | None = None) -> list[Tick]:
-    """Give generated input to a program, tick by tick.
+    """Give generated input to a program, tick by tick. With `__batch__ = "message"` in its class, each input gets its own tick.
 
     Args:
         program: an instance. It may have run before.
@@ -205,14 +206,23 @@ def feed(program: Bloom, stream: Sequence[Input], *, start_s: float = 0.0, each:
         the ticks.
     """
     now = start_s
+    machine = program._machine
     ticks = []
-    for step in stream:
-        now += step.after_s
-        for operation, collection, rows in step.operations:
-            program._machine.stage(collection, operation, rows)
+
+    def run_tick() -> None:
         ticks.append(program.tick(now=now))
         if each is not None:
             each(ticks[-1])
+
+    for step in stream:
+        now += step.after_s
+        for operation, collection, rows in step.operations:
+            machine.stage(collection, operation, rows)
+        run_tick()
+        if isinstance(machine, OneInputMachine):
+            end = machine.end_of_queue()
+            while machine.taken < end:
+                run_tick()
     return ticks
 
 

@@ -28,10 +28,11 @@ from bloompy.base.notebook_cells import file_for_warnings
 from bloompy.declarations import Collection, ModuleDeclaration, Param
 from bloompy.engine.rows.tick_types import Tick
 from bloompy.engine.split_evaluation import unique
-from bloompy.errors import ParameterError, ReservedName, UsageError
+from bloompy.errors import DeclarationError, ParameterError, ReservedName, UsageError
 from bloompy.groups.addresses import members_of
 from bloompy.ir import nodes
 from bloompy.program import Bloom, machine_of
+from bloompy.program.batching import span_of_batch_attribute, takes_one_input
 from bloompy.program.instance_setup import rule_scopes
 from bloompy.transports.addresses import is_loopback, split_address
 from bloompy_mr.data import class_registry
@@ -181,6 +182,10 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
             raise _mixed_records_error(records_by_class)
         cls._records = next(iter(records_by_class.values()), False)
         super().__init_subclass__(**options)
+        if takes_one_input(cls):
+            message = f'{cls.__qualname__} is a flow, which reads all its input at once, but it or a module has __batch__ = "message"'
+            hint = "leave out __batch__, and combine the rows with an aggregate, such as agg.count()"
+            raise DeclarationError(message, span_of_batch_attribute(cls), hint=hint)
 
     __numbered = staticmethod(numbered)
     """The function that rewritten rules call to number records, so that equal records stay distinct."""

@@ -21,6 +21,7 @@ from bloompy.errors import StoreError
 from bloompy.stores import EmbeddedStore, StoreFull, error_translation
 from bloompy.stores import write_ahead_log as logs
 from bloompy.tools.serving.identity_files import MetadataFileFormat
+from tests.runtime.one_input_programs import Journal
 from tests.runtime.rig import Rig
 from tests.small_disk import fill, on_small_disk
 from tests.stores.files import DATA, commit, left, opened
@@ -132,6 +133,19 @@ def test_staged_changes_wait_in_their_order_and_soft_rows_still_expire(store: Em
     assert acknowledged(rig) == set()
     assert after_a_crash(store) == {"first": 1, "large": bytes(2_000_000), "key": "newer"}
     assert list(rig.program.seen) == [("again",)]
+
+
+def test_inputs_that_get_a_tick_each_keep_their_order(store: EmbeddedStore) -> None:
+    rig = Rig(Journal(), store=store)
+    rig.run()
+    with failing(logs, "allocate", errno.ENOSPC):
+        rig.program.add.insert("x" * 2_000_000, "y")
+        rig.program.count.upsert((10,))
+        rig.run(for_s=5)
+        rig.program.add.insert("z")
+        assert not rig.program.entry
+    rig.run(for_s=5)
+    assert sorted((entry.no, entry.what[0]) for entry in rig.program.entry) == [(0, "x"), (1, "y"), (10, "z")]
 
 
 def test_a_bad_message_is_still_found_and_the_good_one_beside_it_waits(store: EmbeddedStore) -> None:

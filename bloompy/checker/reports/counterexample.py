@@ -280,7 +280,10 @@ def _describe_step(space: StateSpace, action: Action, before: State | None, afte
     is_start = before is None or not space.local(before, action.node).up
     text = describe_action(action.kind, address, action.elapsed or " and ".join(stimuli), action.outcome is not None, is_start)
     copies = " and ".join(_describe_message(space, no) for no in action.copies)
-    if copies and action.kind != "duplicate":
+    if action.kind == "duplicate" and len(action.stimuli) > 1 and space.automata[action.node].takes_one_input:
+        # The copy may be among the stimuli, and so no longer in flight.
+        text = f"{address} gets {' and '.join(stimuli)}; the network has duplicated {copies}"
+    elif copies and action.kind != "duplicate":
         text += f", and another copy of {copies} is still in flight"
     elif copies and len(action.stimuli) > 1:
         text += f": {copies}"

@@ -245,6 +245,8 @@ class _TraceBuilder:
     def record_error(self, automaton: NodeAutomaton, error: Exception, batch: TickBatch, stimuli: Stimuli, is_last: bool) -> None:
         """Record that a step raised an error. `batch` is the input of the step's first tick, and `is_last` is as for `run_ticks`."""
         node = automaton.number
+        if automaton.takes_one_input:  # The first tick has got its input from the node's queue.
+            batch = getattr(error, "batch", batch)
         self.add_event("fault", node, text=f"{type(error).__name__}: {error}", batch=batch)
         has_committed_ticks = self.machines[node].step >= batch.step
         if is_last:
@@ -276,11 +278,14 @@ class _TraceBuilder:
 
     def record_arrivals(self, step: Action, kind: EventKind, text: str = "") -> None:
         """Record that the messages of a step are delivered or dropped, as `kind` says."""
-        # Of several equal messages, the copy of the last one stays.
+        # Of several equal messages, the copy of the last one stays. But a node that takes one input in each tick may get a message and
+        # its own copy together, so there the first one is copied.
+        takes_one_input = self.space.automata[step.node].takes_one_input
         for position, no in enumerate(step.stimuli):
             if no >= 0:  # Negative numbers are inputs and timers.
                 sendings = self.in_flight[no]
-                is_copied = step.stimuli[position:].count(no) <= step.copies.count(no)
+                counted_stimuli = step.stimuli[: position + 1] if takes_one_input else step.stimuli[position:]
+                is_copied = counted_stimuli.count(no) <= step.copies.count(no)
                 stays_in_flight = is_copied or (self.space.network.keeps_delivered and step.kind != "drop")
                 sending = sendings[0] if stays_in_flight else sendings.pop(0)
                 if sending.arrived:

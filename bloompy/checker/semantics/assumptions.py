@@ -25,6 +25,7 @@ from bloompy.checker.description.model import ATOMIC, BATCH, NO_GROUP_COMMIT, RE
 from bloompy.checker.description.stimuli import TimerFiring
 from bloompy.checker.semantics.timing import lifetimes_s, reads_clock, timing_of
 from bloompy.program import machine_of
+from bloompy.program.batching import takes_one_input
 
 ASSUMPTIONS = (REAL_TIMERS, BATCH, WHOLE_STEPS, ROW_ORDER, NO_GROUP_COMMIT, ATOMIC)
 
@@ -47,6 +48,9 @@ def relaxed(model: ModelDescription, names: Iterable[str]) -> ModelDescription:
         _let_time_pass(wider)
     if BATCH in names:
         wider.batch = max(MIN_RELAXED_BATCH, model.batch + 1)
+        # An atomic step can now have the ticks of several inputs that never share a tick. An `every_step` need not hold for all together.
+        if model.atomic and any(takes_one_input(type(member.make())) for member in model.members):
+            wider.properties = [prop for prop in wider.properties if prop.kind != "every_step"]
     if ATOMIC in names:
         wider.atomic = False
         # An `every_step` was written for whole atomic steps, and need not hold for their parts. For the same reason, the search checks

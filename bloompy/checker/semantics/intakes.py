@@ -60,7 +60,8 @@ def further_intakes(
             # A "fifo" link offers its next message as soon as this tick has taken the one before it. A "bag" offers the next copy.
             for token, (no,) in network.arrivals(intake.in_flight, automaton.number):
                 # A message that stays in flight would be offered again. Taking it twice in one tick changes nothing.
-                if token in kept_tokens or (network.keeps_delivered and no in intake.stimuli):
+                # A node that takes one input in each tick does notice a duplicate.
+                if (token in kept_tokens and not automaton.takes_one_input) or (network.keeps_delivered and no in intake.stimuli):
                     continue
                 stimuli = _with(intake.stimuli, no)
                 orders = tuple([(*order, no) for order in intake.arrival_orders])

@@ -67,7 +67,9 @@ class LocalState:
         no: the number of this local state.
         program_state: the tables and pending changes of the node. A node that is down has only its durable tables.
         accepts: whether messages can arrive. It is False only before the first start; until then, messages wait.
-        inbox: the rows that the node sent to itself. The next tick takes them.
+        inbox: the rows that the node sent to itself. The next tick takes them. If each tick takes one input, this is the queue of all
+            that wait (`one_input_ticks.py`).
+        inbox_key: what identifies the inbox: its rows as a set, or in their order if it is a queue.
         left: how often each input and timer with a limit may still happen.
         time: the timers and soft rows, in a model in which time passes.
         progress: how far the node is with its operations, if it is a client.
@@ -84,6 +86,7 @@ class LocalState:
     program_state: ProgramState
     accepts: bool
     inbox: tuple[Event, ...]
+    inbox_key: Hashable
     left: tuple[int, ...]
     time: NodeTime
     progress: ClientProgress
@@ -97,4 +100,4 @@ class LocalState:
 
     def beside_tables(self) -> Hashable:
         """Return everything that identifies this state, except the rows of its tables."""
-        return self.program_state.beside_tables, self.accepts, frozenset(self.inbox), self.left, self.time, self.progress, self.unheard
+        return self.program_state.beside_tables, self.accepts, self.inbox_key, self.left, self.time, self.progress, self.unheard

@@ -29,10 +29,12 @@ from bloompy.checker.semantics.input_limits import InputLimits
 from bloompy.checker.semantics.local_state import Event, LocalState, TickTransition
 from bloompy.checker.semantics.message_routing import AddressBook, MessageRouter, Misuse
 from bloompy.checker.semantics.node_timers import NodeTime, NodeTimers
+from bloompy.checker.semantics.one_input_ticks import OneInputTicks, events_of
 from bloompy.checker.semantics.program_states import ProgramState, ProgramStates
 from bloompy.checker.semantics.step_ticks import MAX_TICKS_PER_STEP, SplitChoices, StepTicks, TickRun
 from bloompy.checker.semantics.timing import Timing
 from bloompy.engine.machine import Machine
+from bloompy.engine.one_input_machine import OneInputMachine
 from bloompy.engine.rows.tick_types import PlainRow, TickBatch
 from bloompy.errors import InvariantViolation
 from bloompy.ir.nodes import Program
@@ -69,6 +71,7 @@ class NodeAutomaton:
         inputs: the inputs and timers of the node, in the order of their numbers -1, -2 and so on.
         program: the rules and collections of the node.
         instance: a machine of the program that never ticks. It provides the params, and turns stimuli into batches.
+        takes_one_input: whether the class has `__batch__ = "message"`. The stimuli of a step then arrive together, but get a tick each.
         staged: the collections that inputs and timers fill from outside.
         limits: counts how often the inputs and timers may still happen.
         has_ordered_links: whether the network is "fifo".
@@ -100,6 +103,7 @@ class NodeAutomaton:
         self.inputs = tuple(member.inputs)
         self.instance = machine_of(member.make())
         self.program: Program = self.instance.program
+        self.takes_one_input = isinstance(self.instance, OneInputMachine)
         self.staged = frozenset(stimulus.collection for stimulus in self.inputs)
         self.limits = InputLimits(self.inputs, self.program)
         self.has_ordered_links = model.network == "fifo"
@@ -129,7 +133,8 @@ class NodeAutomaton:
         self._draws = model.draws if reads(self.program, "rand") else model.draws[:1]
         # A second search must not raise a false alarm, so it splits every tick that a real node would split.
         always_splits = model.drops_letters or bool(model.relaxed - {REAL_TIMERS, ROW_ORDER})
-        self._step_ticks = StepTicks(self.address, self.router, model.drops_letters, always_splits, self._draws)
+        ticks_class = OneInputTicks if self.takes_one_input else StepTicks
+        self._step_ticks = ticks_class(self.address, self.router, model.drops_letters, always_splits, self._draws)
         self._batches_by_stimuli: dict[Stimuli, TickBatch] = {}
 
         self.local_states: list[LocalState] = []
@@ -147,13 +152,14 @@ class NodeAutomaton:
         unheard: frozenset[str] = frozenset(),
     ) -> int:
         """Return the number of the local state with these attributes. Add the state if it is new."""
-        key = program_state, frozenset(inbox), left, time, progress, accepts, unheard
+        inbox_key = inbox if self.takes_one_input else frozenset(inbox)
+        key = program_state, inbox_key, left, time, progress, accepts, unheard
         local_no = self._numbers_by_key.setdefault(key, len(self.local_states))
         if local_no == len(self.local_states):
             up = program_state.origin is not None
             busy = bool(inbox) or program_state.has_pending or time.is_due
             self.local_states.append(
-                LocalState(local_no, program_state, accepts, inbox, left, time, progress, unheard, up, busy, program_state.rows)
+                LocalState(local_no, program_state, accepts, inbox, inbox_key, left, time, progress, unheard, up, busy, program_state.rows)
             )
         return local_no
 
@@ -214,8 +220,16 @@ class NodeAutomaton:
         """Return the inputs and timers that may happen while the node is running, each as a tuple of one stimulus."""
         if local.enabled_inputs is None:
             possible = (stimulus for stimulus in self.inputs if self.limits.remaining(local.left, stimulus.no) != 0)
+            if self.takes_one_input and local.inbox:
+                possible = (stimulus for stimulus in possible if not self._is_still_queued(stimulus, local))
             local.enabled_inputs = tuple((stimulus.no,) for stimulus in possible if self._meets_condition(stimulus, local))
         return local.enabled_inputs
+
+    def _is_still_queued(self, stimulus: ExternalInput | TimerFiring, local: LocalState) -> bool:
+        """Return whether a timer, or an input without a limit, waits in the node's queue. Repeating it could fill the queue without end."""
+        if isinstance(stimulus, TimerFiring):
+            return any(name == stimulus.collection for name, _ in local.inbox)
+        return stimulus.times is None and any(event in local.inbox for event in self._events_of(stimulus))
 
     def inputs_beside(self, local: LocalState, taken: Stimuli) -> list[int]:
         """Return the inputs and timers that may come in the same tick as the stimuli in `taken`."""
@@ -240,6 +254,7 @@ class NodeAutomaton:
         """Return whether another order of a tick's stimuli could have another result.
 
         That is so if the node has split the tick, or if several inputs change the same table, which happens in the order of the calls.
+        It is always so if each of them gets a tick of its own.
         """
         if len(outcome.stimuli) < 2:
             return False
@@ -247,7 +262,7 @@ class NodeAutomaton:
         shared = {name for name in names if names.count(name) > 1}
         if not self._keeps_row_order:
             shared = {name for name in shared if name in self.staged and self.program.by_name[name].kind == "table"}
-        return bool(shared or outcome.split_choices)
+        return bool(shared or outcome.split_choices or self.takes_one_input)
 
     def _meets_condition(self, stimulus: ExternalInput | TimerFiring, local: LocalState) -> bool:
         """Return whether the `when=` of an input is true in a local state, and record which collections the condition reads."""
@@ -281,10 +296,11 @@ class NodeAutomaton:
         """Return the input of a tick: the rows of the stimuli, of the node's inbox, and of the due timers.
 
         `step` and `draw` become the values of `self.step` and `self.rand`. `time` is normally `local.time`.
+        If each tick takes one input, the result has only the timers, and `_queue_with` adds the rest.
         """
-        without_timers = self._batch_without_timers(stimuli)
+        without_timers = self._batch_without_timers(() if self.takes_one_input else stimuli)
         events: dict[str, tuple[PlainRow, ...]] = dict(without_timers.events)
-        for name, row in local.inbox:
+        for name, row in () if self.takes_one_input else local.inbox:
             events[name] = (*events.get(name, ()), row)
         if self.timers is not None:
             events |= {name: (row,) for name, row in self.timers.due_timers(time).items()}
@@ -308,6 +324,22 @@ class NodeAutomaton:
                     self.instance.stage(external.collection, external.operation, external.rows)
             batch = self._batches_by_stimuli[stimuli] = self.instance.take(0.0)
         return batch
+
+    def _queue_with(self, local: LocalState, stimuli: Stimuli, timers: TickBatch) -> list[Event]:
+        """Return the queue of a node that takes one input in each tick, after some stimuli and the rows of its timers have joined it."""
+        queue = list(local.inbox)
+        for no in stimuli:
+            if no >= 0:
+                event = self._messages[no].channel, self._messages[no].row
+                # A "set" network offers each message forever, so its copies could fill the queue without end.
+                if not (self._network.keeps_delivered and event in queue):
+                    queue.append(event)
+            elif isinstance(external := self.inputs[-1 - no], ExternalInput):
+                queue += self._events_of(external)
+        return queue + [(name, row) for name, (row,) in timers.events.items()]
+
+    def _events_of(self, external: ExternalInput) -> list[Event]:
+        return [] if self._is_remote_request(external) else events_of(external, self.instance)
 
     def _is_remote_request(self, stimulus: ExternalInput) -> bool:
         """Return whether an input is a client's request to another node. It goes into the network, and not into the client's tick."""
@@ -482,7 +514,10 @@ class NodeAutomaton:
         if self.timers is not None:
             self.timers.load_lifetimes(machine, time)
         splits_first = self._splits(before, stimuli, batch)
-        arrived = [(self._messages[no].channel, self._messages[no].row) for no in stimuli if no >= 0]
+        if self.takes_one_input:
+            arrived = self._queue_with(before, stimuli, batch)
+        else:
+            arrived = [(self._messages[no].channel, self._messages[no].row) for no in stimuli if no >= 0]
         return self._step_ticks.run(
             machine, batch, choices, arrived, splits_first=splits_first, is_atomic=is_atomic, later_draws=later_draws
         )
@@ -491,7 +526,10 @@ class NodeAutomaton:
         """Return whether the first tick of a step is split if it fails."""
         if len(stimuli) > 1:
             return True
-        return self._step_ticks.always_splits and (bool(before.inbox) or before.time.is_due or len(split_into_units(batch)) > 1)
+        if not self._step_ticks.always_splits:
+            return False
+        units = self._queue_with(before, stimuli, batch) if self.takes_one_input else split_into_units(batch)
+        return bool(before.inbox) or before.time.is_due or len(units) > 1
 
     def has_endless_pending_work(self) -> bool:
         """Return whether the ticks so far contain a cycle of busy local states that needs no stimulus."""

@@ -201,10 +201,10 @@ def _ordered_units(machine: Machine, batch: TickBatch, choices: SplitChoices, ar
             own_messages.append(unit)
         else:
             others.append(unit)
-    return [*choices.choose(_orders(others, [])), *choices.choose(_orders(own_messages, foreign_messages))]
+    return [*choices.choose(unit_orders(others, [])), *choices.choose(unit_orders(own_messages, foreign_messages))]
 
 
-def _orders(free: Sequence[InputUnit], ordered: Sequence[InputUnit]) -> list[Sequence[InputUnit]]:
+def unit_orders(free: Sequence[InputUnit], ordered: Sequence[InputUnit]) -> list[Sequence[InputUnit]]:
     """Return the orders of some units in which those of `ordered` keep their order."""
     # A choice is a position in this list, and the step runs again on another machine for the next choice. So the list must not depend on
     # the order in which a machine happens to hold its rows.

@@ -60,6 +60,16 @@ class InsertSites:
                 return site
         return ""
 
+    def queued_site_of(self, fact: Fact, schema: Schema) -> str:
+        """Do the work of `site_of` for a node at which inserted rows can wait for several ticks. Return "" if several lines fit."""
+        sites = {
+            insert.site_of(collection, fact.row, schema)
+            for (incarnation, step, collection), inserts in self._inserts.items()
+            if (incarnation, collection) == (fact.incarnation, fact.collection) and step <= fact.tick
+            for insert in inserts
+        } - {""}
+        return sites.pop() if len(sites) == 1 else ""
+
     def note_send(self, incarnation: int, time: float, channel: str, rows: Sequence[Any], caller: FrameType) -> None:
         """Remember the line that is sending these rows."""
         if not is_asyncio_frame(caller):

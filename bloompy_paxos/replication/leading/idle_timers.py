@@ -7,10 +7,13 @@ from __future__ import annotations
 
 from typing import cast
 
+from attrs import evolve
+
 from bloompy.analysis.timer_reads import timer_columns_read
 from bloompy.analysis.transient_collections import reads
 from bloompy.engine.evaluator_protocols import TallyEvaluator
 from bloompy.engine.machine import Machine
+from bloompy.engine.one_input_machine import OneInputMachine
 
 
 class IdleTimers:
@@ -37,7 +40,10 @@ class IdleTimers:
         if self._counts_ticks or any(name in self._counted_timers or machine.listens_to(name) for name in batch.events):
             return True
         totals = machine.tally().totals
+        batches = [batch]
+        if isinstance(machine, OneInputMachine):
+            batches = [evolve(batch, events={name: rows}) for name, rows in batch.events.items()]
         try:
-            return cast(TallyEvaluator, machine.evaluator).dry_run(batch, frozenset()) != totals
+            return any(cast(TallyEvaluator, machine.evaluator).dry_run(tried, frozenset()) != totals for tried in batches)
         except Exception:  # The real tick will fail in the same way.
             return True

@@ -78,7 +78,7 @@ class Leader(InputTicks):
         observer: ReplicaObserver | None = None,
         keep_s: float = math.inf,
     ) -> None:
-        super().__init__(membership, codecs, tick_rows)
+        super().__init__(membership, codecs, tick_rows, obeys_class=True)
         program = self.machine.program
         assert isinstance(state.tables, MachineTables)
         self.clock = GroupClock(membership.member)

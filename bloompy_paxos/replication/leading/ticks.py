@@ -5,6 +5,8 @@
 3. Further ticks while there are pending changes or messages to the program itself, but at most `MAX_FOLLOW_UPS`.
    If the program is still not done, it goes on in the next entry. So other input gets its turn.
 
+If the class has `__batch__ = "message"`, each timer, reported expiry and row gets its own tick. Inserted rows then wait in the mailbox.
+
 The reader of input logs uses this code, too, and must get the ticks that earlier releases have run. So do not change their order.
 """
 
@@ -16,6 +18,7 @@ from typing import TypeVar
 
 from bloompy.analysis.transient_collections import reads
 from bloompy.engine.machine import DEAD_LETTER_LIMIT, Machine
+from bloompy.engine.one_input_machine import OneInputMachine
 from bloompy.engine.rows.staged_changes import StagedChanges
 from bloompy.engine.rows.tick_types import Expiry, PlainRow, Tick, TickBatch
 from bloompy.errors import WireError
@@ -43,23 +46,27 @@ class InputTicks(ABC):
 
     For each input, call `_fire_timers`, then `_stage`, `_stage_deletions` and `mailbox.put` for its rows, and then `_run_input`.
 
+    With `obeys_class`, the ticks follow the `__batch__` of the class. The ticks of an input log must not, because they did not at first.
+
     Attributes:
         now, seed: the time of the next ticks, and the seed for their `self.rand`.
         tick_rows: the maximum number of messages in one tick.
         mailbox: the messages that no tick has read yet.
     """
 
-    def __init__(self, membership: Membership, codecs: RowCodecs, tick_rows: int) -> None:
+    def __init__(self, membership: Membership, codecs: RowCodecs, tick_rows: int, obeys_class: bool = False) -> None:
         self.machine: Machine = machine_of(membership.program)
         self.now = 0.0
         self.seed = 0.0
-        self.tick_rows = tick_rows
+        self._one_input = self.machine if obeys_class and isinstance(self.machine, OneInputMachine) else None
+        self.tick_rows = tick_rows if self._one_input is None else 1
         self.mailbox = Mailbox()
         self._membership = membership
         self._codecs = codecs
         self._draws = reads(self.machine.program, "rand")
         self._staged: dict[str, StagedChanges] = {}
         self._events: dict[str, list[PlainRow]] = {}
+        self._mailbox_size_at_change = 0  # how many rows of the mailbox came before the staged changes
 
     @abstractmethod
     def _run_tick(self, batch: TickBatch) -> Tick:
@@ -82,6 +89,11 @@ class InputTicks(ABC):
 
     def _fire_timers(self) -> None:
         if (due := self.machine.next_timer()) is not None and due <= self.now:
+            if self._one_input is not None:
+                for batch in self._one_input.timed_batches(self.now):
+                    self._run(batch)
+                self._follow_up()
+                return
             timed = self.machine.with_timers(self.now, {}, {})
             if not timed.empty:
                 self._run(timed)
@@ -91,15 +103,26 @@ class InputTicks(ABC):
     def _stage(self, collection: str, operation: str, rows: list[PlainRow]) -> None:
         declared = self.machine.program.by_name[collection]
         if declared.kind != "table":
-            self._events.setdefault(collection, []).extend(rows)
+            if self._one_input is None:
+                self._events.setdefault(collection, []).extend(rows)
+            else:
+                self.mailbox.put(collection, rows)
             return
-        changes = self._staged.setdefault(collection, StagedChanges())
+        changes = self._changes_of(collection)
         for row in rows:
             changes.stage(declared.schema.key_of(row), operation, row)
 
     def _stage_deletions(self, table: str, keys: list[Key]) -> None:
         for key in keys:
-            self._staged.setdefault(table, StagedChanges()).stage(key, "delete", None)
+            self._changes_of(table).stage(key, "delete", None)
+
+    def _changes_of(self, table: str) -> StagedChanges:
+        """Return the staged changes of a table. If each tick takes one input, first run the inputs that a change must not overtake."""
+        if self._one_input is not None:
+            if self.mailbox.size > (self._mailbox_size_at_change if self._staged else 0):
+                self._run_input()
+            self._mailbox_size_at_change = self.mailbox.size
+        return self._staged.setdefault(table, StagedChanges())
 
     def _run_input(self) -> None:
         staged, self._staged = self._staged, {}

@@ -46,6 +46,10 @@ def _repeat(scenario: Scenario, counterexample: Counterexample) -> str:
             return repetition.perform()
         except _Mismatch as error:
             mismatch = error
+    # The model tries all orders of a tick's own messages, and of expiries. The simulator has only one, which the judge cannot steer.
+    outcomes = [action.outcome for action, _ in counterexample._failure.run.steps if action.outcome is not None]
+    if scenario.programs.takes_one_input and any(outcome.split_choices for outcome in outcomes):
+        return "another order of the inputs"
     raise Disagreement(scenario, f"the simulator cannot repeat a counterexample: {mismatch}", counterexample, *repetition.sim.moves)
 
 

@@ -22,6 +22,7 @@ MAX_RELAXED_BATCH = 3
 TOO_LARGE_TICK = "a tick of too many stimuli"
 UNDONE_START = "a crash before the very first fsync"
 UNFINISHED_SPLIT = "a crash or an end in the middle of a split tick"
+MIXED_FRAME = "a frame of several ticks and channels that arrives row by row"
 
 
 @define
@@ -91,6 +92,10 @@ class ObservedSimulation(Simulation):
         """Return whether a node has still to run some parts of a tick that has failed."""
         return self.is_up(address) and bool(self.hosts[address].driver._bisection.parts)
 
+    def is_timer_queued(self, address: str) -> bool:
+        """Return whether a timer is due, and waits behind other inputs that get a tick each."""
+        return self.scenario.programs.takes_one_input and bool(self.hosts[address].machine._queued_timers)
+
     def give(self, position: int) -> None:
         """Stage the input at this position of `Scenario.inputs`, or make its timer due."""
         address, collection, operation, rows, _ = self.scenario.inputs[position]
@@ -156,6 +161,13 @@ class ObservedSimulation(Simulation):
     def note_sending(self, frame: SimFrame, link) -> None:
         self._sent_in_turn.update(self.messages_of(frame))
 
+    def note_row_by_row(self, frame: SimFrame) -> None:
+        """Note that the rows of a frame that is being sent may reach different ticks."""
+        # A frame orders its rows by channel. A model has them in the order of their ticks, as a node takes a whole frame at once.
+        ticks = [move for _, move in self._turn if any(row[0] == frame.destination for _, row in move.sent)]
+        if self.scenario.network == "fifo" and len(ticks) > 1 and len(frame.channels) > 1:
+            ticks[0].leaves |= {MIXED_FRAME}
+
     def _observe(self, node) -> None:
         """Hook into the machine of a node that has just started."""
         machine = node._host.machine
@@ -163,11 +175,11 @@ class ObservedSimulation(Simulation):
         machine.take = partial(self._take, node.address, machine.take)
         machine.run = partial(self._run_tick, node.address, machine.run)
 
-    def _take(self, address: str, take, now: float):
+    def _take(self, address: str, take, *arguments):
         """Note that a node collects new input. It does not do so while it splits a failed tick."""
         self._taken = self.waiting[address]
         self.waiting[address] = Waiting()
-        return take(now)
+        return take(*arguments)
 
     def _run_tick(self, address: str, run, batch, commit):
         """Run a tick, and add its move to the current turn, even if it raises."""
@@ -190,6 +202,7 @@ class ObservedSimulation(Simulation):
         finally:
             move.tables = self.tables_of(address)
             move.is_busy = host.machine.pending() or host.driver.mailbox.size > self.waiting[address].arrived
+            move.is_busy |= self.scenario.programs.takes_one_input and host.machine.waiting_count > 0
         rows = [(channel, row) for channel, channel_rows in tick.sent.items() for row in channel_rows]
         move.sent = Counter((channel, row) for channel, row in rows if channel != "again" and row[0] != address)
         move.is_busy |= move.sent.total() < len(rows)

@@ -85,7 +85,9 @@ class _OrdinarySimulation(ObservedSimulation):
     def _start_late(self, address: str) -> None:
         self.start(address)
         for frame in self._early_frames:
-            if frame.destination == address:
+            if frame.destination == address and self.scenario.programs.takes_one_input:
+                self._deliver(frame)  # This node would notice if a frame that is due at this very moment came first.
+            elif frame.destination == address:
                 self.network.arrive_at(self.now, frame)
 
     def _plan_crash(self) -> None:
@@ -102,6 +104,8 @@ class _OrdinarySimulation(ObservedSimulation):
 
     def note_sending(self, frame: SimFrame, link) -> None:
         super().note_sending(frame, link)
+        if self.scenario.programs.takes_one_input:
+            self.note_row_by_row(frame)
         link.latency_s = self._random.choice(self._latencies_s)
 
     def _deliver(self, frame: SimFrame) -> None:

@@ -198,6 +198,10 @@ class Programs:
         return [name for name in self.collections if COLLECTIONS[name].startswith("table")]
 
     @property
+    def takes_one_input(self) -> bool:
+        return "__batch__" in self.source
+
+    @property
     def reads_clock(self) -> bool:
         return "self.now" in self.source
 
@@ -225,6 +229,13 @@ def random_programs_with_classes(number: int) -> Programs:
     return _compiled(statements, statements, header)
 
 
+@lru_cache(maxsize=8)
+def random_programs_with_one_input(number: int) -> Programs:
+    """Return programs whose ticks take one input each."""
+    random = Random(f"programs with one input {number}")
+    return _compiled(*_random_statements(random), attributes='    __batch__ = "message"\n')
+
+
 def _random_statements(random: Random) -> tuple[list[str], list[str]]:
     """Return the statements of the common class, and those of the special class."""
     if random.random() < 0.2:
@@ -241,12 +252,12 @@ def _random_statements(random: Random) -> tuple[list[str], list[str]]:
     return common, common
 
 
-def _compiled(common: list[str], special: list[str], header: str = "") -> Programs:
+def _compiled(common: list[str], special: list[str], header: str = "", attributes: str = "") -> Programs:
     named = {*ALWAYS_DECLARED, *re.findall(r"self\.(\w+)", " ".join([*common, *special]))}
     collections = tuple(name for name in COLLECTIONS if name in named)
-    source = header + _class_source("Common", collections, common)
+    source = header + _class_source("Common", collections, common) + attributes
     if special != common:
-        source += _class_source("Special", collections, special)
+        source += _class_source("Special", collections, special) + attributes
     classes = exec_source(source, {"__name__": "random_programs"})
     return Programs(classes["Common"], classes.get("Special", classes["Common"]), collections, source)
 

@@ -10,7 +10,7 @@ from attrs import frozen
 
 from bloompy import Bloom
 from bloompy.sim.exploring import Model
-from tests.checker.judge.random_programs import Programs, random_programs, random_programs_with_classes
+from tests.checker.judge.random_programs import Programs, random_programs, random_programs_with_classes, random_programs_with_one_input
 
 SCENARIOS_PER_PROGRAM = 4
 """Compiling a program takes a good part of the time for judging a model, so this many consecutive seeds share one."""
@@ -140,10 +140,11 @@ class Scenario:
         return "\n".join([*map(str, parts), self.programs.source])
 
 
-def random_scenario(seed: int, with_classes: bool = False) -> Scenario:
+def random_scenario(seed: int, with_classes: bool = False, takes_one_input: bool = False) -> Scenario:
     """Return the scenario of a seed. It draws all options together, but seldom so many that the model gets large."""
     random = Random(f"scenario {seed}")
-    programs = (random_programs_with_classes if with_classes else random_programs)(seed // SCENARIOS_PER_PROGRAM)
+    generate = random_programs_with_classes if with_classes else random_programs
+    programs = (random_programs_with_one_input if takes_one_input else generate)(seed // SCENARIOS_PER_PROGRAM)
     is_timed = programs.reads_clock or (programs.depends_on_time and random.random() < 0.65)
     topology = random.choice(["pair", "pair", "pair", "star"] if is_timed else ["pair", "pair", "ring", "star", "star", "funnel"])
     if programs.special is not programs.common and not is_timed and random.random() < 0.4:
@@ -157,6 +158,8 @@ def random_scenario(seed: int, with_classes: bool = False) -> Scenario:
         times = random.randint(1, 2)
         inputs += [Input(address, "beat", "fire", (), times) for address in (["x", "y"] if is_symmetric else [random.choice(list(peers))])]
     network = random.choice(["set", "bag", "bag", "fifo", "fifo"])
+    if takes_one_input and network == "set":
+        network = "bag"  # Any message of a set may wait unseen in a node's queue, so following a run can take minutes.
     options = {
         "network": network,
         "loss": int(random.random() < 0.2),

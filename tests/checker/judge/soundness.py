@@ -47,10 +47,10 @@ class Disagreement(AssertionError):
         super().__init__("\n".join([f"seed {scenario.seed}: {headline}", *map(str, details), str(scenario)]))
 
 
-def judge_seed(judge: Callable[[Scenario, Counter[str]], None], seed: int, counts: Counter[str], with_classes: bool = False) -> None:
+def judge_seed(judge: Callable[[Scenario, Counter[str]], None], seed: int, counts: Counter[str], with_classes: bool = False, takes_one_input: bool = False) -> None:
     """Let a judge compare the scenario of a seed. The search may refuse a program that never finishes its pending work."""
     try:
-        judge(random_scenario(seed, with_classes), counts)
+        judge(random_scenario(seed, with_classes, takes_one_input), counts)
     except UsageError as error:
         if "has pending changes" not in error.message and "Time cannot pass" not in error.message:
             raise

@@ -24,9 +24,6 @@ MAX_CHOICES = 60
 MAX_ATOMIC_TURNS = 30
 """A few random programs never finish their pending work."""
 
-MIXED_FRAME = "a frame of several ticks and channels that arrives row by row"
-"""No model claims to have this on a "fifo" link, so the judge cuts a run there."""
-
 
 @define(eq=False)
 class HeldMessage:
@@ -110,10 +107,7 @@ class SteeredSimulation(ObservedSimulation):
 
     def note_sending(self, frame, link) -> None:
         super().note_sending(frame, link)
-        # A frame orders its rows by channel. A model has them in the order of their ticks, as a node takes a whole frame at once.
-        ticks = [move for _, move in self._turn if any(row[0] == frame.destination for _, row in move.sent)]
-        if self.scenario.network == "fifo" and len(ticks) > 1 and len(frame.channels) > 1:
-            ticks[0].leaves |= {MIXED_FRAME}
+        self.note_row_by_row(frame)
         self.held += [HeldMessage(message, frame.source, min(self.clocks())) for message in self.messages_of(frame)]
 
 
@@ -169,7 +163,7 @@ class _RandomSteering:
                 yield from ((1, partial(sim.deliver, held)) for held in sim.arrivals(address))
                 staged = sim.waiting[address].inputs
                 for position, stimulus in enumerate(scenario.inputs):
-                    can_repeat = stimulus.operation != "fire" or position not in staged
+                    can_repeat = stimulus.operation != "fire" or not (position in staged or sim.is_timer_queued(address))
                     if stimulus.address == address and can_repeat and given[position] + staged.count(position) < stimulus.times:
                         yield 1.5, partial(sim.give, position)
         if scenario.until_s is not None:

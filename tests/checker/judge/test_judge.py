@@ -24,11 +24,11 @@ from tests.checker.judge.variants import judge_variants, summaries_of
 ROOT = Path(__file__).parents[3]
 
 
-def judged(judge, seeds, with_classes=False) -> Counter[str]:
+def judged(judge, seeds, with_classes=False, takes_one_input=False) -> Counter[str]:
     """Let a judge compare the scenario of each seed, and return its counts."""
     counts = Counter()
     for seed in seeds:
-        judge_seed(judge, seed, counts, with_classes)
+        judge_seed(judge, seed, counts, with_classes, takes_one_input)
     print(*(f"\n{count:9,} {name}" for name, count in sorted(counts.items())))
     return counts
 
@@ -95,6 +95,15 @@ def test_programs_with_classes(judge, seeds):
     assert not counts["models that are refused"]
     if seeds.are_fixed:
         assert counts["models that are too large"] <= seeds.size / 2
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=6, regressions=[41, 103, 401])
+@pytest.mark.parametrize("judge", [judge_soundness, judge_counterexample, judge_variants, judge_liveness])
+def test_programs_that_take_one_input(judge, seeds):
+    counts = judged(judge, seeds, takes_one_input=True)
+    if seeds.are_fixed:
+        assert counts.total() > counts["models that are refused"] + counts["models that are too large"] + counts["models that are skipped"]
 
 
 @pytest.mark.slow

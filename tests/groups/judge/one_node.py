@@ -100,10 +100,13 @@ class OneNode:
         units = split_into_units(batch)
         timed = [unit for unit in units if isinstance(unit.change, Expiry) or collections[unit.collection].kind == "periodic"]
         others = [unit for unit in units if unit not in timed]
+        if hasattr(self.program, "__batch__"):
+            inputs = [unit for unit in units if unit.change is None or (isinstance(unit.change, Expiry) and unit.change.lost)]
+            assert len(inputs) <= 1, f"tick {batch.step} has several inputs: {inputs}"
         is_from_outside = any(unit.change is not None or collections[unit.collection].kind == "input" for unit in others)
         # The search for a bad row may spread the timers of one moment over several ticks.
         if (timed or is_from_outside) and not self._due:
-            self._due = [(unit.collection, unit.row) for unit in split_into_units(self.machine.take(batch.now))]
+            self._due = [(unit.collection, unit.row) for unit in split_into_units(self.machine.with_timers(batch.now, {}, {}))]
         for unit in timed:
             assert (unit.collection, unit.row) in self._due, f"tick {batch.step} has {unit}, but on one node, {self._due} is due"
             self._due.remove((unit.collection, unit.row))

@@ -166,3 +166,10 @@ def with_probe(base, probe_class):
         probe = module(probe_class)
 
     return Probed
+
+
+def with_one_input(base):
+    class OneAtATime(base):
+        __batch__ = "message"
+
+    return OneAtATime

@@ -31,7 +31,7 @@ from bloompy_paxos.replication.log_port import LogPort
 from bloompy_paxos.replication.replica import LogReplica
 from bloompy_paxos.replication.state import checkpoints
 from tests.groups.judge.one_node import OneNode, as_sets, differences
-from tests.groups.judge.programs import ME, Client, converted, random_versions
+from tests.groups.judge.programs import ME, Client, converted, random_versions, with_one_input
 
 CLIENTS = ("ann", "bob", "listener")
 FAULTS = Faults(
@@ -282,7 +282,7 @@ class Run:
         assert not isinstance(caught.value, AssertionError), caught.value
 
 
-def compare(seeds, with_classes=False):
+def compare(seeds, with_classes=False, takes_one_input=False):
     """Run the program of each seed, and check the run. Return counts of what the runs have covered."""
     counts = Counter()
     pool = EvaluatorPool()
@@ -290,6 +290,8 @@ def compare(seeds, with_classes=False):
         text, versions, steps = random_versions(seed, with_classes)
         if versions is None:
             continue
+        if takes_one_input:
+            versions = [with_one_input(version) for version in versions]
         if seed % 20 == 0:
             pool = EvaluatorPool()  # The old one keeps all earlier programs alive.
         run = Run(versions, seed, pool)

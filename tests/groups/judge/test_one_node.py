@@ -54,6 +54,14 @@ def test_a_planted_mistake_is_found(mistake):
     print(str(caught.value)[:100])
 
 
+@pytest.mark.campaign(size=3)
+def test_random_programs_that_take_one_input(seeds):
+    counts = compare(seeds, takes_one_input=True)
+    print(dict(counts))
+    if seeds.are_fixed:
+        assert min(counts["programs"], counts["takeovers"]) >= 1
+
+
 @pytest.mark.campaign(size=2)
 def test_random_programs_with_classes(seeds):
     counts = compare(seeds, with_classes=True)
