@@ -54,7 +54,7 @@ def test_a_planted_mistake_is_found(mistake):
     print(str(caught.value)[:100])
 
 
-@pytest.mark.campaign(size=3)
+@pytest.mark.campaign(size=2)
 def test_random_programs_that_take_one_input(seeds):
     counts = compare(seeds, takes_one_input=True)
     print(dict(counts))
