@@ -32,7 +32,7 @@ class KeyConflict(BloomError):
     rows: tuple[Any, ...]
     rules: tuple[str, ...]
 
-    def __init__(self, collection: str, rows: Sequence[Any], rules: Sequence[str]) -> None:
+    def __init__(self, collection: str, rows: Sequence[Any], rules: Sequence[str], *, hint: str = "") -> None:
         self.collection = collection
         self.rows = tuple(rows)
         self.rules = tuple(rules)
@@ -41,7 +41,7 @@ class KeyConflict(BloomError):
         # copied that test.
         super().__init__(
             f"{collection!r} cannot hold two rows with one key: {first_row!r} ({self.rules[0]}) and {second_row!r} ({self.rules[1]})",
-            hint="add a column to the key, choose one row with an aggregate, or replace the old row with <+- or .upsert(…)",
+            hint=hint or "add a column to the key, choose one row with an aggregate, or replace the old row with <+- or .upsert(…)",
         )
 
 

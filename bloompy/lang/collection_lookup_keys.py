@@ -55,6 +55,10 @@ def key(query: QueryBindings, source: nodes.Collection, node: ast.expr, in_selec
     value = query.without_aggregates(node)
     if isinstance(value, nodes.RowVariable | nodes.Lookup | nodes.Get):
         return _key_from_row(query, source, value, node, in_selection)
+    if not source.schema.key_is_tuple and _chooses_row(query, value, len(columns)):
+        # `desugaring` moves the lookup into the branches, so users see this error only if that fails.
+        message = f"{query.names.text(node)} chooses a row, whose columns are not known here"
+        raise ArityError(message, query.span(node), hint=f"give the key itself: {source.schema.key_text}")
     if len(columns) == 1:
         _check_types(query, columns, (value,), [node])
     elif isinstance(value, nodes.Const):
@@ -62,6 +66,16 @@ def key(query: QueryBindings, source: nodes.Collection, node: ast.expr, in_selec
     elif not in_selection:
         _check_width(query, source, value, node)
     return value
+
+
+def _chooses_row(query: QueryBindings, value: nodes.Expression, width: int) -> bool:
+    """Return whether `a if … else b` can give a row that, as a plain tuple, is not a key with so many columns."""
+    match value:
+        case nodes.Python("_0 if _1 else _2", (then, _, otherwise)):
+            return _chooses_row(query, then, width) or _chooses_row(query, otherwise, width)
+        case nodes.RowVariable() | nodes.Lookup() | nodes.Get():
+            return width == 1 or query.names.collections[value.collection].schema.width != width
+    return False
 
 
 def check_is_no_position(query: QueryBindings, source: nodes.Collection, node: ast.Subscript) -> None:

@@ -39,6 +39,7 @@ from bloompy.lang.class_scope import TICK_VALUES
 from bloompy.lang.expression_compiler import ExpressionCompiler, negation
 from bloompy.lang.mistakes import unhashable_values
 from bloompy.lang.mistakes.rows_as_scalars import check_column, check_exists, check_truth, check_value
+from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.query_compiler_base import Head
 from bloompy.lang.symbol_table import MethodNames, NoLoop, shown
 from bloompy.lang.syntax_trees import all_nodes, changed
@@ -386,6 +387,18 @@ def check_literal(names: MethodNames, node: ast.expr, target: nodes.Collection |
     # Some lattices accept a set or dict as one value, as `lmap` does. For such a value, we skip `_check_is_no_query`.
     if target is None or not target.lattice or not unhashable_values.is_value(query, node, target.schema.columns[0]):
         _check_is_no_query(names, node)
+    if target is not None and target.schema.width == 1 and target.schema.key_indexes and target.schema.columns[0].type is Any:
+        is_set = isinstance(node, ast.BinOp) and any(_is_set(names, names.value_of(side) or side) for side in (node.left, node.right))
+        if is_set or isinstance(names.scope.parameters.get(names.path(node) or ""), tuple | frozenset):
+            text = names.text(node)
+            warn_at(
+                names, node, f"the whole of {text} becomes one row", f"write (x for x in {text}) for its items, or ({text},) for the whole"
+            )
+
+
+def _is_set(names: MethodNames, node: ast.expr) -> bool:
+    """Return whether the node visibly makes a set."""
+    return isinstance(node, ast.Set | ast.SetComp) or (isinstance(node, ast.Call) and names.object_of(node.func) in (set, frozenset))
 
 
 def _check_is_no_query(names: MethodNames, node: ast.expr) -> None:
@@ -464,12 +477,9 @@ def _head_arity_error(query: QueryCompiler, select: nodes.Select, head: Head, ta
         hint = "a tuple is one row; for several rows, write a list: [(…), (…)]"
     elif schema.width == 1:
         hint = "write a single value; if the value is a tuple, write ((…),)"
-    elif len(head) == 1 and isinstance(column_nodes[0], ast.Call):
-        columns = ", ".join(schema.names)
-        call = ast.unparse(column_nodes[0])
-        hint = f"for one row, write (({columns}) for {columns} in [{call}]); for several, leave out the square brackets"
     elif len(head) == 1:
-        hint = f"write a tuple of {', '.join(schema.names)}"
+        text = query.names.text(column_nodes[0])
+        hint = f"write a tuple of {', '.join(schema.names)}, or row(x, column=value); if this value holds rows, write (x for x in {text})"
     span = query.span(column_nodes[0]) if len(head) == 1 else select.span
     if len(head) > 1:
         # Point at the head alone, from its first column to its last.

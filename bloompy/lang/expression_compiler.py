@@ -46,7 +46,7 @@ from bloompy.lang.helper_methods import is_property
 from bloompy.lang.mistakes import rows_as_scalars
 from bloompy.lang.query_compiler_base import QueryBindings
 from bloompy.lang.subquery_variable_renaming import rename_apart
-from bloompy.lang.symbol_table import MISSING, shown
+from bloompy.lang.symbol_table import MISSING, AsFunction, shown
 from bloompy.lattices import Growth, growth_of
 from bloompy.user_code.impure_functions import hint_against
 
@@ -177,7 +177,7 @@ class ExpressionCompiler(QueryBindings):
             hint = f"read its rows with `for x in {node.id}`, or count them with len({node.id})"
         if collection is not None and isinstance(node, ast.Attribute):
             text = ast.unparse(node)
-            hint += f"; bool({text}) tells whether it has any"
+            hint += f"; bool({text}) tells whether it has any, and sorted({text}) is a list of them"
             if not collection.schema.key_indexes:
                 hint = f"write {text}.{collection.schema.names[0]} for the value of its one row, or bool({text}) for whether it has one"
         return UnsupportedStatement(f"{description} is a collection, not a value", self.span(node), hint=hint)
@@ -219,7 +219,7 @@ class ExpressionCompiler(QueryBindings):
         if path in self.names.scope.parameters:
             return nodes.Parameter(path, span)
         if path in self.names.scope.members:
-            return self._member(path, span)
+            return nodes.Method(path, span) if isinstance(node.ctx, AsFunction) else self._member(path, span)
         if path in self.names.collections:
             # A collection is never a value. But if the rule may not even read it, `readable` raises that error first.
             self.names.readable(node)
@@ -279,6 +279,8 @@ class ExpressionCompiler(QueryBindings):
         index = schema.index.get(node.attr)
         if index is None:
             hint = did_you_mean(node.attr, schema.names, f"its columns are {schema}")
+            if node.attr in ("_replace", "replace"):
+                hint = f"write row({self.names.text(node.value)}, column=value)"
             raise UnknownColumn(f"{shown(row.collection)} has no column {node.attr!r}", self.span(node), hint=hint)
         return nodes.Field(row, node.attr, index, self.span(node))
 

@@ -1,7 +1,7 @@
 """Finds out what a helper method reads of `self`, and so whether a rule can simply call it.
 
 The *state* of a program is its collections, and `me`, `now`, `step` and `rand`. The engine must see each read of the state, so the compiler
-inlines a helper that has one. It also inlines properties. All other helpers stay calls, and may contain any Python.
+inlines a helper that has one, or else passes it a snapshot. It also inlines properties. All other helpers stay plain calls.
 """
 
 from __future__ import annotations
@@ -12,8 +12,9 @@ from functools import cached_property
 from types import CodeType, FunctionType
 from typing import Any
 
-from bloompy.declarations import HANDLE_ATTRIBUTES
+from bloompy.declarations import HANDLE_ATTRIBUTES, row
 from bloompy.errors import SourceNotAvailable
+from bloompy.lang.borrowed_names import object_in
 from bloompy.lang.class_scope import TICK_VALUES, ClassScope
 from bloompy.lang.source_lookup import function_syntax
 from bloompy.lang.syntax_trees import all_nodes
@@ -60,43 +61,62 @@ def mangled(name: str, method: FunctionType) -> str:
     return f"_{class_name.lstrip('_')}{name}" if class_name.isidentifier() else name
 
 
-def state_read_by(scope: ClassScope, member: Any, is_certain: bool = False) -> str | None:
-    """Return a part of the state that a member reads, itself or through other helpers. Return None if it reads none.
+def makes_rows(member: Any) -> bool:
+    """Return whether a method uses `row(…)`, which works only inside a rule."""
+    if not isinstance(member, FunctionType) or "row" not in mentioned_names(member.__code__) or object_in(member, "row") is not row:
+        return False
+    return any(isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id == "row" for node in _nodes_of(member))
 
-    Args:
-        scope: the class.
-        member: a method, a property, or any other attribute of the class.
-        is_certain: whether to ignore the code that runs only in some cases, such as the body of an `if`.
-    """
+
+def returns_argument(member: Any) -> bool:
+    """Return whether a method visibly returns one of its arguments. If that is a row, the compiler must learn which one."""
+    if not isinstance(member, FunctionType):
+        return False
+    parameters = member.__code__.co_varnames[1 : member.__code__.co_argcount + member.__code__.co_kwonlyargcount]
+    results = [node.value for node in _nodes_of(member) if isinstance(node, ast.Return)]
+    for result in results:
+        match result:
+            case ast.IfExp(_, first, second) | ast.Call(ast.Name("min" | "max"), [first, second]):
+                results += [first, second]
+    return any(isinstance(result, ast.Name) and result.id in parameters for result in results)
+
+
+def _nodes_of(function: FunctionType) -> list[ast.AST]:
+    """Return all nodes of a function's body, or none if it has no source. If it then reads the state, its `self` raises an error."""
+    try:
+        return all_nodes(*function_syntax(function).body)
+    except SourceNotAvailable:
+        return []
+
+
+def attributes_read_by(scope: ClassScope, member: Any) -> list[str]:
+    """Return the attributes of `self` that a method or property reads, itself or through other helpers."""
+    names: dict[str, None] = {}
     functions = functions_of(member)
     for function in functions:
-        for name, definitions in _attributes_of_self(scope, function, is_certain):
-            if name in scope.collections or name in scope.modules or name in TICK_VALUES:
-                return name
+        for name, definitions in _attributes_of_self(scope, function):
+            names[name] = None
             functions += [inner for definition in definitions for inner in functions_of(definition) if inner not in functions]
-    return None
+    return [*names]
 
 
-def _attributes_of_self(scope: ClassScope, function: FunctionType, is_certain: bool) -> Iterator[tuple[str, list[Any]]]:
+def state_read_by(scope: ClassScope, member: Any) -> list[str]:
+    """Return the parts of the state that a member reads, itself or through other helpers."""
+    return [name for name in attributes_read_by(scope, member) if name in scope.collections or name in scope.modules or name in TICK_VALUES]
+
+
+def _attributes_of_self(scope: ClassScope, function: FunctionType) -> Iterator[tuple[str, list[Any]]]:
     """Yield each attribute of `self` that a function reads, with the members that it can mean."""
     code = function.__code__
     known = (scope.collections, scope.modules, scope.members, TICK_VALUES)
     if not code.co_argcount or not any(name in names for name in mentioned_names(code) for names in known):
         return
-    try:
-        syntax = function_syntax(function)
-    except SourceNotAvailable:
-        return  # If the function reads the state after all, the stand-in for `self` raises an error.
     self_name = code.co_varnames[0]
     skipped: set[ast.AST] = set()
-    for node in all_nodes(*syntax.body):
+    for node in _nodes_of(function):
         if node in skipped:
             continue
         match node:
-            case ast.If(body=body, orelse=orelse) if is_certain:
-                skipped.update(all_nodes(*body, *orelse))
-            case ast.ExceptHandler() | ast.Raise() | ast.Assert(msg=ast.expr()) if is_certain:
-                skipped.update(all_nodes(node))
             case ast.Attribute(ast.Attribute(_, name) as owner, attribute) if _is_declaration(scope, name, attribute):
                 skipped.add(owner)
             case ast.Attribute(ast.Name(owner_name), name) if owner_name == self_name:

@@ -113,7 +113,7 @@ def _compile_row(query: QueryBindings, node: ast.expr) -> _RowArgument:
         # In `row(x, agg.count())`, the real mistake is the missing column name. The error below says so.
         row = None
     if not isinstance(row, nodes.RowVariable | nodes.Lookup | nodes.Get):
-        text = ast.unparse(node)
+        text = query.names.text(node)
         hint = f"write row({text[1:]})" if isinstance(node, ast.Starred) else f"write the column that it belongs to: row(column={text})"
         raise UnsupportedStatement(f"{text} is not a row", query.span(node), hint=hint)
     return row, node

@@ -72,6 +72,8 @@ class _SourceFile:
     def find(self, code: CodeType) -> Definition | None:
         """Return the syntax tree of the function that `code` was compiled from. Return None if the file no longer has that function."""
         place = code.co_firstlineno, code.co_name
+        if "@pytest_ar" in code.co_names:
+            return self.functions.get(place)  # pytest has rewritten an `assert` in this function, so its bytecode cannot match.
         if self.codes is None:
             # The bytecode can only match if we compile with the same `__future__` flags as Python did.
             self._flags = code.co_flags & _FUTURE_FLAGS | _TOP_LEVEL_AWAIT

@@ -232,7 +232,7 @@ class StatementCompiler:
         return UnsupportedStatement(
             "an invariant must be a query",
             self.names.span(at),
-            hint="write (row for row in self.collection if condition) to find what must not happen",
+            hint="write (row for row in self.collection if condition) to find what must not happen, or `assert condition`",
         )
 
     def compile_assignment(self, name: str, right_side: ast.expr, at: ast.stmt) -> None:
@@ -320,6 +320,8 @@ class StatementCompiler:
         if kind == "invariant" and head:
             # This rule fills a temporary of an @invariant method. Rows in a temporary are not violations.
             kind = "rule"
+        elif not head:
+            kind = "invariant"  # A @rule method gets such a rule for an `assert` or a `raise`.
         elif kind == "migration":
             # A migration is a bootstrap rule with one more condition: the table `migrated` must not list the method yet.
             kind = "bootstrap"

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import ItemsView, Iterable, Iterator, Sequence
 from functools import lru_cache
 from itertools import islice
 from operator import itemgetter
 from typing import Any, NoReturn
 
-from bloompy.errors import KeyConflict, UnorderableValues
-from bloompy.values.deterministic_sorting import in_order
+from bloompy.base.stable_repr import stable_repr
+from bloompy.errors import KeyConflict, RowError
+from bloompy.lang.state_snapshots import with_state as with_state
+from bloompy.schema import Row
+from bloompy.values.deterministic_sorting import sorted_if_possible
 from bloompy.values.stable_order import in_stable_order
 
 _KEY = itemgetter(0)
@@ -51,12 +54,35 @@ def _cached_dict(identity: int, pairs: frozenset[tuple[Any, Any]]) -> dict[Any, 
     if len(values) < len(pairs):
         key = in_stable_order({key for key, value in pairs if values[key] != value})[0]
         conflicting = in_stable_order([pair for pair in pairs if pair[0] == key])
-        raise KeyConflict("a dict", conflicting[:2], ["its comprehension"] * 2)
-    try:
-        keys = in_order(values)
-    except UnorderableValues:
-        keys = in_stable_order(values)
-    return {key: values[key] for key in keys}
+        hint = "rows have no order, so choose the value of each key with min(…) or max(…)"
+        raise KeyConflict("dict", conflicting[:2], ["in its comprehension"] * 2, hint=hint)
+    return {key: values[key] for key in sorted_if_possible(values)}
+
+
+def rows_in(value: Any, width: int) -> Iterable[tuple[Any, ...]]:
+    """Return the rows that a function has returned as the right side of a statement: one tuple, or a list, set or generator of them."""
+    if isinstance(value, list | set | Iterator | ItemsView) or (isinstance(value, frozenset) and width > 1):
+        return [row_in(item, width) for item in (in_stable_order(value) if isinstance(value, set | frozenset) else value)]
+    if width > 1 and isinstance(value, tuple) and all(isinstance(item, tuple) and len(item) == width for item in value):
+        raise RowError(f"{value!r:.200} could be one row or several", hint="return a list of rows")
+    return [row_in(value, width)]
+
+
+def row_in(value: Any, width: int) -> tuple[Any, ...]:
+    """Return a value as a row with so many columns. Raise RowError if it is none."""
+    if isinstance(value, tuple) and len(value) == width:
+        return value
+    if width == 1:
+        return (value,)
+    raise RowError(f"{value!r:.200} is not a row with {width} columns", hint=f"give a tuple of {width} values")
+
+
+def key_in(value: Any, key_names: tuple[str, ...]) -> Any:
+    """Return the key that a row stands for, as "A row as a key" in docs/meaning.md defines it. Any other value is the key itself."""
+    if not isinstance(value, Row):
+        return value
+    key = tuple(value) if len(value) == len(key_names) else tuple(getattr(value, name) for name in key_names)
+    return key[0] if len(key) == 1 else key
 
 
 def unpacked(value: Iterable[Any], count: int, star: int | None = None) -> tuple[Any, ...]:
@@ -78,6 +104,15 @@ def unpacked(value: Iterable[Any], count: int, star: int | None = None) -> tuple
 def is_sequence(value: Any, length: int) -> bool:
     """Return whether a sequence pattern with this many items can match the value."""
     return isinstance(value, Sequence) and not isinstance(value, str | bytes | bytearray) and len(value) == length
+
+
+def hashable(value: Any) -> Any:
+    """Return a value for the row that reports a failed `assert`. A list or dict becomes its text."""
+    try:
+        hash(value)
+    except TypeError:
+        return stable_repr(value)
+    return value
 
 
 def raised(error: BaseException | type[BaseException]) -> NoReturn:

@@ -63,6 +63,14 @@ class AsRow(AsVariable):
         return mark
 
 
+class MayBeRow(AsVariable):
+    """The mark of a variable whose values come from a dict of rows, or from a helper that runs on a snapshot."""
+
+
+class AsFunction(ast.Load):
+    """The mark of a `self.name` that means the function itself. The compiler neither inlines it, nor calls the getter of a property."""
+
+
 class NoLoop(ast.Store):
     """The mark of the `_` in a generated `for _ in (None,)`. That `for` only carries the conditions before a query's first loop."""
 
@@ -126,6 +134,12 @@ class MethodNames:
             return span
         file_number, line = divmod(span.line, _LINES_PER_FILE)
         return Span(line, span.column, span.end_line % _LINES_PER_FILE, span.end_column, self.files[file_number])
+
+    def text(self, node: ast.expr) -> str:
+        """Return an expression for a message. If it has been rewritten, return what the author wrote in its place."""
+        span = self.span(node)
+        written = (part for part in all_nodes(*self.syntax) if isinstance(part, ast.expr) and self.span(part) == span)
+        return ast.unparse(node if isinstance(node, ast.Name) else next(written, node))
 
     def adopted(self, syntax: N, helper: FunctionType) -> N:
         """Return the syntax of a helper method in a form that can become part of this method's statements."""

@@ -287,6 +287,8 @@ class Bloom:
     @property
     def rand(self) -> float:
         """A random number from 0 to 1 that changes with each tick. Only rules can read it."""
+        if "rand" in self.__dict__:
+            return float(self.__dict__["rand"])  # This is the `self` that a rule has made for a helper method.
         raise UsageError("only rules can read self.rand", hint="outside rules, use the random module")
 
     def tick(self, now: float | None = None) -> Tick:

@@ -40,12 +40,14 @@ class _ClassScopes(dict[str, Scope]):
 
     Attributes:
         program_class: the class. This reference keeps it alive, so its id stays a valid key of `_SHARED_SCOPES`.
+        declared: its declarations. IPython's `%autoreload` gives the same class new ones.
         has_closures: whether any rule uses variables of an enclosing function.
     """
 
     def __init__(self, program_class: type[ProgramClass]) -> None:
         super().__init__({"": _EMPTY_SCOPE})
         self.program_class = program_class
+        self.declared = program_class._declared
         self.has_closures = False
 
 
@@ -60,7 +62,7 @@ def rule_scopes(cls: type[ProgramClass]) -> Mapping[str, Scope]:
     rule has closure variables, because the enclosing function may have assigned them in the meantime.
     """
     scopes = _SHARED_SCOPES.get(id(cls))
-    if scopes is None:
+    if scopes is None or scopes.declared is not cls._declared:
         scopes = _new_scopes(cls)
         if not scopes.has_closures:
             _SHARED_SCOPES[id(cls)] = scopes

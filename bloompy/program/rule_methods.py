@@ -17,7 +17,7 @@ from bloompy.ir.rewrite import of_cluster
 from bloompy.lang.class_scope import ClassScope
 from bloompy.lang.compile import check_helper, compile_method
 from bloompy.lang.compiled_method import CompiledMethod
-from bloompy.lang.helper_methods import is_property, state_read_by
+from bloompy.lang.helper_methods import is_property, makes_rows, state_read_by
 from bloompy.lang.mistakes.flags import flags_tested_for_rows
 from bloompy.lang.mistakes.lost_updates import lost_updates
 from bloompy.lang.mistakes.suspicious_code import issue_warning
@@ -71,7 +71,7 @@ def _is_outdated(owner: type[ProgramClass], name: str, scope: ClassScope) -> boo
         old = inspect.getattr_static(owner, member_name)
         if member_name not in scope.members or (is_helper(old), is_property(old)) != (is_helper(member), is_property(member)):
             return True
-        if state_read_by(scope, member):
+        if state_read_by(scope, member) or makes_rows(member):
             return True
     return False
 

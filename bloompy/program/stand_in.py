@@ -1,6 +1,6 @@
 """Builds the `self` that a helper method gets when a rule calls it. It has the params of the instance, but none of its state.
 
-The compiler inlines a helper that visibly reads the state. If a helper hides such a read, for example behind `getattr`, the engine cannot
+The compiler provides the state that a helper visibly reads. If a helper hides such a read, for example behind `getattr`, the engine cannot
 know when its result changes. So the read raises an error.
 """
 
@@ -22,18 +22,21 @@ def stand_in(cls: type[ProgramClass], params: Mapping[str, Any]) -> Any:
     """Return an instance of the class that has only these params."""
     instance = object.__new__(cls)
     state = {name: _HiddenState(name, part) for name, part in cls._declared.items() if isinstance(part, Collection | ModuleDeclaration)}
-    instance.__dict__.update(state, _machine=_HiddenMachine())
+    instance.__dict__.update(state, _machine=_HiddenMachine({}))
     instance.__dict__.update(params)
     return instance
 
 
 def _hidden_read_error(name: str) -> UsageError:
-    hint = f"write self.{name} in the rule, or in a helper method without decorators that only assigns names, branches and returns"
+    hint = f"write self.{name} in the source of the helper method itself, or pass the value as an argument"
     return UsageError(f"a helper method reads self.{name} in a way that its rule cannot follow", hint=hint)
 
 
 class _HiddenMachine:
-    """Takes the place of the machine, from which `Bloom` reads `me`, `now` and `step`."""
+    """Takes the place of the machine, from which `Bloom` reads `me`, `now` and `step`. It has only those that a rule has passed in."""
+
+    def __init__(self, state: Mapping[str, Any]) -> None:
+        vars(self).update(state)
 
     def __getattr__(self, name: str) -> NoReturn:
         raise _hidden_read_error(name) if name in TICK_VALUES else AttributeError(name)

@@ -22,6 +22,7 @@ from typing import Any
 
 from bloompy.base.stable_repr import stable_repr
 from bloompy.errors import UnorderableValues
+from bloompy.values.stable_order import in_stable_order
 
 
 def in_order(values: Iterable[Any]) -> list[Any]:
@@ -54,6 +55,15 @@ def in_order(values: Iterable[Any]) -> list[Any]:
             if value != value:
                 raise _unorderable([value], "it does not equal itself")
     return [value for group in groups for value in group]
+
+
+def sorted_if_possible(values: Iterable[Any]) -> list[Any]:
+    """Sort values as Python does. If they have no total order, put them into another order that is the same in every process."""
+    items = list(values)
+    try:
+        return in_order(items)
+    except UnorderableValues:
+        return in_stable_order(items)
 
 
 def least(values: list[Any]) -> Any:

@@ -22,6 +22,7 @@ class Shop(Bloom):
     role = table("-> name, term")
     paused = table("-> on", default=False)
     view = scratch("-> value")
+    item = scratch("key")
     out = scratch("a, b")
 
     def is_full(self):

@@ -4,8 +4,8 @@ import functools
 
 import pytest
 
-from bloompy import Bloom, exec_source, interface, module, param, rule, scratch, table
-from bloompy.errors import KeyConflict, UnknownColumn, UnsupportedStatement, UsageError
+from bloompy import Bloom, exec_source, interface, lattice, module, param, rule, scratch, table
+from bloompy.errors import KeyConflict, RowError, UnknownColumn, UnsupportedStatement, UsageError
 
 
 class Shop(Bloom):
@@ -153,7 +153,7 @@ def test_a_hidden_read_of_the_state_fails_the_tick(part):
         offered(Sly())
 
 
-def test_a_helper_that_reads_the_state_only_for_other_callers_stays_a_call():
+def test_a_helper_that_reads_the_state_only_for_other_callers_keeps_its_result():
     class Verbose(Shop):
         def discount(self, explain=False):
             if explain:
@@ -170,38 +170,93 @@ def logged(method):
     return wrapper
 
 
-@pytest.mark.parametrize("decorator", [functools.cache, logged])
-def test_only_a_helper_without_state_can_have_a_decorator(decorator):
-    class Plain(Shop):
-        @decorator
+def test_a_helper_can_have_a_decorator_but_no_cache_of_the_state():
+    class Logged(Shop):
+        @logged
         def discount(self):
+            return self.rate() * len(self.stock)
+
+        @functools.cache  # noqa: B019  # Users write this.
+        def rate(self):
             return 2
 
-    assert offered(Plain()) == 9
-    with pytest.raises(UnsupportedStatement, match="discount reads self.stock, so it cannot have a decorator"):
+    assert offered(Logged()) == 9
+    with pytest.raises(UnsupportedStatement, match="price reads self.stock, so it cannot keep its results in a cache"):
 
         class Cached(Shop):
-            @decorator
-            def discount(self):
+            @functools.cache  # noqa: B019
+            def price(self, item):
                 return len(self.stock)
 
 
-def test_a_helper_with_state_cannot_loop_or_call_itself():
-    with pytest.raises(UnsupportedStatement, match="can only assign names, branch, raise and return") as caught:
+def test_a_helper_with_any_python_follows_the_state_also_in_a_subclass():
+    class Looping(Shop):
+        def prices(self):
+            for s in self.stock:
+                yield s.price
 
-        class Looping(Shop):
-            def discount(self):
-                total = 0
-                for s in self.stock:
-                    total += s.price
-                return total
+        def discount(self):
+            total = 0
+            for price in self.prices():
+                total += price // 10
+            return total
 
-    assert "sum(… for s in self.stock)" in caught.value.hint
-    with pytest.raises(UnsupportedStatement, match="cannot call itself"):
+    class Recursive(Looping):
+        bonus = table("-> name", default=3)
 
-        class Recursive(Shop):
-            def price(self, item):
-                return self.price(self.stock[item].price)
+        def prices(self, depth=0):
+            return [] if depth == self.bonus[()].name else [2 * len(self.me), *self.prices(depth + 1)]
+
+    shop = Looping()
+    assert offered(shop) == 10
+    shop.stock.insert(("desk", 50))
+    assert offered(shop) == 5
+    assert offered(Recursive()) == 8
+
+
+def test_a_helper_with_any_python_reads_what_a_rule_reads():
+    class Reader(Bloom):
+        role = table("-> name", default="follower")
+        most = lattice.lmax()
+        seen = scratch("by -> values")
+
+        @property
+        def values(self):
+            while True:
+                return self.role.name, self.most.value, self.me, self.now, self.step, self.rand
+
+        @rule
+        def look(self):
+            self.most <= 3
+            self.seen <= ("helper", self.values)
+            self.seen <= ("rule", (self.role.name, self.most.value, self.me, self.now, self.step, self.rand))
+
+    reader = Reader()
+    for _ in range(2):
+        reader.tick()
+        assert reader.seen["helper"].values == reader.seen["rule"].values
+        reader.role.upsert(("leader",))
+
+
+@pytest.mark.parametrize(("result", "rows"), [((1, 2), {(1, 2)}), ([(1, 2), (3, 4)], {(1, 2), (3, 4)}), ("ab", None), (((1, 2), (3, 4)), None)])
+def test_a_function_returns_one_row_or_a_list_of_rows(result, rows):
+    class Pairs(Bloom):
+        pair = scratch("a, b")
+
+        def compute(self):
+            return result
+
+        @rule
+        def fill(self):
+            self.pair <= self.compute()
+
+    program = Pairs()
+    if rows is None:
+        with pytest.raises(RowError):
+            program.tick()
+    else:
+        program.tick()
+        assert program.pair.rows() == rows
 
 
 def test_a_statement_calls_the_function_behind_its_names_once_for_each_row():

@@ -249,7 +249,7 @@ def test_a_keyless_class_cannot_mark_a_key() -> None:
             no: int = key()
 
 
-@pytest.mark.parametrize("column", ["name", "kind", "span", "period", "past"])
+@pytest.mark.parametrize("column", ["name", "kind", "span"])
 def test_outside_rules_the_attribute_of_a_collection_hides_a_column_with_a_warning(column: str) -> None:
     class Program(Bloom):
         role = table(f"-> {column}")

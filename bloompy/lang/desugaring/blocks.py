@@ -14,15 +14,16 @@ from bloompy.lang import statement_operators
 from bloompy.lang.desugaring.branches import Branch, branches_of
 from bloompy.lang.desugaring.expressions import Rewriter
 from bloompy.lang.desugaring.flat_statements import flat_queries, parts_of, under
-from bloompy.lang.desugaring.local_names import AFTER_LOOP, FAILED, FollowUpError, LocalNames, assigned_names, is_pattern, unpack
+from bloompy.lang.desugaring.local_names import AFTER_LOOP, FAILED, FollowUpError, LocalNames, assigned_names, unpack
 from bloompy.lang.desugaring.missing_rows import MissingRows
 from bloompy.lang.desugaring.paths import Assignment, Path, Test, clauses_of, conditions_of
 from bloompy.lang.desugaring.row_idioms import as_bool, as_row
 from bloompy.lang.desugaring.shapes import aggregate_in, calls, has_star, holds_queries, is_choice, is_query, is_row
 from bloompy.lang.desugaring.stale_reads import Change, warn_of_stale_reads
-from bloompy.lang.desugaring.templates import Query, all_of, built, negated, placed, tuple_of
+from bloompy.lang.desugaring.templates import Query, all_of, built, negated, placed, query_of, tuple_of
 from bloompy.lang.mistakes.statement_errors import statement_error
 from bloompy.lang.statement_compiler import StatementCompiler
+from bloompy.lang.symbol_table import AsVariable
 from bloompy.lang.syntax_trees import all_nodes, changed, copied
 
 
@@ -90,6 +91,7 @@ class BlockFlattener:
 
     def _statement(self, statement: ast.stmt, local: LocalNames, path: Path) -> Path | None:
         """Compile one statement. Return the path to the next one, or None if Python never gets there."""
+        kind = self._compiler.method.kind
         match statement:
             case ast.Pass() | ast.AnnAssign(ast.Name(), _, None):
                 pass
@@ -99,18 +101,24 @@ class BlockFlattener:
                 return None
             case ast.Return(None | ast.Constant(None)) if not self._loop_depth:
                 return None
-            case ast.Assign(targets, right_side) if all(map(is_pattern, targets)):
-                return self._assignment(statement, targets, right_side, local, path)
-            case ast.AnnAssign(ast.Name() as target, _, ast.expr() as right_side):
-                return self._assignment(statement, [target], right_side, local, path)
+            case _ if assignment := local.begin_assignment(statement):
+                return self._assignment(statement, *assignment, local, path)
+            case ast.Assert() if kind in ("rule", "invariant"):
+                self._assertion(statement, local, path)
+            case ast.Raise(ast.expr() as error, None) if kind in ("rule", "invariant"):
+                self._violation(statement, {"error": built(self._names, "raised(_0)", statement, self._rewriter.value(error, local))}, path)
+                return None
             case ast.For(orelse=[]):
                 self._loop(statement, local, path)
             case ast.If() | ast.Match():
                 branches = branches_of(self._rewriter, statement, local)
                 self._accept_rewriting(statement, path)
                 return self._branches(branches, local, path)
-            case ast.Expr(value) if self._compiler.method.kind == "invariant":
-                self._invariant(statement, value, local, path)
+            case ast.Expr(ast.Yield(ast.expr() as value) | value) | ast.Return(ast.expr() as value) if kind == "invariant":
+                if isinstance(statement, ast.Return) and self._loop_depth:
+                    raise statement_error(self._names, changed(statement, value=None))
+                self._invariant(placed(ast.Expr(value), statement), value, local, path)
+                return None if isinstance(statement, ast.Return) else path
             case ast.Expr(ast.Compare(_, [_]) as comparison) if parsed := statement_operators.parse_statement(self._names, comparison):
                 self._rule(statement, parsed, local, path)
             case _:
@@ -187,13 +195,29 @@ class BlockFlattener:
         queries = [copied(query) for query in flat_queries(names, value, path, None, None)] if has_rows else [value]
         self.missing_rows.note_rules(self._compiler.compile_invariant(queries, statement), path)
 
+    def _assertion(self, statement: ast.Assert, local: LocalNames, path: Path) -> None:
+        """Compile an `assert` to an invariant. A violation shows its message, and the variables of the loops around it."""
+        fails = Test(negated(self._rewriter.condition(statement.test, local)))
+        message = self._rewriter.value(statement.msg or placed(ast.Constant(ast.unparse(statement.test)), statement), local)
+        variables = assigned_names(*(step.target for step in path if isinstance(step, ast.comprehension)))
+        columns = {"assertion": message} | {name: placed(ast.Name(name, AsVariable()), statement) for name in variables}
+        self._violation(
+            statement, {name: built(self._names, "hashable(_0)", statement, value) for name, value in columns.items()}, (*path, fails)
+        )
+
+    def _violation(self, statement: ast.stmt, columns: dict[str, ast.expr], path: Path) -> None:
+        """Compile an invariant that each way along the path violates."""
+        self._accept_rewriting(statement, path)
+        function = placed(ast.Name(self._names.name_for_value("row", declarations.row), ast.Load()), statement)
+        keywords = [placed(ast.keyword(column, value), statement) for column, value in columns.items()]
+        head = placed(ast.Call(function, [], keywords), statement)
+        self._compiler.compile_invariant([copied(query_of(head, clauses_of(path), statement))], statement)
+
     # -- names
 
     def _assignment(self, statement: ast.stmt, targets: list[ast.expr], right_side: ast.expr, local: LocalNames, path: Path) -> Path:
         """Define the names of an assignment, and return the path after it."""
         value = self._rewriter.value(right_side, local)
-        for name in assigned_names(*targets):
-            local.check_is_new(name, statement)
         match targets:
             case [ast.Name(name)] if self._give_to_compiler(statement, name, right_side, value, local, path):
                 return path
@@ -209,20 +233,20 @@ class BlockFlattener:
     def _give_to_compiler(self, statement: ast.stmt, name: str, written: ast.expr, value: ast.expr, local: LocalNames, path: Path) -> bool:
         """Compile `name = value` if it makes a temporary, or is flat. Return False if the name only stands for its expression."""
         names = self._names
-        is_flat = self._is_flat() and isinstance(statement, ast.Assign)
+        is_flat = self._is_flat() and isinstance(statement, ast.Assign) and not names.is_assigned(name)
         compiled_names = frozenset({name, *self._rewriter.compiled_names})
         has_aggregate = isinstance(value, Query) and aggregate_in(names, value) is not None
         is_generator = isinstance(written, ast.GeneratorExp) and is_query(names, value) and not self._is_in_block
         if isinstance(value, Query) and (has_aggregate or (is_generator and not is_choice(names, value.elt))):
-            # Two blocks may use the same name for different temporaries.
-            temporary = names.fresh(name) if self._is_in_block else name
+            # A method may use the same name for different temporaries.
+            temporary = names.fresh(name) if self._is_in_block or names.is_assigned(name) else name
             if is_flat:
                 self._compile_as_written(statement)
             else:
                 self._accept_rewriting(statement, path)
                 query = under(names, changed(value, elt=as_row(names, value.elt)), path)
                 self._compiler.compile_assignment(temporary, copied(query), statement)
-            items = value if not has_aggregate and self._has_plain_items(name, value) else None
+            items = value if not has_aggregate and self._has_plain_items(name, temporary, value) else None
             local.define(name, placed(ast.Name(temporary, ast.Load()), statement), compiled_names, items)
             return True
         is_composed = is_choice(names, value) or (holds_queries(names, value) and not is_query(names, value))
@@ -234,10 +258,10 @@ class BlockFlattener:
         local.define(name, value, compiled_names)
         return True
 
-    def _has_plain_items(self, name: str, generator: Query) -> bool:
+    def _has_plain_items(self, name: str, temporary: str, generator: Query) -> bool:
         """Return whether a named generator yields single values, and no `for` block reads them as rows."""
         names = self._names
-        schema = names.temporaries[name].schema
+        schema = names.temporaries[temporary].schema
         if schema.width > 1 or isinstance(generator.elt, ast.Tuple) or is_row(names, generator.elt):
             return False
         for loop in all_nodes(*self._compiler.body):
@@ -262,12 +286,12 @@ class BlockFlattener:
         for part, part_path in parts_of(names, source, path):
             if isinstance(part, ast.Tuple | ast.List) and self._must_unroll(part.elts):
                 for item in part.elts:
-                    inner = local.copy()
+                    inner = local.for_loop()
                     for name, value in unpack(names, statement.target, item):
                         inner.define(name, value)
                     rounds.append((inner, part_path))
             else:
-                inner = local.copy()
+                inner = local.for_loop()
                 loops = self._rewriter.loop(statement.target, self._unsorted(part), inner)
                 names.block_loops += [names.span(loop.target) for loop in loops]
                 rounds.append((inner, (*part_path, *loops)))
@@ -285,7 +309,9 @@ class BlockFlattener:
     def _must_unroll(self, items: list[ast.expr]) -> bool:
         """Return whether a loop over these items needs a copy of its body for each, because they are no plain values."""
         names = self._names
-        return not has_star(items) and (not items or any(holds_queries(names, item) or is_row(names, item) for item in items))
+        return not has_star(items) and (
+            not items or any(holds_queries(names, item) or is_row(names, item) or is_choice(names, item) for item in items)
+        )
 
     def _unsorted(self, source: ast.expr) -> ast.expr:
         """Drop the `sorted` or `tuple` around a query. The rounds of a loop cannot see each other, so their order means nothing."""

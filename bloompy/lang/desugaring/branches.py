@@ -8,10 +8,11 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from bloompy.errors import UnknownName, UnsupportedStatement
 from bloompy.lang.desugaring import row_idioms
-from bloompy.lang.desugaring.local_names import LocalNames, known_items
+from bloompy.lang.desugaring.local_names import LocalNames, assigned_names, known_items
 from bloompy.lang.desugaring.shapes import is_choice
 from bloompy.lang.desugaring.templates import all_of, built, placed
 from bloompy.lang.symbol_table import MISSING
+from bloompy.lang.syntax_trees import changed
 from bloompy.values.records import record_class
 
 if TYPE_CHECKING:
@@ -39,6 +40,9 @@ def branches_of(rewriter: Rewriter, statement: ast.If | ast.Match, local: LocalN
     """Return the branches of a statement. The last one has no condition; its body may be empty."""
     if isinstance(statement, ast.If):
         test = rewriter.condition(statement.test, local)
+        if isinstance(test, ast.Compare) and not statement.lineno <= test.lineno < statement.body[0].lineno:
+            # The comparison comes from a name or a helper. Its operands keep their lines, so debuggers stop both there and here.
+            test = placed(changed(test), statement.test)
         return [Branch(test, local.copy(), statement.body), Branch(None, local.copy(), statement.orelse)]
     subject = rewriter.value(statement.subject, local)
     branches: list[Branch] = []
@@ -46,11 +50,18 @@ def branches_of(rewriter: Rewriter, statement: ast.If | ast.Match, local: LocalN
         captured = local.copy()
         tests = [*_tests(rewriter, case.pattern, subject, captured)]
         if case.guard is not None:
+            for name in assigned_names(case.pattern):
+                local.check_is_new(name, case.pattern)  # Python keeps the captured value even if the guard fails.
             tests.append(rewriter.condition(case.guard, captured))
         if not tests:
             return [*branches, Branch(None, captured, case.body)]
         branches.append(Branch(all_of(tests, case.pattern), captured, case.body))
-    return [*branches, Branch(None, local.copy(), [])]
+    # The cases may well cover all values. If none matches after all, a name that they assign raises an error, as in Python.
+    unmatched = local.copy()
+    for name in assigned_names(*(inner for case in statement.cases for inner in case.body)):
+        if not local.has_value(name):
+            unmatched.define(name, built(rewriter.names, f"raised(UnboundLocalError('no case has assigned {name}'))", statement.subject))
+    return [*branches, Branch(None, unmatched, [])]
 
 
 def _tests(rewriter: Rewriter, pattern: ast.pattern, subject: ast.expr, local: LocalNames) -> Iterator[ast.expr]:
@@ -65,7 +76,7 @@ def _tests(rewriter: Rewriter, pattern: ast.pattern, subject: ast.expr, local: L
             if inner is not None:
                 yield from _tests(rewriter, inner, subject, local)
             if name is not None:
-                local.check_is_new(name, pattern)
+                local.check_assignable(name, pattern)
                 local.define(name, subject)
         case ast.MatchOr(alternatives):
             captures = [local.copy() for _ in alternatives]

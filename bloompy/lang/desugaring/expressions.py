@@ -11,11 +11,11 @@ from bloompy.lang.desugaring import row_idioms
 from bloompy.lang.desugaring.builtin_calls import FOLDS, BuiltinCalls, as_items
 from bloompy.lang.desugaring.inlining import Inliner
 from bloompy.lang.desugaring.local_names import FAILED, Definition, FollowUpError, LocalNames, Unset, is_pattern, unpack
-from bloompy.lang.desugaring.shapes import Shape, aggregate_in, calls, holds_queries, is_query, item_at, item_shape_of
+from bloompy.lang.desugaring.shapes import Shape, aggregate_in, calls, has_star, holds_queries, is_query, item_at, item_shape_of, may_be_row
 from bloompy.lang.desugaring.templates import Clause, loops_of, opened, placed, tuple_of
 from bloompy.lang.helper_methods import mangled
 from bloompy.lang.subquery_variable_renaming import Comprehension
-from bloompy.lang.symbol_table import AsRow, AsVariable, MethodNames
+from bloompy.lang.symbol_table import AsRow, AsVariable, MayBeRow, MethodNames
 from bloompy.lang.syntax_trees import LEAVES, all_nodes, changed
 
 N = TypeVar("N", bound=ast.AST)
@@ -65,8 +65,9 @@ class Rewriter:
                     return attribute
                 return self._idiom(attribute, self._inliner.attribute(attribute, local))
             case ast.Call():
-                self._check_keeps_value(node, local)
                 call = self._children(node, local)
+                if isinstance(call.func, ast.Lambda) and isinstance(node.func, ast.Name) and not call.keywords:
+                    return self._noted(node, self._applied(call.func, *call.args))
                 if node.args and isinstance(node.args[0], ast.Name) and calls(self.names, call, *FOLDS):
                     call.args[0] = self.items(node.args[0], local)
                 return self._idiom(self._keep_tuple_key(node, call), self._inliner.call(call, local))
@@ -107,6 +108,10 @@ class Rewriter:
         names = self.names
         if not is_pattern(target):
             return [ast.comprehension(target, source, [], 0)]  # The compiler reports this mistake.
+        match source:
+            case ast.GeneratorExp(ast.Name(item), [only]) | ast.ListComp(ast.Name(item), [only]) if is_query(names, source):
+                if not only.ifs and ast.unparse(only.target) == item:
+                    source = self._noted(source, only.iter)  # So the variable keeps the name that its author has chosen.
         if not is_query(names, source) and holds_queries(names, source):
             if _mixes_rows(names, source):
                 hint = f"write a block, `for {ast.unparse(target)} in …:`, or one query for each collection"
@@ -114,12 +119,14 @@ class Rewriter:
             source = self._noted(source, as_items(names, source))
         is_nested = isinstance(source, ast.GeneratorExp | ast.ListComp) and is_query(names, source) and not aggregate_in(names, source)
         if is_nested or any(isinstance(part, ast.Starred) for part in all_nodes(target)):
-            item, loops = opened(names, source)
-            for name, value in unpack(names, target, item):
+            head, loops = opened(names, source)
+            for name, value in unpack(names, target, head):
                 local.define(name, value)
             self.has_changed = True
             return loops
-        variables = self._variables(target, item_shape_of(names, source), names.scanned_collection(source) is not None, local)
+        is_scanned = names.scanned_collection(source) is not None
+        plain_mark = MayBeRow() if not is_scanned and may_be_row(names, source) else AsVariable()
+        variables = self._variables(target, item_shape_of(names, source), is_scanned, plain_mark, local)
         return [ast.comprehension(variables, source, [], 0)]
 
     def _noted(self, before: ast.expr, after: ast.expr) -> ast.expr:
@@ -152,7 +159,9 @@ class Rewriter:
             raise UnknownName(f"{node.id!r} {meaning.message}", self.names.span(node), hint=meaning.hint)
         value = meaning.value
         if isinstance(value, ast.Name) and (value.id == node.id or self.names.original_names.get(value.id) == node.id):
-            return changed(node, id=value.id, ctx=value.ctx)  # This is a variable or a temporary.
+            # This is a variable or a temporary. The compiler knows a temporary only by its own name.
+            self.has_changed |= value.id != node.id and not isinstance(value.ctx, AsVariable)
+            return changed(node, id=value.id, ctx=value.ctx)
         self.compiled_names |= meaning.compiled_names
         self.has_changed |= not meaning.compiled_names
         return changed(node, id=value.id, ctx=value.ctx) if isinstance(value, ast.Name) else value
@@ -173,15 +182,17 @@ class Rewriter:
                     return changed(node, slice=whole) if isinstance(node, ast.Subscript) else changed(node, left=whole)
         return node
 
-    def _variables(self, target: ast.expr, shape: Shape, is_scanned: bool, local: LocalNames) -> ast.expr:
+    def _variables(self, target: ast.expr, shape: Shape, is_scanned: bool, plain_mark: AsVariable, local: LocalNames) -> ast.expr:
         """Define the variables in the target of a `for`. Return the target, with new names for those that would hide another."""
         if isinstance(target, ast.Tuple | ast.List):
-            return changed(target, elts=[self._variables(part, item_at(shape, i), False, local) for i, part in enumerate(target.elts)])
+            return changed(
+                target, elts=[self._variables(part, item_at(shape, i), False, plain_mark, local) for i, part in enumerate(target.elts)]
+            )
         assert isinstance(target, ast.Name)
         if target.id == "_":
             return target
         name = self.names.fresh_variable(target.id) if local.is_needed(target.id) else target.id
-        mark = AsRow.of(shape, is_scanned) if isinstance(shape, Collection) else AsVariable()
+        mark = AsRow.of(shape, is_scanned) if isinstance(shape, Collection) else plain_mark
         local.define(target.id, changed(target, id=name, ctx=mark))
         return changed(target, id=name)
 
@@ -197,40 +208,30 @@ class Rewriter:
         heads = {field: self.value(getattr(node, field), local) for field in node._fields if field != "generators"}
         return self._idiom(changed(node, generators=loops_of(clauses), **heads))
 
-    def _check_keeps_value(self, call: ast.Call, local: LocalNames) -> None:
-        """Reject `items.pop()` and `next(items)` for a local name. Its next use would compute the value anew, and not see the change."""
-        match call:
-            case ast.Call(ast.Attribute(ast.Name(name), "pop" | "popitem" | "popleft" | "setdefault")):
-                hint = f"read the item without a change, as in {name}[0], {name}.get(key) or min({name})"
-            case ast.Call(ast.Name("next"), [ast.Name(name), *_]) if "next" not in local.meanings and calls(self.names, call, next):
-                hint = f"assign a list, and write {name}[0] or min({name})"
-            case _:
-                return
-        meaning = local.meanings.get(name)
-        if isinstance(meaning, Definition) and not meaning.compiled_names and not isinstance(meaning.value, ast.Name):
-            raise UnsupportedStatement(f"rules cannot change {name} in place", self.names.span(call), hint=hint)
-
     def _lambda(self, node: ast.Lambda, local: LocalNames) -> ast.expr:
         # The default values belong to the scope around the lambda, so they come before we define the parameters.
         signature = self._children(node.args, local)
         for parameter in ast.iter_child_nodes(signature):
             if isinstance(parameter, ast.arg):
-                variable = self._variables(placed(ast.Name(parameter.arg, ast.Store()), parameter), None, False, local)
+                variable = self._variables(placed(ast.Name(parameter.arg, ast.Store()), parameter), None, False, AsVariable(), local)
                 parameter.arg = ast.unparse(variable)
         return changed(node, args=signature, body=self.value(node.body, local))
 
-    def _applied(self, function: ast.expr, argument: ast.expr) -> ast.expr:
-        """Return the expression for a call with one argument. Both parts are rewritten already."""
+    def _applied(self, function: ast.expr, *arguments: ast.expr) -> ast.expr:
+        """Return the expression for a call. The function and its arguments are rewritten already."""
         match function:
-            case ast.Lambda(ast.arguments([], [parameter], None, [], [], None, []), body):
+            case ast.Lambda(ast.arguments([], parameters, None, [], [], None), body) if len(parameters) == len(arguments) and not has_star(
+                arguments
+            ):
                 local = LocalNames(self.names, {})
-                local.define(parameter.arg, argument)
+                for parameter, argument in zip(parameters, arguments, strict=True):
+                    local.define(parameter.arg, argument)
                 # The body has been rewritten before. Its names are replaced by now, and would count as reads.
                 reads = [*self.reads]
                 result = self.value(body, local)
                 self.reads = reads
                 return result
-        return self._idiom(placed(ast.Call(function, [argument], []), function))
+        return self._idiom(placed(ast.Call(function, [*arguments], []), function))
 
 
 def _mixes_rows(names: MethodNames, source: ast.expr) -> bool:

@@ -1,7 +1,6 @@
 """Replaces a property, or a call of a helper method that reads the state, by one expression.
 
-The helper may assign, branch, raise and return. It is also a real Python function, whose lines run in order. So unlike a rule method, it
-may assign a name again.
+That works if the helper only assigns, branches, raises and returns. Any other helper runs as Python, on a snapshot of the state.
 """
 
 from __future__ import annotations
@@ -15,11 +14,12 @@ from bloompy.errors import ArityError, SourceNotAvailable, UnknownName, Unsuppor
 from bloompy.lang.borrowed_names import object_in
 from bloompy.lang.desugaring.branches import branches_of
 from bloompy.lang.desugaring.local_names import AFTER_LOOP, LocalNames, assigned_names, check_size, is_pattern, unpack
-from bloompy.lang.desugaring.shapes import calls, has_star, holds_queries
-from bloompy.lang.desugaring.templates import built, placed, query_of, tuple_of
-from bloompy.lang.helper_methods import functions_of, is_property, state_read_by
+from bloompy.lang.desugaring.shapes import calls, has_star, holds_queries, is_choice, is_row
+from bloompy.lang.desugaring.templates import built, opened, placed, query_of, tuple_of
+from bloompy.lang.helper_methods import attributes_read_by, functions_of, is_property, makes_rows, returns_argument, state_read_by
+from bloompy.lang.mistakes.changed_values import lost_changes
 from bloompy.lang.source_lookup import function_syntax
-from bloompy.lang.symbol_table import AsVariable
+from bloompy.lang.symbol_table import AsFunction, AsVariable
 from bloompy.lang.syntax_trees import all_nodes, changed, names_in, without_docstring
 
 if TYPE_CHECKING:
@@ -37,9 +37,7 @@ class Inliner:
     def attribute(self, node: ast.Attribute, local: LocalNames) -> ast.expr | None:
         """Inline `self.name` or `super().name`, if it is a property."""
         member = self._member(node, local)
-        if not is_property(member) or not self._must_inline(member, node, is_wanted=True):
-            return None
-        return self._inlined(functions_of(member)[0], [self._self(node)], [], node)
+        return self._replaced(member, node, [], [], node, is_wanted=True) if is_property(member) else None
 
     def call(self, node: ast.Call, local: LocalNames) -> ast.expr | None:
         """Inline `self.name(…)`, `super().name(…)` or `Base.name(self, …)`. Also turn an argument `key=self.name` into a lambda."""
@@ -48,16 +46,13 @@ class Inliner:
         for keyword in node.keywords:
             keyword.value = self._as_lambda(keyword.value, local)
         if isinstance(node.func, ast.Attribute) and (member := self._member(node.func, local)) is not None:
-            gets_rows = any(holds_queries(names, argument) for argument in (*node.args, *(keyword.value for keyword in node.keywords)))
-            if is_property(member) or not self._must_inline(member, node.func, is_wanted=gets_rows):
-                return None
-            return self._inlined(member, [self._self(node), *node.args], node.keywords, node)
+            arguments = [*node.args, *(keyword.value for keyword in node.keywords)]
+            gets_row = any(is_row(names, argument) or is_choice(names, argument) for argument in arguments)
+            is_wanted = (gets_row and returns_argument(member)) or any(holds_queries(names, argument) for argument in arguments)
+            return None if is_property(member) else self._replaced(member, node.func, node.args, node.keywords, node, is_wanted)
         match node.args:
             case [ast.Name(names.self_name), *_] if isinstance(function := names.object_of(node.func), FunctionType):
-                if (obstacle := _obstacle(function, function.__name__)) is None:
-                    return self._inlined(function, node.args, node.keywords, node)
-                if isinstance(node.func, ast.Attribute):
-                    raise self._refusal(function, obstacle, f"{function.__name__} gets `self`", node)
+                return self._inlined(function, node.args, node.keywords, node)
         return None
 
     def _self(self, at: ast.AST) -> ast.Name:
@@ -66,6 +61,8 @@ class Inliner:
     def _member(self, node: ast.Attribute, local: LocalNames) -> Any:
         """Return the attribute of the class that `self.name` or `super().name` means, or None."""
         names = self._names
+        if isinstance(node.ctx, AsFunction):
+            return None
         if not (isinstance(node.value, ast.Call) and calls(names, node.value, super)):
             return names.scope.members.get(names.path(node) or "")
         function = local.helper or names.function
@@ -76,58 +73,76 @@ class Inliner:
             raise UnknownName(message, names.span(node), hint=f"write self.{node.attr}, or the name of the base class in place of super()")
         return inherited[0]
 
-    def _must_inline(self, member: Any, at: ast.Attribute, is_wanted: bool) -> bool:
-        """Decide between inlining and calling. With `is_wanted`, we also inline a member that reads no state, if we can.
-
-        Raises:
-            UnsupportedStatement: neither is possible.
-        """
+    def _replaced(
+        self, member: Any, name: ast.Attribute, arguments: list[ast.expr], keywords: list[ast.keyword], at: ast.expr, is_wanted: bool
+    ) -> ast.expr | None:
+        """Return the expression for one use of a member, or None if a plain call will do. `is_wanted` inlines it even without state."""
         names = self._names
-        is_inherited = names.path(at) is None
-        if not functions_of(member) or not (is_wanted or is_inherited or state_read_by(names.scope, member)):
-            return False
-        obstacle = _obstacle(member, at.attr)
-        if obstacle is None:
-            names.members.add(at.attr)
-            names.inlined.add(at.attr)
-            return True
-        if is_inherited:
-            raise self._refusal(member, obstacle, f"a rule reaches {at.attr} through super()", at)
-        if state := state_read_by(names.scope, member, is_certain=True):
-            raise self._refusal(member, obstacle, f"{at.attr} reads self.{state}", at)
-        # The rules may never reach the branch that reads the state. If they do, the stand-in for `self` raises an error.
-        return False
+        is_inherited = names.path(name) is None
+        state = state_read_by(names.scope, member)
+        if not functions_of(member) or not (state or is_wanted or is_inherited or makes_rows(member)):
+            return None
+        function = member.fget if isinstance(member, property) else member
+        is_recursion = function in self._active
+        try:
+            result = self._inlined(function, [self._self(at), *arguments], keywords, at)
+            used = [name.attr]
+        except UnsupportedStatement:
+            # If another helper has called this one in such a way, that helper gets the snapshot.
+            if is_inherited or is_recursion or makes_rows(member):
+                raise
+            if not state:
+                return None
+            function = self._on_snapshot(function, name, state)
+            result = placed(ast.Call(function, arguments, keywords), at)
+            used = [name.attr, *(other for other in attributes_read_by(names.scope, member) if other in names.scope.members)]
+        names.members.update(used)
+        names.inlined.update(used)
+        return result
 
-    def _refusal(self, member: Any, obstacle: ast.AST | str, cause: str, at: ast.AST) -> UnsupportedStatement:
-        """Return the error for a helper that we must inline, but cannot."""
-        hint = "move the rest into a plain function, and pass it values, such as self.me or sorted(self.collection)"
-        if isinstance(obstacle, str):
-            return UnsupportedStatement(f"{cause}, so it {obstacle}", self._names.span(at), hint=hint)
-        if isinstance(obstacle, ast.For):
-            hint = f"write a comprehension, such as sum(… for {ast.unparse(obstacle.target)} in {ast.unparse(obstacle.iter)}); or {hint}"
-        span = self._names.span(self._names.adopted(obstacle, functions_of(member)[0]))
-        return UnsupportedStatement(f"{cause}, so it can only assign names, branch, raise and return", span, hint=hint)
+    def _on_snapshot(self, function: Any, name: ast.Attribute, state: list[str]) -> ast.expr:
+        """Return the expression for a method whose `self` has these parts of the state."""
+        names = self._names
+        if not isinstance(function, FunctionType):
+            message = f"{name.attr} reads self.{state[0]}, so it cannot keep its results in a cache"
+            raise UnsupportedStatement(message, names.span(name), hint="leave out its decorator, or write @property")
+        parts: list[ast.keyword] = []
+        for part in state:
+            value = built(names, f"_0.{part}", name, self._self(name))
+            collection = names.collections.get(part)
+            # In an invariant of the cluster, the rows have one more column than the declaration.
+            if part in names.scope.modules or (collection and collection.schema != getattr(names.scope.classes[0], part).schema):
+                message = f"{name.attr} reads self.{part} of a module or a cluster, so it can only assign names, branch, raise and return"
+                raise UnsupportedStatement(message, names.span(name), hint="pass it the rows as an argument: sorted(self.collection)")
+            if collection is not None:
+                self._rewriter.reads.append(part)
+                value = built(names, "_0.value", name, value) if collection.lattice else query_of(*opened(names, value), name, ast.SetComp)
+            parts.append(placed(ast.keyword(part, value), name))
+        return changed(built(names, "with_state(_0)", name, changed(name, ctx=AsFunction())), keywords=parts)
 
     def _as_lambda(self, node: ast.expr, local: LocalNames) -> ast.expr:
         """Turn a method that reads the state into a lambda. Return any other argument as it is."""
         member = self._member(node, local) if isinstance(node, ast.Attribute) else None
-        if not isinstance(node, ast.Attribute) or not callable(member) or not self._must_inline(member, node, is_wanted=False):
+        if not isinstance(node, ast.Attribute) or not callable(member) or not state_read_by(self._names.scope, member):
             return node
-        code = member.__code__
-        required = max(code.co_argcount - len(member.__defaults__ or ()), min(code.co_argcount, 2))
+        written = functions_of(member)[-1]
+        code = written.__code__
+        required = max(code.co_argcount - len(written.__defaults__ or ()), min(code.co_argcount, 2))
         parameters = [self._names.fresh(name) for name in code.co_varnames[1:required]]
         arguments = [placed(ast.Name(name, AsVariable()), node) for name in parameters]
         signature = ast.arguments([], [placed(ast.arg(name), node) for name in parameters], None, [], [], None, [])
         self._rewriter.has_changed = True
-        return placed(ast.Lambda(signature, self._inlined(member, [self._self(node), *arguments], [], node)), node)
+        body = self._replaced(member, node, [*arguments], [], node, is_wanted=True)
+        assert body is not None
+        return placed(ast.Lambda(signature, body), node)
 
-    def _inlined(self, function: FunctionType, arguments: list[ast.expr], keywords: list[ast.keyword], at: ast.expr) -> ast.expr:
+    def _inlined(self, function: Any, arguments: list[ast.expr], keywords: list[ast.keyword], at: ast.expr) -> ast.expr:
+        """Return what a call returns, as one expression. Raise UnsupportedStatement if there is no such expression."""
         names = self._names
-        if function in self._active:
-            hint = (
-                "fill a scratch by a recursive rule, as in self.path <= ((l.src, p.dst) for l in self.link for p in self.path(src=l.dst))"
-            )
-            raise UnsupportedStatement(f"{function.__name__} reads the state, so it cannot call itself", names.span(at), hint=hint)
+        if function in self._active or not _is_simple(function):
+            message = f"{names.text(at)[:60]} must become part of this rule, so it can only assign names, branch, raise and return"
+            hint = "call it from a helper method of this class, as self.name(…), and let that return tuples in place of row(…)"
+            raise UnsupportedStatement(message, names.span(at), hint=hint)
         body = without_docstring(names.adopted(function_syntax(function), function).body)
         local = LocalNames.at_start(names, body, function)
         for name, value in self._bound_arguments(function, arguments, keywords, at).items():
@@ -146,7 +161,9 @@ class Inliner:
         signature = inspect.signature(function)
         hint = f"write {function.__name__}({', '.join([*signature.parameters][1:])})"
         if has_star(arguments) or not all(keyword.arg for keyword in keywords):
-            raise UnsupportedStatement(f"{function.__name__} reads the state, so a call of it cannot have a *", names.span(at), hint=hint)
+            raise UnsupportedStatement(
+                f"{function.__name__} becomes part of this rule, so a call of it cannot have a *", names.span(at), hint=hint
+            )
         try:
             given = signature.bind(*arguments, **{str(keyword.arg): keyword.value for keyword in keywords}).arguments
         except TypeError as error:
@@ -180,12 +197,8 @@ class Inliner:
                     text = placed(ast.Constant(ast.unparse(test)), test) if message is None else rewriter.value(message, local)
                     rest = self._result(body[i + 1 :], local, at)
                     return built(self._names, "_0 if _1 else raised(AssertionError(_2))", statement, rest, holds, text)
-                case ast.Assign(targets, right_side):
-                    self._assign(targets, right_side, local)
-                case ast.AnnAssign(target, _, ast.expr() as right_side):
-                    self._assign([target], right_side, local)
-                case ast.AugAssign(target, operator, operand):
-                    self._assign([target], placed(ast.BinOp(changed(target, ctx=ast.Load()), operator, operand), statement), local)
+                case _ if assignment := local.begin_assignment(statement):
+                    self._assign(*assignment, local)
                 case ast.For(target, source, [ast.If(test, [answer])]):
                     inner = local.copy()
                     loops = rewriter.loop(target, rewriter.value(source, local), inner)
@@ -224,18 +237,15 @@ class Inliner:
         return result
 
 
-def _obstacle(member: Any, name: str) -> ast.AST | str | None:
-    """Return why we cannot inline a member: one of its statements, or the end of a sentence. Return None if we can."""
-    function, *wrapped = functions_of(member)
-    if wrapped or function is not (member.fget if isinstance(member, property) else member):
-        return "cannot have a decorator other than @property"
+def _is_simple(function: Any) -> bool:
+    """Return whether a function has no decorator, and only statements that we can inline."""
+    if functions_of(function) != [function] or inspect.isgeneratorfunction(function) or inspect.iscoroutinefunction(function):
+        return False
     try:
-        syntax = function_syntax(function)
+        body = function_syntax(function).body
     except SourceNotAvailable:
-        return f"needs its source, which does not match or cannot be found; in a file of tests, {name} cannot have an `assert`"
-    if isinstance(syntax, ast.AsyncFunctionDef):
-        return "cannot be async"
-    return next((node for node in all_nodes(*syntax.body) if isinstance(node, ast.stmt) and not _is_allowed(node)), None)
+        return False
+    return all(_is_allowed(node) for node in all_nodes(*body) if isinstance(node, ast.stmt)) and not any(lost_changes(body))
 
 
 def _is_allowed(statement: ast.stmt) -> bool:

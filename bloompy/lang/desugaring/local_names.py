@@ -6,16 +6,16 @@ import ast
 from collections.abc import Iterator
 from types import FunctionType
 
-from attrs import define, evolve, frozen
+from attrs import define, evolve, field, frozen
 
 from bloompy.errors import ArityError, UnsupportedStatement
 from bloompy.lang.borrowed_names import Function
-from bloompy.lang.desugaring.shapes import direct_row, has_star
+from bloompy.lang.desugaring.shapes import calls, direct_row, has_star
 from bloompy.lang.desugaring.templates import built, placed
 from bloompy.lang.mistakes.statement_errors import assigned_twice_error
 from bloompy.lang.subquery_variable_renaming import free_names
 from bloompy.lang.symbol_table import MethodNames
-from bloompy.lang.syntax_trees import all_nodes
+from bloompy.lang.syntax_trees import all_nodes, changed
 
 MAX_NODES = 10_000
 """The greatest size of the expression that one name stands for. Each line such as `b = a + a` can double that size."""
@@ -68,11 +68,15 @@ class LocalNames:
         names: the names of the rule method that is being compiled.
         meanings: what each local name stands for.
         helper: the inlined function whose names these are, or None for the rule method.
+        outside_loop: the names that had a value when the innermost `for` block began.
+        read_later: the names in the assigned generators and lambdas. Python reads them only when it runs these.
     """
 
     names: MethodNames
     meanings: dict[str, Definition | Unset]
     helper: Function | None = None
+    outside_loop: frozenset[str] = frozenset()
+    read_later: set[str] = field(factory=set)
 
     @classmethod
     def at_start(cls, names: MethodNames, body: list[ast.stmt], helper: FunctionType | None = None) -> LocalNames:
@@ -82,6 +86,10 @@ class LocalNames:
     def copy(self) -> LocalNames:
         return evolve(self, meanings=dict(self.meanings))
 
+    def for_loop(self) -> LocalNames:
+        """Return the names at the start of a loop's body."""
+        return evolve(self.copy(), outside_loop=frozenset(filter(self.has_value, self.meanings)))
+
     def has_value(self, name: str) -> bool:
         return isinstance(self.meanings.get(name), Definition)
 
@@ -89,6 +97,48 @@ class LocalNames:
         """Raise UnsupportedStatement if the name has a value already."""
         if self.has_value(name) or name == self.names.self_name:
             raise assigned_twice_error(self.names, name, at)
+
+    def check_assignable(self, name: str, at: ast.AST) -> None:
+        """Raise UnsupportedStatement unless a new value of the name would concern only the lines below."""
+        if name in self.outside_loop:
+            hint = "write sum(… for …), any(… for …), max(… for …) or [… for …]; or move the loop into a helper method"
+            raise UnsupportedStatement(f"a loop cannot change {name!r}, because its rounds have no order", self.names.span(at), hint=hint)
+        if name in self.read_later or name == self.names.self_name:
+            self.check_is_new(name, at)
+
+    def begin_assignment(self, statement: ast.stmt) -> tuple[list[ast.expr], ast.expr] | None:
+        """Check a statement that assigns names, and return its targets and its right side. Return None for any other statement."""
+        match statement:
+            case ast.Assign(targets, right_side) if all(map(is_pattern, targets)):
+                pass
+            case ast.AnnAssign(ast.Name() as target, _, ast.expr() as right_side):
+                targets = [target]
+            case ast.AugAssign(ast.Name(name) as target, operator, operand):
+                targets = [target]
+                right_side = placed(ast.BinOp(changed(target, ctx=ast.Load()), operator, operand), statement)
+                if self._shares_container(name):
+                    hint = f"write {name} = {ast.unparse(right_side)}"
+                    raise UnsupportedStatement(f"rules cannot change {name} in place", self.names.span(statement), hint=hint)
+            case _:
+                return None
+        if isinstance(right_side, ast.Lambda):
+            self.read_later.update(free_names(right_side))
+        elif isinstance(right_side, ast.GeneratorExp):
+            # Python evaluates only the source of the first `for` at once.
+            first, *later = right_side.generators
+            self.read_later.update(free_names(changed(right_side, generators=[changed(first, iter=ast.Constant(None)), *later])))
+        for name in assigned_names(*targets):
+            self.check_assignable(name, statement)
+        return targets, right_side
+
+    def _shares_container(self, name: str) -> bool:
+        """Return whether a name stands for a list, set or dict that has a second name. Python's `+=` would change both."""
+        values = {other: meaning.value for other, meaning in self.meanings.items() if isinstance(meaning, Definition)}
+        value = values.pop(name, None)
+        if value is None or value not in values.values():
+            return False
+        is_display = isinstance(value, ast.List | ast.Set | ast.Dict | ast.ListComp | ast.SetComp | ast.DictComp)
+        return is_display or calls(self.names, value, list, set, dict, sorted)
 
     def define(self, name: str, value: ast.expr, compiled_names: frozenset[str] = frozenset(), items: ast.expr | None = None) -> None:
         """Let a name stand for a rewritten expression."""

@@ -15,9 +15,9 @@ from bloompy import declarations
 from bloompy.base.human_readable_text import did_you_mean
 from bloompy.errors import UnknownColumn
 from bloompy.ir.nodes import Collection
-from bloompy.lang.desugaring.shapes import calls, direct_row, has_star, is_choice, is_none, is_query, is_row, outcomes, shape_of
+from bloompy.lang.desugaring.shapes import calls, direct_row, has_star, is_choice, is_none, is_query, is_row, may_be_row, outcomes, shape_of
 from bloompy.lang.desugaring.templates import built, negated, placed, query_of, tuple_of
-from bloompy.lang.support_functions import max_by, min_by, raised
+from bloompy.lang.support_functions import key_in, max_by, min_by, raised
 from bloompy.lang.symbol_table import MethodNames, shown
 from bloompy.lang.syntax_trees import changed
 
@@ -40,6 +40,9 @@ def rewritten(names: MethodNames, node: ast.expr) -> ast.expr:
             if is_choice(names, left):
                 is_there = _is_there(names, left, lambda value: built(names, "_0 is not None", node, value))
                 return is_there if isinstance(operator, ast.IsNot | ast.NotEq) else negated(is_there)
+        case ast.Compare(left, [_], [right]) if isinstance(right, ast.Constant) or names.path(right) == "me":
+            if (row := as_row(names, left)) is not left:
+                return changed(node, left=row)  # The compiler then reports that a row never equals this value.
         case ast.BoolOp(ast.Or(), [first, *rest]) if all(is_choice(names, part) or is_row(names, part) for part in node.values):
             if direct_row(names, first) is None:  # A plain lookup is never None, and gets the compiler's warning.
                 otherwise = rest[0] if len(rest) == 1 else rewritten(names, changed(node, values=rest))
@@ -210,14 +213,23 @@ def _with_key(names: MethodNames, node: ast.expr, source: Collection, key: ast.e
     if calls(names, key, declarations.row):
         return rebuild(_key_by_names(names, source, key))
     row = as_row(names, key)
+    is_opaque = isinstance(key, ast.Name | ast.Call | ast.Subscript) and not is_row(names, key) and not calls(names, key, key_in)
+    if is_opaque and not source.schema.key_is_tuple and may_be_row(names, key):
+        return rebuild(built(names, f"key_in(_0, {source.schema.key_names!r})", key, key))
     if not is_choice(names, row):
         return node if row is key else rebuild(row)
     return in_each_branch(names, row, lambda chosen: none_as_row(names, key) if is_none(chosen) else rewritten(names, rebuild(chosen)))
 
 
+def _only_row(names: MethodNames, node: ast.expr) -> ast.expr:
+    """Turn a collection without a key into its row, as `row(self.state, view=1)` needs it. Return any other node as it is."""
+    collection = names.collection(node)
+    return built(names, "_0[()]", node, node) if collection is not None and not collection.schema.key_indexes else node
+
+
 def _row_call(names: MethodNames, node: ast.Call) -> ast.expr:
     """Rewrite `row(x, …)` so that each positional argument is a row of a known collection."""
-    rows = [as_row(names, argument) for argument in node.args]
+    rows = [as_row(names, _only_row(names, argument)) for argument in node.args]
     index = next((i for i, row in enumerate(rows) if is_choice(names, row)), None)
     if index is not None:
 

@@ -9,8 +9,8 @@ from typing import Any, TypeAlias
 from bloompy import declarations
 from bloompy.ir.nodes import Collection
 from bloompy.lang import aggregate_call_compiler
-from bloompy.lang.support_functions import keyed, max_by, min_by, sorted_by, unpacked
-from bloompy.lang.symbol_table import AsRow, MethodNames
+from bloompy.lang.support_functions import dict_of, keyed, max_by, min_by, sorted_by, unpacked, with_state
+from bloompy.lang.symbol_table import AsRow, MayBeRow, MethodNames
 from bloompy.lang.syntax_trees import all_nodes
 
 Shape: TypeAlias = "Collection | tuple[Shape, ...] | None"
@@ -80,6 +80,21 @@ def is_choice(names: MethodNames, node: ast.expr) -> bool:
     if not isinstance(node, ast.IfExp):
         return False
     return any(is_row(names, outcome) or names.collection(outcome) is not None for outcome in outcomes(node))
+
+
+def may_be_row(names: MethodNames, node: ast.expr) -> bool:
+    """Return whether only the running rule can tell if this value, or one of its items, is a row of a collection."""
+    for part in all_nodes(node):
+        match part:
+            case ast.Name(_, MayBeRow()):
+                return True
+            case ast.Call(_, [ast.SetComp(ast.Call(_, pair))]) if calls(names, part, dict_of) and any(is_row(names, side) for side in pair):
+                return True
+            case ast.Call(ast.Name(), _, state) if any(isinstance(item.value, ast.SetComp) for item in state) and calls(
+                names, part, with_state
+            ):
+                return True
+    return False
 
 
 def direct_row(names: MethodNames, node: ast.expr) -> Collection | None:

@@ -50,7 +50,7 @@ def _is_idempotent(
         return False
     variables = [*target_names(loop.target)]
     for rule in method.rules:
-        is_in_loop = any(clause.span == loop.span for clause in rule.query.body) and not program.by_name[rule.head].form
+        is_in_loop = any(clause.span == loop.span for clause in rule.query.body) and rule.operator != "="
         if is_in_loop and _reads(program, rule, change.head):
             determined = Determined(program.by_name, rule.query.body, key)
             sources = [clause.source for clause in rule.query.body if isinstance(clause, nodes.Iterate)]

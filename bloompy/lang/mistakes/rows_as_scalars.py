@@ -361,7 +361,7 @@ def _reject_if_row(query: QueryBindings, part: Part) -> None:
 def _warn(query: QueryBindings, part: Part, message_end: str) -> None:
     """Warn about a row that is probably meant as a value. The message is "x is a row of c", followed by `message_end`."""
     expression, node = part
-    alternative = f", or tuple({ast.unparse(node)}) if you mean the whole row" if _is_single(query, expression) else ""
+    alternative = f", or tuple({query.names.text(node)}) if you mean the whole row" if _is_single(query, expression) else ""
     warn_at(query.names, node, f"{_describe_row(query, part)}{message_end}", f"write {_suggested_columns(query, part)}{alternative}")
 
 
@@ -369,11 +369,11 @@ def _describe_row(query: QueryBindings, part: Part) -> str:
     """Return the start of a message: "x is a row of c" for a row variable, or "self.c[k] is a row" for a lookup."""
     row, node = part
     assert isinstance(row, Row)
-    return f"{ast.unparse(node)} is a row" + (f" of {shown(row.collection)}" if isinstance(row, nodes.RowVariable) else "")
+    return f"{query.names.text(node)} is a row" + (f" of {shown(row.collection)}" if isinstance(row, nodes.RowVariable) else "")
 
 
 def _suggested_columns(query: QueryBindings, part: Part) -> str:
     """Return up to four columns of the row as text for a hint: "x.a, x.b or x.c"."""
     row, node = part
-    columns = [f"{ast.unparse(node)}.{column.name}" for column in _columns(query, row)[:4]]
+    columns = [f"{query.names.text(node)}.{column.name}" for column in _columns(query, row)[:4]]
     return " or ".join([", ".join(columns[:-1]), columns[-1]] if len(columns) > 1 else columns)

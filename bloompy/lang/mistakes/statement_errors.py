@@ -18,6 +18,7 @@ from bloompy.lang.symbol_table import MethodNames
 
 _GENERAL_HINT = "write self.collection <= query, with one of the operators <= <+ <- <+- <~"
 _CHOOSE_HINT = "choose one row: x = min((x for x in self.collection if …), key=lambda x: x.column)"
+_NEW_ROW_HINT = "to change a row x, write self.table <+- row(x, column=value); build a dict or list in a helper method"
 _RETURN_HINT = "rules do not return values: write self.collection <= query"
 
 # For each kind of statement: its description in the error message, and a hint.
@@ -25,12 +26,12 @@ _STATEMENTS: dict[type[ast.AST], tuple[str, str]] = {
     ast.For: ("a for loop with an else", "to run lines if the loop has no rows, put them under `if not self.collection:`"),
     ast.AsyncFor: ("an async for", "leave out the async: rules cannot wait"),
     ast.Break: ("a break", f"rows have no order, so {_CHOOSE_HINT}"),
-    ast.While: ("a while loop", "write a recursive rule, which runs until nothing changes, or move the loop into a plain function"),
+    ast.While: ("a while loop", "write a recursive rule, which runs until nothing changes, or move the loop into a helper method"),
     ast.With: ("a with statement", "rules only derive rows: do this outside, and .insert(…) the result"),
     ast.AsyncWith: ("a with statement", "rules only derive rows: do this outside, and .insert(…) the result"),
     ast.Try: ("a try statement", "put it into a function of the module, and call that in the query"),
-    ast.Raise: ("a raise", "to stop a tick, write an @invariant method with a query that must stay empty"),
-    ast.Assert: ("an assert", "write an @invariant method with a query that must stay empty"),
+    ast.Raise: ("a raise", "write `raise SomeError(…)`, without `from`, in a @rule or @invariant method"),
+    ast.Assert: ("an assert", "move it to a @rule or @invariant method"),
     ast.FunctionDef: ("a function inside a rule method", "define it in the module, or as a static method of the class"),
     ast.AsyncFunctionDef: ("a function inside a rule method", "define it in the module, or as a static method of the class"),
     ast.ClassDef: ("a class inside a rule method", "define it in the module"),
@@ -61,8 +62,8 @@ def _is_statement(names: MethodNames, node: ast.AST) -> bool:
 
 
 def assigned_twice_error(names: MethodNames, name: str, at: ast.AST) -> UnsupportedStatement:
-    """Return the error for a second assignment to a name."""
-    hint = "choose another name for the second, or assign it once in each branch of an `if` with an `else`"
+    """Return the error for a name that must be new, such as the variable of a loop."""
+    hint = "choose another name for the second"
     return UnsupportedStatement(f"{name!r} is assigned twice", names.span(at), hint=hint)
 
 
@@ -78,7 +79,7 @@ def _assignment(names: MethodNames, node: ast.Assign | ast.AnnAssign) -> Unsuppo
     """Return the error for an assignment to something other than names, such as `self.c = rows` or `self.c[k] = v`."""
     targets = node.targets if isinstance(node, ast.Assign) else [node.target]
     target = next((target for target in targets if not isinstance(target, ast.Name)), targets[0])
-    hint = _upsert_hint(names, target, node.value or ast.Constant(...)) or "give the new value a name: name = …"
+    hint = _upsert_hint(names, target, node.value or ast.Constant(...)) or _NEW_ROW_HINT
     if names.path(target) is not None:
         hint = f"write {ast.unparse(target)} <= query, or <+- to replace rows at the next tick"
     return UnsupportedStatement(f"rules cannot assign to {ast.unparse(target)}", names.span(node), hint=hint)
@@ -107,7 +108,7 @@ def _augmented_assignment(names: MethodNames, node: ast.AugAssign) -> Unsupporte
     hint = _upsert_hint(names, node.target, ast.BinOp(node.target, node.op, node.value))
     if names.path(node.target) is not None:
         hint = f"write {target_text} {operator} query"
-    hint = hint or "a name keeps its value: choose a second name, or add up with sum(… for …)"
+    hint = hint or _NEW_ROW_HINT
     return UnsupportedStatement(f"rules cannot change {target_text} in place", names.span(node), hint=hint)
 
 
@@ -172,10 +173,12 @@ def _call(names: MethodNames, node: ast.Call) -> UnsupportedStatement:
     function = node.func
     if names.collection(function) is not None:
         return _bare_query(names, node)
-    if isinstance(function, ast.Attribute) and names.collection(function.value) is not None:
+    if isinstance(function, ast.Attribute) and names.path(function.value) in names.collections:
         name = closest(function.attr, singleton_columns.STAGING)
         text = ast.unparse(function.value)
         hint = singleton_columns.staging_hint(text, name) if name else _GENERAL_HINT
+        if function.attr == "clear":
+            hint = f"write {text} <- {text}"
         return UnsupportedStatement(f"rules cannot call {text}.{function.attr}", names.span(node), hint=hint)
     if isinstance(function, ast.Name) and function.id == "print":
         return UnsupportedStatement("rules cannot call print", names.span(node), hint="declare out = stdio(), and write self.out <~ query")
@@ -184,9 +187,9 @@ def _call(names: MethodNames, node: ast.Call) -> UnsupportedStatement:
         case ast.Attribute(ast.Name(names.self_name)):
             hint = "a helper method only returns a value; to share statements, fill a scratch here, and loop over it in a @rule method"
         case ast.Attribute(ast.Name(name), "append" | "add" | "extend" | "update"):
-            hint = f"a name keeps its value, so collect the items at once: {name} = [… for … if …]"
+            hint = f"collect the items at once, {name} = [… for … if …], or build {name} in a helper method"
         case ast.Attribute(ast.Name(name), "sort"):
-            hint = f"a name keeps its value, so write in_order = sorted({', '.join([name, *map(ast.unparse, node.keywords)])})"
+            hint = f"write {name} = sorted({', '.join([name, *map(ast.unparse, node.keywords)])})"
     return UnsupportedStatement(f"a call of {ast.unparse(function)} is not a Bloom statement", names.span(node), hint=hint)
 
 

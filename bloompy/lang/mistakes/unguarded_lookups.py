@@ -60,9 +60,9 @@ _MESSAGE_ENDS: dict[Way, str] = {
 }
 
 
-def check_rows(names: MethodNames, rules: Sequence[nodes.Rule]) -> None:
+def check_rows(names: MethodNames, rules: Sequence[nodes.Rule], is_invariant: bool) -> None:
     """Warn about the lookups in the rules of a method where a missing row would unexpectedly drop a result."""
-    violation_heads = _violation_heads(rules)
+    violation_heads = _violation_heads(rules) if is_invariant else set()
     warned: set[Span] = set()
     for rule in rules:
         if rule.head and names.collections[rule.head].form == ASKED:
