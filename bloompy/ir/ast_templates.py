@@ -20,6 +20,14 @@ def parsed(template: str) -> ast.expr:
     return syntax_tree(template, mode="eval").body
 
 
+@lru_cache(maxsize=4096)
+def own_variables(template: str) -> frozenset[str]:
+    """Return the variables that the comprehension or lambda in a template binds. In its parts, they hide those of the query."""
+    nodes = [*ast.walk(parsed(template))]
+    targets = {node.id for node in nodes if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store)}
+    return frozenset(targets | {node.arg for node in nodes if isinstance(node, ast.arg)})
+
+
 def hole(node: ast.AST) -> int | None:
     """Return the number of a hole, such as 2 for the name `_2`. Return None if the node is not a hole."""
     return int(node.id[1:]) if isinstance(node, ast.Name) and node.id[:1] == "_" and node.id[1:].isdigit() else None

@@ -57,7 +57,7 @@ from bloompy.program.instance_setup import ModuleHandle as ModuleHandle
 from bloompy.program.instance_setup import bound_helpers, instance_attributes, is_constant_of_rules, rule_scopes
 from bloompy.program.param_values import ITSELF as ITSELF
 from bloompy.program.param_values import param_values
-from bloompy.program.reloaded_bases import note_sources, warn_if_outdated
+from bloompy.program.reloaded_bases import note_inlined_helpers, note_sources, warn_if_outdated
 from bloompy.program.rule_methods import compile_rule_methods, warn_of_surprises
 
 if TYPE_CHECKING:
@@ -206,6 +206,7 @@ class Bloom:
         # Compile the rule methods, and reject Bloom statements in methods that lack a decorator.
         collections = all_collections(cls)
         cls._own_rules = compile_rule_methods(cls, collections, Bloom)
+        note_inlined_helpers(cls)
         warn_of_surprises(cls, unstaged_program(cls, collections))
 
         cls.program_ir = node_program(cls, collections)

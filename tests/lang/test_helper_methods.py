@@ -89,6 +89,12 @@ def test_a_changed_constant_counts_from_the_next_tick_and_an_instance_cannot_hid
         shop.FEE = 3
 
 
+def test_a_patched_helper_that_the_rules_contain_gives_a_warning(monkeypatch):
+    monkeypatch.setattr(Shop, "price", lambda self, item: 0)
+    with pytest.warns(RuntimeWarning, match="the rules of Shop still contain the price that it had"):
+        Shop()
+
+
 def test_an_inner_module_reads_its_own_constants():
     class Inner(Bloom):
         FEE = 1

@@ -23,6 +23,7 @@ from typing import Any
 from attrs import evolve, fields, frozen
 
 from bloompy.engine.planning.query_planner import is_safe
+from bloompy.ir.ast_templates import own_variables
 from bloompy.ir.equality_condition_classes import equal
 from bloompy.ir.lookup_key_expressions import columns_of
 from bloompy.ir.nodes import (
@@ -35,13 +36,14 @@ from bloompy.ir.nodes import (
     Iterate,
     Lookup,
     Member,
+    Python,
     RowVariable,
     Scan,
     Select,
     Target,
     Variable,
 )
-from bloompy.ir.walk import free_names, target_names, walk
+from bloompy.ir.walk import free_names, parts, target_names, walk
 from bloompy.schema import Schema
 
 
@@ -114,12 +116,16 @@ class SiteFinder:
             around: the clauses of the subqueries that enclose the expression. It includes only the clauses that pass `_is_usable_clause`.
             bound: the variables that the query and `around` bind.
         """
-        for node in walk(expression):
-            match node:
-                case Member(collection, key) | Lookup(collection, key) | Get(collection, key):
-                    yield self._by_key(collection, key, around, bound)
-                case Exists():
-                    yield from self._of_exists(node, around, bound)
+        match expression:
+            case Member(collection, key) | Lookup(collection, key) | Get(collection, key):
+                yield self._by_key(collection, key, around, bound)
+            case Exists():
+                yield from self._of_exists(expression, around, bound)
+            case Python(template):
+                # In `sum(self.c[x].v for x in …)`, the key is not the query's `x`, so a join on that would miss bindings.
+                bound -= own_variables(template)
+        for part in parts(expression):
+            yield from self.of(part, around, bound)
 
     def _by_key(self, collection: str, key: Expression, around: tuple[Clause, ...], bound: frozenset[str]) -> SubquerySite:
         """Return the site of a lookup or membership test: a scan of `collection`, joined on `key`."""
@@ -204,6 +210,8 @@ def _rename(expression: Expression, names: Mapping[str, str]) -> Expression:
             return evolve(expression, name=names.get(name, name))
         case Exists(body):
             return evolve(expression, body=_rename_body(body, names))
+        case Python(template):
+            names = {name: new for name, new in names.items() if name not in own_variables(template)}
     # For all other nodes, rename within the attributes that hold subexpressions.
     changed: dict[str, Any] = {}
     for attribute in fields(type(expression)):

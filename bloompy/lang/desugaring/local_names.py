@@ -116,6 +116,9 @@ class LocalNames:
             case ast.AugAssign(ast.Name(name) as target, operator, operand):
                 targets = [target]
                 right_side = placed(ast.BinOp(changed(target, ctx=ast.Load()), operator, operand), statement)
+                if isinstance(old := self.meanings.get(name), Definition) and self.names.collection(old.value) is not None:
+                    hint = "to add rows, write self.collection <= query"
+                    raise UnsupportedStatement(f"rules cannot change {name} in place", self.names.span(statement), hint=hint)
                 if self._shares_container(name):
                     hint = f"write {name} = {ast.unparse(right_side)}"
                     raise UnsupportedStatement(f"rules cannot change {name} in place", self.names.span(statement), hint=hint)
