@@ -68,17 +68,17 @@ def makes_rows(member: Any) -> bool:
     return any(isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id == "row" for node in _nodes_of(member))
 
 
-def returns_argument(member: Any) -> bool:
-    """Return whether a method visibly returns one of its arguments. If that is a row, the compiler must learn which one."""
+def returned_parameters(member: Any) -> list[str]:
+    """Return the parameters that a method visibly returns. If one of them gets a row, the compiler must learn which one comes back."""
     if not isinstance(member, FunctionType):
-        return False
+        return []
     parameters = member.__code__.co_varnames[1 : member.__code__.co_argcount + member.__code__.co_kwonlyargcount]
     results = [node.value for node in _nodes_of(member) if isinstance(node, ast.Return)]
     for result in results:
         match result:
             case ast.IfExp(_, first, second) | ast.Call(ast.Name("min" | "max"), [first, second]):
                 results += [first, second]
-    return any(isinstance(result, ast.Name) and result.id in parameters for result in results)
+    return [result.id for result in results if isinstance(result, ast.Name) and result.id in parameters]
 
 
 def _nodes_of(function: FunctionType) -> list[ast.AST]:

@@ -6,6 +6,7 @@ A statement outside blocks that needs no rewriting goes to the compiler as writt
 from __future__ import annotations
 
 import ast
+from contextlib import suppress
 
 from bloompy import declarations
 from bloompy.errors import RuleError, UnsupportedStatement
@@ -147,7 +148,7 @@ class BlockFlattener:
 
     def _rule(self, statement: ast.stmt, parsed: statement_operators.ParsedStatement, local: LocalNames, path: Path) -> None:
         rewriter = self._rewriter
-        left = rewriter.value(parsed.left, local)
+        left = parsed.left if isinstance(parsed.left, ast.Call) else rewriter.value(parsed.left, local)
         if self._names.collection(left) is None:
             left = parsed.left  # The error must speak of what the author wrote.
         target = self._compiler.target(left, parsed.operator)
@@ -158,6 +159,11 @@ class BlockFlattener:
         if self._is_flat() and queries == [right_side]:
             self._compile_as_written(statement)
             return
+        if self._is_flat() and rewriter.compiled_names and isinstance(parsed.query, Query):
+            # A loop over a named value may mean its temporary. That reading comes first.
+            with suppress(RuleError):
+                self._compiler.compile_statement(statement)
+                return
         if parsed.operator == "<-":
             # To delete rows, a statement must read them. It does not expect another deletion to have happened.
             has_insert = any(change.table == target.name and change.operator != "<-" for change in self._changes)

@@ -99,7 +99,7 @@ class BuiltinCalls:
             match known_items(names, head):
                 case [key, value]:
                     return self._dict(key, value, loops, node)
-        if (function is map or function is filter) and len(more) == 1 and not node.keywords and reads_collections(names, node):
+        if (function is map or function is filter) and len(more) == 1 and not node.keywords:
             return self._map_or_filter(node, function is map)
         if any(function is fold for fold in (len, *FOLDS)):
             return self._fold(node, function.__name__)
@@ -174,7 +174,7 @@ class BuiltinCalls:
 
     def _map_or_filter(self, node: ast.Call, is_map: bool) -> ast.expr:
         function, source = node.args
-        if has_star(node.args):
+        if has_star(node.args) or not (is_query(self.names, source) or reads_collections(self.names, function)):
             return node
         item, loops = opened(self.names, source)
         result = item if is_none(function) else self.apply(function, item)
