@@ -441,7 +441,9 @@ class Machine:
                 events[name] = [timer.fire(now)]
         if self._has_soft_tables:
             self._started_lifetimes(now).expire(now, staged, events)
-        return self.batch(events, now, staged)
+        # This repeats `batch`, which saves a call in every tick.
+        rows = {name: tuple(rows) for name, rows in events.items()} if events else {}
+        return TickBatch(self.step + 1, now, self._random.random(), staged, rows)
 
     def due(self, now: float) -> TickBatch:
         """Return a preview of the timer rows and expiries that a tick would get at `now`. No timer fires, and staged input is left out."""
