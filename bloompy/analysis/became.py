@@ -81,7 +81,8 @@ class Became:
             if module:
                 yield from ("", f"self.{module}")
             for statement in statements:
-                yield from ("", _title(statement), f"  {statement.text}")
+                yield from ("", _title(statement))
+                yield from (f"  {line}" for line in statement.text.splitlines())
                 if statement.made:
                     yield f"  {statement.became}"
                     yield from (f"    {text}" for text in statement.made)

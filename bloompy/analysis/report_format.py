@@ -20,7 +20,8 @@ from bloompy.base.human_readable_text import counted
 from bloompy.base.markup import html_markup
 from bloompy.base.notebook_cells import cell_name
 from bloompy.base.source_span import Span
-from bloompy.ir.program import shown_name
+from bloompy.ir.program import Program, shown_name
+from bloompy.lang.enclosing_lines import with_enclosing_lines
 
 _WIDTH = 120
 _MAX_SUMMARY_ROWS = 12
@@ -96,16 +97,18 @@ def _group(report: CheckResults, name: str, points: Sequence[Point]) -> Iterator
         if point.kind in explained_kinds:
             continue
         explained_kinds.add(point.kind)
-        yield from _point(point)
+        yield from _point(point, report.program)
         for other in points:
             if other.kind == point.kind and other is not point:
                 yield f"      also {place(other.span)}: {what(other)}"
 
 
-def _point(point: Point) -> Iterator[str]:
+def _point(point: Point, program: Program) -> Iterator[str]:
     """Yield the lines that explain one point: its source, the path of the messages, the reason, and the remedy."""
     yield f"  {place(point.span)}: {what(point)}   [{point.kind}, {point.rule.label}]"
     yield from (f"      {line}" for line in caret(point.span))
+    for number, line in enumerate(with_enclosing_lines(point.rule, program).splitlines()):
+        yield f"      {'    ' if number else 'in: '} {printable(line)}"
     if point.way:
         yield from _wrapped(f"way: {way(point.way)}", "      ", "           ")
     yield from _wrapped(f"why: {why(point)}", "      ", "           ")
@@ -212,7 +215,7 @@ def html(report: CheckResults) -> str:
         f"<p{css_class}>{'✓' if report.confluent else '✕'} {html_markup.safe(verdict(report))}</p>",
     ]
     for name, points in report.groups.items():
-        inside = "".join(map(_point_html, points))
+        inside = "".join(_point_html(point, report.program) for point in points)
         parts.append(html_markup.folded(name, inside, beside=counted(len(points), "point"), opened=len(report.points) <= 3))
     for title, findings in (("Warnings", report.warnings), ("Notes", [finding for finding in report.findings if finding.level == "note"])):
         if findings:
@@ -224,10 +227,12 @@ def html(report: CheckResults) -> str:
     return html_markup.framed(*parts, *(html_markup.quiet(line) for line in _accepted(report)))
 
 
-def _point_html(point: Point) -> str:
+def _point_html(point: Point, program: Program) -> str:
     """Return the HTML for one point of order."""
     words = [f"why: {why(point)}", f"do: {remedy(point)}", *([f"way: {way(point.way)}"] if point.way else [])]
     source = html_markup.rule("\n".join(caret(point.span)), place(point.span))
+    if statement := with_enclosing_lines(point.rule, program):
+        source += html_markup.rule(statement, f"in {place(point.rule.span)}")
     return f"<p><b>{html_markup.safe(what(point))}</b></p>{source}<p>{'<br>'.join(map(html_markup.safe, words))}</p>"
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from bloompy.engine.machine import Machine
 from bloompy.engine.provenance import why_graph_builder
 from bloompy.engine.provenance.answer_json import answer_data
 from bloompy.engine.provenance.answers import Why, WhyNot
@@ -22,8 +21,8 @@ from bloompy.explainer.requested_tick_resolution import RecordingSegment, find_t
 from bloompy.explainer.tick_index import TickIndex
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.header import RecordingHeader
+from bloompy.recording.program_lookup import rule_changes_since
 from bloompy.recording.reader import RecordingFile, RecordingReader
-from bloompy.recording.rule_sources import only_in, sources_of
 
 _RECENT_TICKS = 200
 """The answer to `tables` shows the changes of this many ticks."""
@@ -75,9 +74,9 @@ class RecordingQueries:
         entry = next((self._worlds.pop(file) for file in segment.files if file in self._worlds), None)
         if entry is None:
             header = segment.files[0].header
-            machine = machine_of(self._program_of(header))
-            warnings = _check_program(header, machine)
-            entry = RecordedNodeWorld(machine, segment.files), warnings
+            program = self._program_of(header)
+            warnings = _check_program(header, program)
+            entry = RecordedNodeWorld(machine_of(program), segment.files), warnings
         entries = [*self._worlds.items(), (segment.files[-1], entry)]
         self._worlds = dict(entries[-_CACHED_WORLDS:])
         world, _ = entry
@@ -85,12 +84,13 @@ class RecordingQueries:
         return entry
 
 
-def _check_program(header: RecordingHeader, machine: Machine) -> list[str]:
+def _check_program(header: RecordingHeader, program: Bloom) -> list[str]:
     """Compare the current program with the recorded one. Return a list with one warning if a rule has changed, or else an empty list.
 
     Raises:
         UsageError: the recorded rows do not fit the current collections.
     """
+    machine = machine_of(program)
     for collection in machine.program.collections:
         shape = header.shapes.get(collection.name)
         if shape is None:
@@ -102,8 +102,8 @@ def _check_program(header: RecordingHeader, machine: Machine) -> list[str]:
         if is_incompatible:
             message = f"{collection.name!r} of {machine.program.name} is not what it was when {header.address} recorded"
             raise UsageError(message, hint="explain the recording with the program as it was then")
-    today = sources_of(machine.program)
-    changed = [*only_in(today, header.rules), *only_in(header.rules, today)] if header.rules and today != header.rules else []
+    changes = rule_changes_since(header, type(program))
+    changed = [*changes.only_current, *changes.only_recorded]
     return [f"{rule.label}, {rule.place}, has changed since the node started. This answer uses today's rules." for rule in changed[:1]]
 
 

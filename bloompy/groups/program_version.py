@@ -90,7 +90,7 @@ def _lines(program: type[Bloom]) -> Iterator[str]:
             columns = [(column.name, column.key, _type_text(column.type)) for column in collection.schema.columns]
             settings = [getattr(setting, "name", setting) for setting in (collection.period, collection.ttl_s)]
             yield f"{collection.kind} {collection.name} {columns} {settings}"
-    yield from (f"{rule.kind} {rule.module} {_syntax_text(rule_text(rule, written))}" for rule in written.rules)
+    yield from (f"{rule.kind} {rule.module} {syntax_text(rule_text(rule, written))}" for rule in written.rules)
     if (shape := shape_of(program)) is not None:
         yield from (*shape.by, *shape.everywhere)
 
@@ -110,7 +110,7 @@ def _type_text(annotation: Any) -> str:
     return str(getattr(annotation, "__name__", None) or _stable_text(annotation))
 
 
-def _syntax_text(statement: str) -> str:
+def syntax_text(statement: str) -> str:
     """Describe the syntax tree of a statement. Versions of Python print the same tree with other quotes, spaces and parentheses."""
     try:
         return _node_text(syntax_tree(statement).body)

@@ -60,7 +60,7 @@ class _SourceFile:
         self.classes: list[ast.ClassDef] = []
         self.codes: dict[tuple[int, str], CodeType] | None = None
         try:
-            self._tree = self._parsed("".join(lines))
+            self._tree = quietly_parsed("".join(lines), file)
         except (SyntaxError, ValueError):
             return  # The text is not Python, so it cannot be the source of any function.
         for node in _definitions(self._tree):
@@ -103,15 +103,16 @@ class _SourceFile:
         except (SyntaxError, ValueError):
             return {}
 
-    def _parsed(self, text: str) -> ast.Module:
-        # Python has already shown the warnings for this file, when it first compiled it.
-        with _warnings_lock, warnings.catch_warnings(action="ignore"):
-            return syntax_tree(text, self._file)
-
     def _compiled(self, tree: ast.Module) -> CodeType:
         with _warnings_lock, warnings.catch_warnings(action="ignore"):
             code: CodeType = compile(tree, self._file, "exec", self._flags, dont_inherit=True)
         return code
+
+
+def quietly_parsed(text: str, file: str = "<unknown>") -> ast.Module:
+    """Parse source without warnings. Python has already shown them, when it first compiled this source."""
+    with _warnings_lock, warnings.catch_warnings(action="ignore"):
+        return syntax_tree(text, file)
 
 
 def function_syntax(function: FunctionType) -> Definition:
@@ -138,6 +139,12 @@ def function_syntax(function: FunctionType) -> Definition:
         _span(code),
         hint="the file has changed since then: import it again",
     )
+
+
+def remembered_syntax(function: FunctionType) -> Definition | None:
+    """Return the syntax tree of a function from `lines_of` its file, even if the file has changed since. Return None if there is none."""
+    code = function.__code__
+    return _source_file(code.co_filename, lines_of(code.co_filename)).functions.get((code.co_firstlineno, code.co_name))
 
 
 def class_syntax(name: str, file: str, line: int, namespace: dict[str, Any]) -> ast.ClassDef | None:

@@ -120,7 +120,7 @@ class RecordingHeader:
             source=os.path.abspath(source) if source else "",
             parameters={name: value for name, value in machine.environment.parameters.items() if "." not in name or name in drawn},
             shapes=shapes_of(machine.program),
-            rules=sources_of(machine.program),
+            rules=sources_of(program_class),
             version=version(),
             origin=own_origin(program_class),
             declared=_declared_attributes(program_class),

@@ -99,7 +99,10 @@ def rule_changes_since(header: RecordingHeader, cls: type[Bloom]) -> RuleChanges
 
     This does not detect changes to functions that the rules call. Only a replay reveals those changes.
     """
-    today = sources_of(cls.program_ir)
+    today = sources_of(cls)
     if not header.rules or today == header.rules:
         return RuleChanges((), ())
-    return RuleChanges(only_in(header.rules, today), only_in(today, header.rules))
+    from bloompy.recording.reworded_rules import in_current_words  # Imported late, because most recordings have today's text.
+
+    recorded = in_current_words(header.rules, today, cls.program_ir.written)
+    return RuleChanges(only_in(recorded, today), only_in(today, recorded))

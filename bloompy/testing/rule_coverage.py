@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, TypeAlias
 
 from bloompy import Bloom
+from bloompy.analysis.repeated_statements import round_remarks
 from bloompy.base.human_readable_text import counted
 from bloompy.engine.explain.profile import Profile
 from bloompy.engine.incremental import evaluator
@@ -73,9 +74,10 @@ class RuleCoverage:
         if id(program.program_ir) in self._programs:
             return
         self._programs.add(id(program.program_ir))
+        remarks = round_remarks(program.program_ir)
         for rule in program.program_ir.rules:
             if rule.kind != "invariant" and rule.statement >= 0 and not program.program_ir.by_name[rule.head].form:
-                self._places.setdefault(_identity(rule), _place(rule))
+                self._places.setdefault(_identity(rule), _place(rule, remarks.get((rule.label, rule.statement), "")))
 
 
 def merged(coverages: Iterable[Mapping[str, list[list[Any]]]]) -> Data:
@@ -111,9 +113,9 @@ def _identity(rule: Rule) -> tuple[object, ...]:
     return rule.label, rule.statement, span.file, span.line, span.column
 
 
-def _place(rule: Rule) -> Place:
+def _place(rule: Rule, remark: str) -> Place:
     span = rule.span
-    return span.file, span.line, span.column, rule.label, rule.statement, span.text.strip()
+    return span.file, span.line, span.column, rule.label, rule.statement, f"{span.text.strip()} ({remark})" if remark else span.text.strip()
 
 
 def _as_place(place: Iterable[Any]) -> Place:

@@ -127,10 +127,16 @@ def _count_method(node: ast.FunctionDef, code: frozenset[int]) -> RuleLineCount:
     kinds = {name for decorator in node.decorator_list for name in _called_names(decorator)}
     statements = [statement for statement in node.body if not _is_docstring_or_pass(statement)]
     if kinds & _RULES:
-        return RuleLineCount(methods=1, rules=len(statements), lines=_count_lines(statements, code))
+        return RuleLineCount(methods=1, rules=_count_statements(statements), lines=_count_lines(statements, code))
     if "invariant" in kinds:
-        return RuleLineCount(invariants=len(statements), invariant_lines=_count_lines(statements, code))
+        return RuleLineCount(invariants=_count_statements(statements), invariant_lines=_count_lines(statements, code))
     return RuleLineCount()
+
+
+def _count_statements(statements: Sequence[ast.stmt]) -> int:
+    """Return the number of queries and assignments, including those in blocks."""
+    nested = (node for statement in statements for node in ast.walk(statement))
+    return sum(isinstance(node, ast.Expr | ast.Assign | ast.AnnAssign) and not _is_docstring_or_pass(node) for node in nested)
 
 
 def _called_names(expression: ast.expr | None) -> set[str]:

@@ -84,10 +84,10 @@ def test_only_other_words_make_other_rules(incident: Incident) -> None:
 
 
 def test_rules_have_the_same_text_if_they_came_from_the_cache(monkeypatch: pytest.MonkeyPatch) -> None:
-    read = rule_sources.sources_of(Moved.program_ir)
+    read = rule_sources.sources_of(Moved)
     shown = [rule_source_text(one, Moved.program_ir) for one in Moved.program_ir.rules]  # by `why`, `bloompy top` and `bloompy explain`
     monkeypatch.setattr("bloompy.lang.source_lookup._texts", {})
-    assert rule_sources.sources_of(Moved.program_ir) == read
+    assert rule_sources.sources_of(Moved) == read
     assert [rule_source_text(one, Moved.program_ir) for one in Moved.program_ir.rules] == shown
     assert "# a comment" in read[0].text
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from bloompy.analysis.repeated_statements import round_remarks
 from bloompy.base.human_readable_text import counted, short_place
 from bloompy.checker.description.stimuli import ExternalInput
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
@@ -90,13 +91,16 @@ def _rule_usage(space: StateSpace) -> dict[str, bool]:
     """Return whether each rule statement derived a new row at any node. The keys look like "Lock.lend (lock.py:17)"."""
     fired: dict[tuple[str, int, str], bool] = {}
     for automaton in space.automata:
+        remarks = round_remarks(automaton.program)
         for number, rule in enumerate(automaton.program.rules):
             # Skip the rules that bloompy generates. They compute values such as `len(…)`, or ship rows from node to node.
             if not is_listed(rule) or automaton.program.by_name[rule.head].form:
                 continue
             if any(origin.startswith("localized ") for origin in rule.made):
                 continue
-            key = rule.label, rule.statement, short_place(str(rule.span))
+            place = short_place(str(rule.span))
+            remark = remarks.get((rule.label, rule.statement))
+            key = rule.label, rule.statement, f"{place}, {remark}" if remark else place
             fired[key] = fired.get(key, False) or number in automaton.fired_rules
     return {f"{label} ({place})": has_fired for (label, _, place), has_fired in fired.items()}
 

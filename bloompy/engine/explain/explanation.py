@@ -265,7 +265,9 @@ def _index_text(index: IndexPlan) -> str:
 def _rule_text(rule: RulePlan) -> Iterator[str]:
     """Yield the lines of a rule: its name and place, its source text, and the steps of each plan."""
     yield f"\n  {rule.label}, {rule.place}{_counts_suffix(rule.counts)}"
-    yield from wrap(rule.text, _WIDTH, initial_indent="    ", subsequent_indent="      ", break_long_words=False, break_on_hyphens=False)
+    for line in rule.text.splitlines():
+        continued = " " * (len(line) - len(line.lstrip()) + 6)
+        yield from wrap(line, _WIDTH, initial_indent="    ", subsequent_indent=continued, break_long_words=False, break_on_hyphens=False)
     if rule.note:
         yield f"    {rule.note}"
     for driver in rule.drivers:

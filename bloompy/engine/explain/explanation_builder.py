@@ -17,6 +17,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from textwrap import indent
 from typing import Any
 
 from attrs import evolve, field, frozen
@@ -40,6 +41,7 @@ from bloompy.ir.program import plain_name
 from bloompy.ir.rewrite import rebuild
 from bloompy.ir.walk import free_names, has_aggregate, target_names, walk
 from bloompy.lang.one_line_source import rule_source_text
+from bloompy.lang.written_forms import WrittenForms
 
 _KINDS = {
     RelationKind.TABLE: "table",
@@ -263,7 +265,8 @@ class _ExplanationBuilder:
             yield f"{channel} sends rows {' or '.join(dict.fromkeys(occasions))}"
         for rule, _ in self.lowered.invariants:
             source_rule = self.source_rules.get(rule_identity(rule), rule)
-            yield f"{rule.label} must find no rows: {rule_source_text(source_rule, self.program)}"
+            text = rule_source_text(source_rule, self.program)
+            yield f"{rule.label} must find no rows:" + ("\n" + indent(text, "    ") if "\n" in text else f" {text}")
 
 
 class _PlanStepDescriber:
@@ -282,6 +285,7 @@ class _PlanStepDescriber:
         self.builder = builder
         self.derivation = derivation
         self.plan_name = plan_name
+        self.written = WrittenForms(derivation.rule)
         self.display_names: dict[str, str] = {}
 
     def steps(self, driver: RuleDriver, rule: Rule) -> Iterator[StepPlan]:
@@ -315,6 +319,8 @@ class _PlanStepDescriber:
             case Probe(scan, columns, values):
                 self.builder.index_users.setdefault((scan.collection, columns), {})[self.plan_name] = None
                 return StepPlan(f"probe {self._scan_text(scan)} by index: {self._equalities_text(scan, columns, values)}", scan.span.line)
+            case Flatten(iterate) if assignment := self.written.assignment(str(iterate.target)):
+                return StepPlan(f"assign {assignment}", iterate.span.line)
             case Flatten(iterate):
                 variable = target_text(iterate.target, self.display_names)
                 return StepPlan(f"unnest {variable} in {self.text(iterate.source)}", iterate.span.line)
@@ -345,7 +351,9 @@ class _PlanStepDescriber:
 
     def text(self, expression: Expression) -> str:
         """Return an expression as the user wrote it. Generated variables, such as those of lookups, get readable names."""
-        return expression_text(rebuild(expression, self._with_display_names), self.derivation.rule, self.builder.program)
+        text = expression_text(rebuild(expression, self._with_display_names), self.derivation.rule, self.builder.program)
+        # The other steps of the plan have the generated variables too, so they must keep their names here.
+        return self.written.expression(text, renames=False)
 
     def _with_display_names(self, node: Any) -> Any:
         """Return one node of an expression with readable names. A generated variable is renamed, and a relation's name loses its "!"."""

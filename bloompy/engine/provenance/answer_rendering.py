@@ -192,6 +192,9 @@ def _why_not_lines(answer: WhyNot, indent: str) -> Iterator[str]:
         is_closest = number == 0
         prefix = "closest: " if is_closest and len(answer.attempts) > 1 else ""
         yield f"{indent}  {prefix}{attempt_title(attempt)}"
+        if is_closest and not indent and "\n" in attempt.rule.text:
+            # The steps have expressions in place of names and helper methods, so the reader also needs the blocks as written.
+            yield from (f"    │ {line}" for line in attempt.rule.text.splitlines())
         steps = attempt.steps if is_closest or attempt.below is not None else attempt.steps[-1:]
         for step in steps:
             mark = "✓" if step.met else "✗"

@@ -40,6 +40,7 @@ from bloompy.ir.nodes import (
 )
 from bloompy.ir.printer import expression_text
 from bloompy.ir.walk import free_names, has_aggregate, target_names
+from bloompy.lang.written_forms import WrittenForms
 from bloompy.schema import Key
 
 Read: TypeAlias = "tuple[str, PlainRow]"
@@ -513,14 +514,19 @@ class BackwardQuery(NestedLoopQuery):
 
     # -- texts
 
+    @cached_property
+    def written(self) -> WrittenForms:
+        """The translator for the names that the compiler has generated in this rule."""
+        return WrittenForms(self.rule)
+
     def exists_text(self, node: Exists, names: Mapping[str, Any]) -> str:
         """Return the text of an `any(…)` without a leading `not`, followed by the values of the enclosing variables that it uses."""
-        text = expression_text(evolve(node, negated=False), self.rule, self.program)
+        text = self.written.expression(expression_text(evolve(node, negated=False), self.rule, self.program))
         return f"{text}{self.values_text(free_names(node), names)}"
 
     def values_text(self, used: Mapping[str, None] | list[str], names: Mapping[str, Any]) -> str:
         """Return " with x = 1, y = 2" for the variables in `used` that have a value in `names`. Return "" if there are none."""
-        assignments = [f"{name} = {value_text(names[name])}" for name in used if name in names]
+        assignments = [f"{self.written.variable(name)} = {value_text(names[name])}" for name in used if name in names]
         return f" with {', '.join(assignments)}" if assignments else ""
 
 

@@ -322,7 +322,7 @@ class Prover(Generic[History]):
                 value = match.names.get(name)
                 if isinstance(clause, Scan) and isinstance(clause.target, str) and isinstance(value, tuple):
                     value = self.program.schemas[clause.collection].row.make(value)
-                values[name] = value
+                values[self.query(rule).written.variable(name)] = value
         return tuple(values.items())
 
     # -- from outside

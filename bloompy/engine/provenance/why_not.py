@@ -25,10 +25,11 @@ from bloompy.engine.provenance.timeline import RowsAtTick, TickInterval
 from bloompy.engine.provenance.why_graph_builder import check_tick, graph, parse_row_or_key, schema_of
 from bloompy.engine.rows.tick_types import Expiry, PlainRow
 from bloompy.errors import UsageError
-from bloompy.ir.nodes import Clause, Condition, Exists, Expression, Iterate, Member, Rule, Scan, Target
+from bloompy.ir.nodes import Clause, Condition, Exists, Expression, Iterate, Member, Rule, Scan, Target, Variable
 from bloompy.ir.printer import expression_text
 from bloompy.ir.program import plain_name
 from bloompy.ir.walk import free_names, walk
+from bloompy.lang.written_forms import WrittenForms
 from bloompy.schema.column_matching import reordered_values
 
 DEPTH = 8
@@ -489,6 +490,7 @@ class _AttemptDescriber:
         self.facts = facts
         self.program = prover.program
         self.rule = query.rule
+        self.written = query.written
 
     def steps(self, dead_end: DeadEnd) -> tuple[tuple[Step, ...], RowPattern | None]:
         """Return a step for each clause up to the failed one, and the missing row that caused the failure, if there is one."""
@@ -508,9 +510,11 @@ class _AttemptDescriber:
         """Return a clause as source text, such as "for l in self.link"."""
         match clause:
             case Scan(target, collection):
-                return f"for {_target_text(target)} in {self._collection_text(collection)}"
+                return f"for {_target_text(target, self.written)} in {self._collection_text(collection)}"
+            case Iterate(str(variable)) if assignment := self.written.assignment(variable):
+                return assignment
             case Iterate(target, source):
-                return f"for {_target_text(target)} in {self._expression_text(source)}"
+                return f"for {_target_text(target, self.written)} in {self._expression_text(source)}"
             case Condition(test):
                 return f"if {self._expression_text(test)}"
 
@@ -519,7 +523,7 @@ class _AttemptDescriber:
         return plain_name(collection) if ":" in collection else f"self.{collection}"
 
     def _expression_text(self, expression: Expression) -> str:
-        return expression_text(expression, self.rule, self.program)
+        return self.written.expression(expression_text(expression, self.rule, self.program))
 
     def _success_text(self, clause: Clause, dead_end: DeadEnd) -> str:
         """Return the row or the values that a satisfied `for` clause bound. Return "" for a condition."""
@@ -528,7 +532,7 @@ class _AttemptDescriber:
                 return _row_text(self.prover, collection, dead_end.names[target])
             case Scan(target) | Iterate(target):
                 bound = [name for name in _target_variables(target) if name in dead_end.names]
-                return ", ".join(f"{name} = {value_text(dead_end.names[name])}" for name in bound)
+                return ", ".join(f"{self.written.variable(name)} = {value_text(dead_end.names[name])}" for name in bound)
         return ""
 
     def _clause_failure(self, clause: Clause, dead_end: DeadEnd) -> tuple[str, RowPattern | None]:
@@ -566,15 +570,17 @@ class _AttemptDescriber:
         """Return the values of the columns and variables in an expression, as in " with l.cost = 3, n = 2". Return "" if it has none."""
         names = dead_end.names
         assignments: dict[str, None] = {}
-        row_variables = {name for name in free_names(expression) if isinstance(names.get(name), tuple)}
+        value_variables = {node.name for node in walk(expression) if isinstance(node, Variable)}
+        row_variables = {name for name in free_names(expression) if isinstance(names.get(name), tuple)} - value_variables
         for node in walk(expression):
             # This looks for a node that reads a column of a row variable, such as `l.cost`.
             row = getattr(node, "row", None)
             if row is not None and getattr(row, "name", None) in row_variables:
-                assignments[f"{row.name}.{node.name} = {value_text(names[row.name][node.index])}"] = None  # type: ignore[union-attr]
+                variable = self.written.variable(row.name)
+                assignments[f"{variable}.{node.name} = {value_text(names[row.name][node.index])}"] = None  # type: ignore[union-attr]
         for name in free_names(expression):
             if name in names and name not in row_variables:
-                assignments[f"{name} = {value_text(names[name])}"] = None
+                assignments[f"{self.written.variable(name)} = {value_text(names[name])}"] = None
         return f"{prefix} {', '.join(assignments)}" if assignments else ""
 
     def _head_failure(self, dead_end: DeadEnd) -> tuple[str, RowPattern | None]:
@@ -603,12 +609,12 @@ class _AttemptDescriber:
         return f"it derives {_row_text(self.prover, self.rule.head, row)}{merge_remark}", None
 
 
-def _target_text(target: Target) -> str:
+def _target_text(target: Target, written: WrittenForms) -> str:
     """Return the variable or tuple pattern of a `for` clause as text, such as "x" or "a, b"."""
     if isinstance(target, str):
-        return target
+        return written.variable(target)
     trailing_comma = "," if len(target) == 1 else ""
-    return ", ".join(map(_target_text, target)) + trailing_comma
+    return ", ".join(_target_text(part, written) for part in target) + trailing_comma
 
 
 def _target_variables(target: Target) -> list[str]:

@@ -337,6 +337,9 @@ def annotate(error: Exception, derivation: LoweredRule, schemas: Mapping[str, Sc
     variables = None if isinstance(error, BloomError) else _variables_of_rule(error)
     if variables is None:
         return
+    from bloompy.lang.written_forms import WrittenForms  # Imported late, because only a failing rule needs it.
+
+    written = WrittenForms(derivation.rule)
     for clause in derivation.query.body:
         for name in target_names(getattr(clause, "target", "_")):
             # The variables that bloompy adds for lookups end in "_", and would mean nothing to the user.
@@ -349,7 +352,7 @@ def annotate(error: Exception, derivation: LoweredRule, schemas: Mapping[str, Sc
                     if value is None or len(value) < schema.width:
                         continue
                     value = schema.row.make(value)
-                error.add_note(f"  {name} = {stable_repr(value)}")
+                error.add_note(f"  {written.variable(name)} = {stable_repr(value)}")
 
 
 def _at_fault(error: Exception, rule: Rule) -> Rule:

@@ -132,8 +132,22 @@ function localRules(ruleNumber, sources) {
   return h("details", { "data-key": `became:${ruleNumber}` }, h("summary", {}, "as each node runs it"), blocks);
 }
 
-/** Break the source of a rule before the first `for` and each `if` of its outer comprehension. Return a span for each line. */
+/** Return a span for each line of a rule. A statement in blocks comes last, after its enclosing lines. */
 function ruleLines(source) {
+  const lines = source.split("\n");
+  return lines.flatMap((line, index) => {
+    const spans = statementLines(line);
+    for (const span of spans) {
+      // Half of Python's indentation is enough, and the panels are narrow.
+      span.style.marginLeft = `${(line.length - line.trimStart().length) / 2}ch`;
+      span.classList.toggle("enclosing", index < lines.length - 1);
+    }
+    return spans;
+  });
+}
+
+/** Break a statement before the first `for` and each `if` of its outer comprehension. Return a span for each line. */
+function statementLines(source) {
   let bracketDepth = 0;
   let hasSeenFor = false;
   let broken = "";
