@@ -21,10 +21,12 @@ from bloompy.base.source_span import Span
 from bloompy.errors import RuleError, StageError, UsageError
 from bloompy.ir.nodes import Collection, Global, Program, Rule
 from bloompy.ir.rewrite import rebuild
+from bloompy.lang.borrowed_names import current_value
 from bloompy.lang.class_scope import ClassScope
 from bloompy.lang.compile import compile_method
 from bloompy.lang.rule_decorators import MethodKind, RuleMethod
 from bloompy.lang.source_lookup import exec_source
+from bloompy.stages.generated_rule_helper_calls import calling
 
 _KINDS: dict[str, MethodKind] = {"rule": "rule", "bootstrap": "bootstrap", "invariant": "invariant"}
 
@@ -114,10 +116,17 @@ def _compile_text(program: Program, kind: MethodKind, text: str, method_name: st
     modules = frozenset(".".join(path[:end]) for path in paths for end in range(1, len(path)))
     scope = ClassScope(program.name, program.by_name, dict.fromkeys(program.parameters), modules, {}, encapsulated=False)
     method = compile_method(RuleMethod(function, kind), scope)
-    for node in (node for rule in method.rules for node in expressions(rule.query)):
+
+    def by_full_name(node: Any) -> Any:
+        """Name a support function with its module, because these rules have no scope that could hold it."""
+        function = current_value(method.borrowed[node.name]) if isinstance(node, Global) and node.name in method.borrowed else None
+        return node if function is None else calling(function, span=node.span).parts[0]
+
+    rules = [rebuild(rule, by_full_name) for rule in method.rules]
+    for node in (node for rule in rules for node in expressions(rule.query)):
         if isinstance(node, Global) and not hasattr(builtins, node.name):
             raise StageError(f"{node.name} is not defined", hint="use only `self`, `agg` and Python's builtins; write values into the text")
-    return method.rules, method.temporaries
+    return rules, method.temporaries
 
 
 def _with_span(nodes: tuple[Any, ...], span: Span) -> tuple[Any, ...]:
