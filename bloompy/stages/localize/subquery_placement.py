@@ -54,6 +54,7 @@ from bloompy.ir.walk import free_names, has_aggregate, target_names
 from bloompy.lang.hidden_temporaries import ASKED, GROUPS
 from bloompy.schema import Column, schema_of
 from bloompy.stages.localize.program_builder import PlacedRules
+from bloompy.stages.localize.rows_in_values import with_named_rows
 from bloompy.stages.localize.rule_placement import Unreached, equivalences_of
 
 
@@ -200,7 +201,7 @@ class _SubqueryPlacer:
 
     # -- choosing a node
 
-    def _place_lookup(self, field: Field, lookup: Lookup | Get, context: _SubqueryContext) -> Field:
+    def _place_lookup(self, field: Field, lookup: Lookup | Get, context: _SubqueryContext) -> Expression:
         """Place the subquery whose value `field` reads through `lookup`. Return an expression that reads the placed collection instead."""
         collection = self.written.by_name[lookup.collection]
         rule = self._hidden_rule(lookup.collection)
@@ -216,7 +217,7 @@ class _SubqueryPlacer:
             placed: Lookup | Get = evolve(lookup, collection=name, key=key, default=row_of((*keys, default), lookup.default.span))
         else:
             placed = evolve(lookup, collection=name, key=key)
-        return evolve(field, row=placed, index=len(keys))
+        return with_named_rows(evolve(field, row=placed, index=len(keys)), rule.query.head[-1], self.written)
 
     def _place_subquery(self, subquery: _SubqueryRead, context: _SubqueryContext) -> tuple[str, tuple[Expression, ...]]:
         """Add the rules for a subquery, with the first address that works. Return the name of its collection, and the key to look up.
