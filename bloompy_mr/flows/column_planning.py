@@ -15,6 +15,7 @@ from bloompy.engine.rows.tick_types import Environment
 from bloompy.engine.split_evaluation import JoinInputs
 from bloompy.ir.nodes import Global, Rule
 from bloompy.ir.rewrite import rebuild
+from bloompy.lang import support_functions
 from bloompy.schema import PlainRow
 from bloompy.user_code.impure_calls import may_draw
 from bloompy_mr.credentials import FsSecret
@@ -125,7 +126,8 @@ def row_wise_call(rule: Rule, environment: Environment) -> str:
     def look(node: T) -> T:
         if scope and isinstance(node, Global):
             function = scope.closure.get(node.name, scope.globals.get(node.name))
-            if is_python_function(function) and (why := _obstacle(function)):
+            # The compiler adds calls of its support functions. The user has not written them, and cannot change them.
+            if is_python_function(function) and function.__module__ != support_functions.__name__ and (why := _obstacle(function)):
                 functions[f"{node.name}(), {why}"] = None
         return node
 

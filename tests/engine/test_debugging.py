@@ -113,3 +113,42 @@ def test_an_error_in_an_aggregate_is_told_where_the_last_key_has_no_row(evaluato
     with pytest.raises(IndexError) as caught:
         after(program, "one.insert((1,), (2,)); other.insert((1, 1))")
     assert "in rule P.go" in caught.value.__notes__[0]
+
+
+BLOCKS = """from bloompy import Bloom, rule, scratch, table
+
+class P(Bloom):
+    t = table("k -> v: int")
+    small = scratch("k, q")
+
+    def share(self, k):
+        return 10 // self.t[k].v
+
+    @rule
+    def rules(self):
+        for x in self.t:
+            if x.v < 5:
+                self.small <= (x.k, self.share(x.k))
+
+p = P()
+p.t.insert(("a", 2), ("b", 9))
+p.tick()
+"""
+
+
+@pytest.mark.parametrize(("text", "keys"), [("if x.v < 5", {"a", "b"}), ("self.small <=", {"a"}), ("return 10", {"a"})])
+def test_a_breakpoint_stops_in_a_block_and_in_an_inlined_helper(tmp_path, text, keys):
+    path = tmp_path / "blocks.py"
+    path.write_text(BLOCKS)
+    stops = set()
+
+    class Debugger(bdb.Bdb):
+        def user_line(self, frame):
+            if self.break_here(frame) and "x" in frame.f_locals:
+                stops.add(frame.f_locals["x"][0])
+            self.set_continue()
+
+    debugger = Debugger()
+    debugger.set_break(str(path), BLOCKS[: BLOCKS.index(text)].count("\n") + 1)
+    debugger.runcall(load, path)
+    assert stops == keys

@@ -1,0 +1,201 @@
+"""Tools show a statement in blocks with the lines that it depends on, and without the names that the compiler generates."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from textwrap import dedent, indent
+
+import pytest
+
+from bloompy import Bloom, exec_source
+from bloompy.analysis.became import became
+from bloompy.analysis.checking import check
+from bloompy.lang.one_line_source import rule_source_text
+from bloompy.testing.rule_coverage import RuleCoverage, merged, summary
+from bloompy.tools.rule_count_command import count_file
+
+HEAD = """
+from bloompy import Bloom, interface, rule, table
+
+def digits(number):
+    return [number // 10, number % 10]
+
+class Program(Bloom):
+    ask = interface.input("n")
+    kv = table("k -> v")
+    other = table("n")
+    out = table("n")
+
+    @rule
+    def answer(self):
+"""
+
+# In each method, the lines with "# hidden" do not matter to the statement that fills `out`.
+METHODS = {
+    "continue": """
+        for a in self.ask:
+            if a.n < 0:
+                self.other <= (0,)  # hidden
+                continue
+            if a.n > 9:  # hidden
+                self.other <= (1,)  # hidden
+            for e in self.kv:  # hidden
+                if e.k:  # hidden
+                    continue  # hidden
+                self.other <= (2,)  # hidden
+            self.out <= (a.n,)
+            self.other <= (3,)  # hidden
+    """,
+    "names": """
+        base = 3
+        for a in self.ask:
+            unused = a.n - 1  # hidden
+            if a.n:
+                step: int = base
+            else:
+                step = 1
+            total = a.n + step
+            self.other <= (unused,)  # hidden
+            self.out <= (total,)
+    """,
+    "return": """
+        if not self.ask:
+            return
+        self.out <= (1,)
+    """,
+    "temporary": """
+        large = (a for a in self.ask if a.n > 9)  # hidden
+        for a in large:
+            self.out <= a
+    """,
+    "no blocks": """
+        base = 3  # hidden
+        self.out <= (a.n + base for a in self.ask)
+    """,
+}
+
+
+def source_with(method: str) -> str:
+    return HEAD + indent(dedent(method).strip(), " " * 8) + "\n"
+
+
+def program_with(method: str) -> type[Bloom]:
+    return exec_source(source_with(method))["Program"]
+
+
+def shown_lines(method: str) -> list[str]:
+    program = program_with(method).program_ir
+    [rule] = [rule for rule in program.rules if rule.head == "out"]
+    return rule_source_text(rule, program).splitlines()
+
+
+def asked(method: str, number: int) -> Bloom:
+    program = program_with(method)(provenance=True)
+    program.kv.insert(("a", 1))
+    program.ask.insert(number)
+    program.tick()
+    return program
+
+
+@pytest.mark.parametrize("method", METHODS.values(), ids=METHODS)
+def test_a_statement_has_only_the_lines_that_it_depends_on(method):
+    assert shown_lines(method) == [line for line in dedent(method).strip().splitlines() if "# hidden" not in line]
+
+
+def test_earlier_branches_keep_their_heads_and_each_head_takes_one_line():
+    method = """
+        for a in self.ask:
+            match a.n:
+                case "é":
+                    self.other <= (0,)
+                case int(n) if n > 0:
+                    if (n > 9  # a comment
+                            and n < 99):
+                        self.other <= (1,)
+                    elif n != "é": self.out <= (n,)
+                    else:
+                        self.other <= (2,)
+    """
+    assert shown_lines(method) == [
+        "for a in self.ask:",
+        "    match a.n:",
+        '        case "é": ...',
+        "        case int(n) if n > 0:",
+        "            if n > 9 and n < 99: ...",
+        '            elif n != "é":',
+        "                self.out <= (n,)",
+    ]
+
+
+@pytest.mark.parametrize("report", [check, became, lambda program: program().explain()], ids=["check", "became", "explain"])
+def test_reports_show_the_blocks(report):
+    lines = ["for a in self.ask:", "    if a.n not in self.other:", "        self.out <= a"]
+    text = str(report(program_with("\n".join(["self.other <+ self.ask", *lines])))).replace("in: ", "    ")
+    assert any(indent("\n".join(lines), " " * width) in text for width in range(12))
+
+
+@pytest.mark.parametrize(
+    "condition",
+    [
+        "max(self.kv, key=lambda kv: kv.v).v == a.n",
+        "min((e for e in self.kv if e.v), key=lambda e: e.k).v == a.n",
+        "sorted(self.kv, key=lambda kv: kv.v, reverse=True)[0].v == a.n",
+        "{e.k: e.v for e in self.kv}.get('a') == a.n",
+    ],
+)
+def test_why_not_shows_a_condition_as_python(condition):
+    program = asked(f"for a in self.ask:\n    if {condition}:\n        self.out <= a", 42)
+    assert program.why_not("out", 42).attempts[0].steps[-1].text == f"if {condition}"
+
+
+UNPACKING = """
+    for a in self.ask:
+        high, low = digits(a.n)
+        if high // low > 5:
+            self.out <= a
+"""
+
+
+def test_why_not_shows_an_assignment_and_its_names():
+    assert str(asked(UNPACKING, 42).why_not("out", 42)).splitlines()[-4:] == [
+        "    │         self.out <= a",
+        "    ✓ for a in self.ask:  ask(42)",
+        "    ✓ high, low = digits(a.n):  (high, low) = (4, 2)",
+        "    ✗ if high // low > 5:  false with (high, low) = (4, 2)",
+    ]
+
+
+def test_an_error_has_the_assigned_names_in_its_notes():
+    with pytest.raises(ZeroDivisionError) as caught:
+        asked(UNPACKING, 40)
+    assert caught.value.__notes__[1:] == ["  a = Row(n=40)", "  (high, low) = (4, 0)"]
+
+
+def test_a_written_name_stays_even_if_it_looks_generated():
+    program = asked("self.out <= (some_a for some_a in self.ask if some_a.n < 0)", 42)
+    assert program.why_not("out", 42).attempts[0].steps[-1].text == "if some_a.n < 0"
+
+
+TWO_COLLECTIONS = """
+    for c in (self.ask, self.other):
+        for x in c:
+            self.out <= [(x.n,), (-x.n,)]
+"""
+
+
+def test_coverage_names_the_collection_for_which_a_statement_never_fired():
+    coverage = RuleCoverage()
+    coverage.begin()
+    try:
+        asked(TWO_COLLECTIONS, 1)
+    finally:
+        coverage.end()
+    total, unfired = summary(merged([coverage.data()]), Path.cwd())
+    assert total.endswith("1 of 2 rules fired")
+    assert unfired.endswith("self.out <= [(x.n,), (-x.n,)] (with self.other)")
+
+
+def test_each_statement_in_a_block_counts_as_a_rule(tmp_path):
+    (tmp_path / "program.py").write_text(source_with(METHODS["continue"]))
+    [program] = count_file(tmp_path / "program.py", "program.py")
+    assert program.count.rules == 5
