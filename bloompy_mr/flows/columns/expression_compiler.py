@@ -234,6 +234,8 @@ class ColumnarCompiler:
         match tree:
             case ast.Name(name):
                 match _placeholder_value(name, parts):
+                    case Python(_, (Global(),)) as named if (value := constant_value(named, self.scope, self.parameters)) is not None:
+                        return value
                     case Python(template, inner_parts):
                         return self._constants(parsed(template), inner_parts)
                     case Global(name):

@@ -7,6 +7,7 @@ The planner may also move such a condition ahead of its turn.
 from __future__ import annotations
 
 import ast
+import inspect
 import math
 import re
 from collections.abc import Callable, Mapping
@@ -14,6 +15,7 @@ from contextlib import suppress
 from datetime import date, datetime, timedelta
 from decimal import Decimal
 from functools import cache
+from types import ModuleType
 from typing import Any
 
 import numpy as np
@@ -60,6 +62,12 @@ def _is_plain_template(template: str) -> bool:
 
 def constant_value(expression: nodes.Expression, scope: Callable[[str], Any], parameters: Mapping[str, Any]) -> Any:
     """Return the value of an expression that reads no row, such as `date(2024, 3, 31) - timedelta(days=90)`. Otherwise return None."""
+    match expression:
+        case nodes.Python(template, (nodes.Global(name),)) if isinstance(scope(name), type | ModuleType):
+            # This may be `self.LIMIT`, or a global of an inlined helper. A static lookup runs no code of the user.
+            value = inspect.getattr_static(scope(name), template.removeprefix("_0."), None)
+            if value is not None and type(value) in _PLAIN_TYPES:
+                return value
     if all(isinstance(node, _CONSTANT_NODES) for node in walk(expression)) and is_transparent(expression, scope, parameters):
         with suppress(Exception):  # Evaluation by rows raises the error again, if a row gets that far.
             return _function_of(expression, scope, parameters, [])()
