@@ -15,7 +15,7 @@ from bloompy.testing.rule_coverage import RuleCoverage, merged, summary
 from bloompy.tools.rule_count_command import count_file
 
 HEAD = """
-from bloompy import Bloom, interface, rule, table
+from bloompy import Bloom, interface, rule, scratch, table
 
 def digits(number):
     return [number // 10, number % 10]
@@ -25,6 +25,7 @@ class Program(Bloom):
     kv = table("k -> v")
     other = table("n")
     out = table("n")
+    view = scratch("n")
 
     @rule
     def answer(self):
@@ -176,6 +177,27 @@ def test_a_written_name_stays_even_if_it_looks_generated():
     assert program.why_not("out", 42).attempts[0].steps[-1].text == "if some_a.n < 0"
 
 
+@pytest.mark.parametrize(("condition", "missing"), [("self.other", "other(_)"), ("self.kv(v=7)", "kv(_, 7)")])
+def test_why_not_follows_the_row_that_an_if_lacks(condition, missing):
+    [attempt] = asked(f"if {condition}:\n    self.out <= (1,)", 42).why_not("out", 1).attempts
+    assert attempt.steps[-1].said == f"there is no {missing}"
+    assert attempt.below.pattern == missing
+
+
+def coverage_of(method: str) -> list[str]:
+    coverage = RuleCoverage()
+    coverage.begin()
+    try:
+        asked(method, 1)
+    finally:
+        coverage.end()
+    return list(summary(merged([coverage.data()]), Path.cwd()))
+
+
+def test_coverage_counts_a_view_that_has_only_a_condition():
+    assert coverage_of("if self.kv:\n    self.view <= (1,)")[0].endswith("1 of 1 rule fired")
+
+
 TWO_COLLECTIONS = """
     for c in (self.ask, self.other):
         for x in c:
@@ -184,13 +206,7 @@ TWO_COLLECTIONS = """
 
 
 def test_coverage_names_the_collection_for_which_a_statement_never_fired():
-    coverage = RuleCoverage()
-    coverage.begin()
-    try:
-        asked(TWO_COLLECTIONS, 1)
-    finally:
-        coverage.end()
-    total, unfired = summary(merged([coverage.data()]), Path.cwd())
+    total, unfired = coverage_of(TWO_COLLECTIONS)
     assert total.endswith("1 of 2 rules fired")
     assert unfired.endswith("self.out <= [(x.n,), (-x.n,)] (with self.other)")
 

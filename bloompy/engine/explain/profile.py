@@ -22,6 +22,7 @@ Identity: TypeAlias = tuple[object, ...]
 """A hashable value that identifies a rule. `rule_identity` makes it."""
 
 _OUTPUT_ARGUMENT = {
+    FunctionForm.PASS: 0,
     FunctionForm.PUT: 2,
     FunctionForm.LIST: 1,
     FunctionForm.FIND: 1,

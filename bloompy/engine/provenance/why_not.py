@@ -18,7 +18,7 @@ from attrs import field, frozen
 from bloompy.analysis.generated_collections import place_of
 from bloompy.base.human_readable_text import counted, time_text
 from bloompy.engine.provenance.answers import Attempt, Fact, How, Step, WhyNot, value_text
-from bloompy.engine.provenance.backward_query import BackwardQuery, DeadEnd, FailedLookup, key_values, pattern_text
+from bloompy.engine.provenance.backward_query import BackwardQuery, DeadEnd, FailedLookup, ReadLog, ReadLogContext, key_values, pattern_text
 from bloompy.engine.provenance.derivation_search import Prover
 from bloompy.engine.provenance.multi_node_rules import derivations
 from bloompy.engine.provenance.timeline import RowsAtTick, TickInterval
@@ -548,7 +548,9 @@ class _AttemptDescriber:
                 return self._condition_failure(test, dead_end)
 
     def _condition_failure(self, test: Expression, dead_end: DeadEnd) -> tuple[str, RowPattern | None]:
-        """Return a text that says why a condition was false, and the missing row if a failed lookup by key was the cause."""
+        """Return a text that says why a condition was false, and the missing row if that was the cause."""
+        if isinstance(test, Exists) and not test.negated and (missing := self._missing_first_row(test, dead_end)):
+            return f"there is no {pattern_text(self.program, *missing)}", missing
         failed_lookup = next((lack for lack in dead_end.reads.failed_lookups if lack.key is not None), None)
         is_negated = isinstance(test, Member | Exists) and test.negated
         if failed_lookup is not None and not is_negated:
@@ -561,6 +563,16 @@ class _AttemptDescriber:
         if dead_end.reads.failed_lookups:
             return f"there is no {dead_end.reads.failed_lookups[0].text}", None
         return f"false{self._values_text(test, dead_end)}", None
+
+    def _missing_first_row(self, test: Exists, dead_end: DeadEnd) -> RowPattern | None:
+        """Return the row that a test such as `if self.timeout` or `if self.vote(term=t)` lacks. Return None if it got past its `for`."""
+        inner_ends: list[DeadEnd] = []
+        context = ReadLogContext(self.query, self.facts, self.prover.batch(self.tick))
+        next(self.query.solve(test.body, dead_end.names, context, {}, ReadLog(), inner_ends.append), None)
+        match test.body[0], inner_ends:
+            case Scan(_, collection), [DeadEnd(depth=0, error=None) as only]:
+                return collection, dict(only.wanted)
+        return None
 
     def _lookup_failure(self, lookup: FailedLookup) -> tuple[str, RowPattern]:
         """Return the text for a lookup by key that found nothing, and the row that it looked for."""
