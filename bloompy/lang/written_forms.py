@@ -100,6 +100,10 @@ class _SupportCallRemover(ast.NodeTransformer):
                 targets = getattr(self._assignments[variable].targets[0], "elts", [])
                 if index < len(targets):
                     return ast.Name(ast.unparse(targets[index]).removeprefix("*"), ast.Load())
+            case ast.Subscript(ast.Call(ast.Name("unpacked"), [value, *numbers]), position) if "unpacked" not in self._written_names:
+                match (*numbers, position):
+                    case (ast.Constant(int(count)), ast.Constant(int(star)), ast.Constant(int(index))):
+                        return ast.Subscript(self.visit(value), _position_of_target(index, count, star), ast.Load())
         return self.generic_visit(node)
 
     def visit_Call(self, node: ast.Call) -> ast.expr:
@@ -119,6 +123,13 @@ class _SupportCallRemover(ast.NodeTransformer):
             case ("min_by" | "max_by" | "sorted_by", [ast.Call(ast.Name("sorted"), [pairs]) | pairs]):
                 return _call_with_key(function.removesuffix("_by"), pairs, node.keywords) or node
         return node
+
+
+def _position_of_target(index: int, count: int, star: int) -> ast.expr:
+    """Return the index or slice that one of `count` targets gets, if the target at the index `star` takes the rest."""
+    if index != star:
+        return ast.Constant(index if index < star else index - count)
+    return ast.Slice(ast.Constant(star), ast.Constant(star + 1 - count) if star + 1 < count else None)
 
 
 def _call_with_key(function: str, pairs: ast.expr, options: list[ast.keyword]) -> ast.expr | None:

@@ -149,6 +149,11 @@ def test_why_not_shows_a_condition_as_python(condition):
     assert program.why_not("out", 42).attempts[0].steps[-1].text == f"if {condition}"
 
 
+def test_why_not_shows_a_starred_name_as_a_slice():
+    program = asked("for a in self.ask:\n    _, *middle, _ = digits(a.n)\n    if middle:\n        self.out <= a", 42)
+    assert program.why_not("out", 42).attempts[0].steps[-1].text == "if digits(a.n)[1:-1]"
+
+
 UNPACKING = """
     for a in self.ask:
         high, low = digits(a.n)
