@@ -47,7 +47,7 @@ class _Scope:
     """What the text at one place in a method may use."""
 
     outer_name: str  # The method's own variables may hide this global or builtin.
-    assigned: set[str] = field(default_factory=set)  # A rule method cannot assign these names again.
+    assigned: set[str] = field(default_factory=set)  # A `for`, a walrus or a pattern cannot take these names.
     variables: dict[str, _Variable] = field(default_factory=dict)
     depth: int = 1  # Expressions can nest so many more times.
     nesting: int = 2  # Statements can nest so many more times.
@@ -219,8 +219,9 @@ class _Drawing:
     def _new_helper(self, result: str, may_miss: bool) -> _Helper:
         self._helpers_begun += 1
         name = f"helper{self._helpers_begun}"
-        if result == "int" and self._random.random() < 0.1:
-            self._methods["Rules"].append(self._draw("stateless", _Scope(outer_name="y")).replace("NAME", name))
+        if result == "int" and self._random.random() < 0.25:
+            method = self._draw("called", _Scope(outer_name="y", may_miss=False)).replace("NAME", name)
+            self._methods[self._random.choice(["Base", "Rules"])].append(method)
             return _Helper(result, [f"self.{name}(<int!>)"], may_miss=False)
         misses_before = self._possible_misses
         scope = replace(self._new_scope(), may_miss=may_miss, in_block=True, result=result)

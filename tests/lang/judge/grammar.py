@@ -15,6 +15,7 @@ KIND_OF_LETTER = {
     "e": "set",
     "f": "test",
     "g": "temporary",
+    "h": "function",
     "i": "int",
     "j": "int",
     "l": "list",

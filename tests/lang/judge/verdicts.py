@@ -12,6 +12,9 @@ from tests.lang.judge.compiled_run import compiled, compiled_ticks
 from tests.lang.judge.declarations import Contents, random_ticks
 from tests.lang.judge.python_run import KeyConflict, python_ticks
 
+_INTENDED_ERRORS = {KeyConflict: "KeyConflict", AssertionError: "InvariantViolation", RuntimeError: "RuntimeError"}
+"""The errors that are a result of Python's tick, each with the name of the error that the compiled tick must raise."""
+
 
 class Verdict(StrEnum):
     SAME = "same"
@@ -47,7 +50,7 @@ def judge(text: str, seed: int) -> Judgement:
     """Judge a program on the random rows of this seed."""
     ticks = random_ticks(seed)
     expected = _until_error(python_ticks(text, ticks))
-    if expected.error and not isinstance(expected.error, KeyConflict):
+    if expected.error and type(expected.error) not in _INTENDED_ERRORS:
         return Judgement(Verdict.NO_RESULT, _described(expected.error))
     try:
         program, warnings = compiled(text)
@@ -84,7 +87,7 @@ def _compared(text: str, ticks: list[Contents], expected: _Run, actual: _Run) ->
                 return Judgement(Verdict.SILENT, f"{name} in tick {step}: {difference}\ngiven {read}")
     if len(actual.ticks) > len(expected.ticks):
         return Judgement(Verdict.SILENT, f"only Python raises {expected.error!r} in tick {len(expected.ticks) + 1}")
-    if actual.error and (len(actual.ticks) < len(expected.ticks) or type(actual.error).__name__ != type(expected.error).__name__):
+    if actual.error and (len(actual.ticks) < len(expected.ticks) or type(actual.error).__name__ != _INTENDED_ERRORS.get(type(expected.error))):
         return Judgement(Verdict.RAISED, _described(actual.error))
     return Judgement(Verdict.SAME)
 
