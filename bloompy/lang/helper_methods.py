@@ -7,7 +7,7 @@ inlines a helper that has one, or else passes it a snapshot. It also inlines pro
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from functools import cached_property
 from types import CodeType, FunctionType
 from typing import Any
@@ -59,6 +59,14 @@ def mangled(name: str, method: FunctionType) -> str:
         return name
     class_name = method.__code__.co_qualname.rpartition(".")[0].rpartition(".")[2]
     return f"_{class_name.lstrip('_')}{name}" if class_name.isidentifier() else name
+
+
+def may_inline(scope: ClassScope, attributes: Iterable[str]) -> bool:
+    """Return whether code with these attributes may use a helper that a rule cannot simply call."""
+    members = [scope.members[name] for name in attributes if name in scope.members]
+    return any(
+        is_property(member) or makes_rows(member) or returned_parameters(member) or state_read_by(scope, member) for member in members
+    )
 
 
 def makes_rows(member: Any) -> bool:

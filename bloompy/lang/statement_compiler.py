@@ -171,6 +171,20 @@ class StatementCompiler:
             case _:
                 raise statement_error(self.names, statement)
 
+    def try_statement(self, statement: ast.stmt) -> bool:
+        """Compile a statement if it is valid as written, and return whether it is. A failure leaves only unread subqueries."""
+        rule_count = len(self.rules)
+        warnings = dict(self.names.warnings)
+        errors_as_rows = dict(self.errors_as_rows)
+        try:
+            self.compile_statement(statement)
+        except RuleError:
+            self.rules[rule_count:] = [rule for rule in self.rules[rule_count:] if rule.head and rule.operator == "="]
+            self.names.warnings = warnings
+            self.errors_as_rows = errors_as_rows
+            return False
+        return True
+
     def resolve_names(self, query: ast.expr, head_width: int | None, at: ast.stmt) -> ast.expr:
         """Return the right side of a statement, with its names resolved.
 

@@ -7,7 +7,6 @@ from typing import Any
 import pytest
 
 from bloompy import exec_source
-from tests.errors import case_files
 from tests.errors.case_files import read
 from tests.lang.corpus import METHODS, RULES, program_of
 from tests.lang.printing import written
@@ -83,11 +82,12 @@ def test_a_deletion_by_key_says_so() -> None:
     [
         "pair = (1, 2)\nself.s <= (x for x in pair)",
         "costs = [l.cost for l in self.link]\nself.number <= (c.cost for c in costs)",
+        "pairs = [(l.src, n) for l in self.link for n in (1, 2)]\nmost = max(p.n for p in pairs)\nself.number <= most",
         "near = self.link(src=1)\nself.s <= ((l.dst, len(near)) for l in near)",
         "n = len(self.link)\nself.s <= ((l.src, n) for l in self.link if l.cost in n)",
     ],
 )
 def test_a_block_does_not_change_the_flat_statements_beside_it(flat: str) -> None:
-    alone = case_files.read(flat).program_ir.rules
-    beside_block = case_files.read(f"{flat}\nif self.timer:\n    self.one <= 1").program_ir.rules
+    alone = read(flat).program_ir.rules
+    beside_block = read(f"{flat}\nif self.timer:\n    self.one <= 1").program_ir.rules
     assert beside_block[:-1] == alone

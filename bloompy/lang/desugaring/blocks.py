@@ -1,12 +1,11 @@
 """Goes through the statements of a rule method, and hands each to the compiler as a flat statement. `BlockFlattener` is the entry point.
 
-A statement outside blocks that needs no rewriting goes to the compiler as written. So it means the same in every method.
+A statement outside blocks goes to the compiler as written, if that is valid. So it means the same in every method.
 """
 
 from __future__ import annotations
 
 import ast
-from contextlib import suppress
 
 from bloompy import declarations
 from bloompy.errors import RuleError, UnsupportedStatement
@@ -22,8 +21,10 @@ from bloompy.lang.desugaring.row_idioms import as_bool, as_row
 from bloompy.lang.desugaring.shapes import aggregate_in, calls, has_star, holds_queries, is_choice, is_query, is_row
 from bloompy.lang.desugaring.stale_reads import Change, warn_of_stale_reads
 from bloompy.lang.desugaring.templates import Query, all_of, built, negated, placed, query_of, tuple_of
+from bloompy.lang.helper_methods import may_inline
 from bloompy.lang.mistakes.statement_errors import statement_error
 from bloompy.lang.statement_compiler import StatementCompiler
+from bloompy.lang.subquery_variable_renaming import free_names
 from bloompy.lang.symbol_table import AsVariable
 from bloompy.lang.syntax_trees import all_nodes, changed, copied
 
@@ -70,9 +71,38 @@ class BlockFlattener:
                 self._changes = []
             # After `if …: return`, the rest of the method is a block.
             self._is_in_block = bool(path) or isinstance(statement, ast.For | ast.If | ast.Match)
+            if not self._is_in_block and self._try_as_written(statement, local):
+                continue
             path = self._block([statement], local, path)
             if path is not None and not clauses_of(path):
                 path = ()
+
+    def _try_as_written(self, statement: ast.stmt, local: LocalNames) -> bool:
+        """Compile a statement outside blocks, if the compiler knows all its names and forms. Return whether it does."""
+        names = self._names
+        if not isinstance(statement, ast.Expr | ast.Assign):
+            return False
+        used = {*free_names(statement.value)}
+        attributes = [node.attr for node in all_nodes(statement) if isinstance(node, ast.Attribute)]
+        if "super" in used or may_inline(names.scope, attributes) or not all(map(local.is_known_to_compiler, used)):
+            return False
+        if isinstance(statement, ast.Expr):
+            return self._compiler.try_statement(statement)
+        name = ast.unparse(statement.targets[0])
+        if name in self._python_lists or local.has_value(name) or not self._compiler.try_statement(statement):
+            return False
+        # The rewritten statements below need the rewritten value.
+        self._rewriter.begin()
+        warnings = dict(names.warnings)
+        try:
+            local.begin_assignment(statement)
+            value = self._rewriter.value(statement.value, local)
+        except RuleError:
+            local.define(name, placed(ast.Name(name, ast.Load()), statement), name)
+        else:
+            self._define_compiled(name, name, statement.value, value, local)
+        names.warnings = warnings
+        return True
 
     def _block(self, body: list[ast.stmt], local: LocalNames, path: Path) -> Path | None:
         """Compile statements. Return the path to their end, or None if Python never gets there."""
@@ -159,11 +189,6 @@ class BlockFlattener:
         if self._is_flat() and queries == [right_side]:
             self._compile_as_written(statement)
             return
-        if self._is_flat() and rewriter.compiled_names and isinstance(parsed.query, Query):
-            # A loop over a named value may mean its temporary. That reading comes first.
-            with suppress(RuleError):
-                self._compiler.compile_statement(statement)
-                return
         if parsed.operator == "<-":
             # To delete rows, a statement must read them. It does not expect another deletion to have happened.
             has_insert = any(change.table == target.name and change.operator != "<-" for change in self._changes)
@@ -240,7 +265,6 @@ class BlockFlattener:
         """Compile `name = value` if it makes a temporary, or is flat. Return False if the name only stands for its expression."""
         names = self._names
         is_flat = self._is_flat() and isinstance(statement, ast.Assign) and not names.is_assigned(name)
-        compiled_names = frozenset({name, *self._rewriter.compiled_names})
         has_aggregate = isinstance(value, Query) and aggregate_in(names, value) is not None
         is_generator = isinstance(written, ast.GeneratorExp) and is_query(names, value) and not self._is_in_block
         if isinstance(value, Query) and (has_aggregate or (is_generator and not is_choice(names, value.elt))):
@@ -252,17 +276,28 @@ class BlockFlattener:
                 self._accept_rewriting(statement, path)
                 query = under(names, changed(value, elt=as_row(names, value.elt)), path)
                 self._compiler.compile_assignment(temporary, copied(query), statement)
-            items = value if not has_aggregate and self._has_plain_items(name, temporary, value) else None
-            local.define(name, placed(ast.Name(temporary, ast.Load()), statement), compiled_names, items)
+            self._define_compiled(name, temporary, written, value, local)
             return True
         is_composed = is_choice(names, value) or (holds_queries(names, value) and not is_query(names, value))
         if not is_flat or is_composed or name in self._python_lists:
             return False
         self._compile_as_written(statement)
-        if is_query(names, value):
-            self._temporary_lists.add(name)
-        local.define(name, value, compiled_names)
+        self._define_compiled(name, name, written, value, local)
         return True
+
+    def _define_compiled(self, name: str, compiled_name: str, written: ast.expr, value: ast.expr, local: LocalNames) -> None:
+        """Define a name whose assignment the compiler has got under `compiled_name`."""
+        names = self._names
+        made_from = self._rewriter.compiled_names
+        is_temporary = compiled_name not in names.named_values
+        has_aggregate = aggregate_in(names, value) is not None
+        if has_aggregate or (is_temporary and isinstance(written, ast.GeneratorExp)):
+            has_items = isinstance(value, Query) and not has_aggregate and self._has_plain_items(name, compiled_name, value)
+            local.define(name, placed(ast.Name(compiled_name, ast.Load()), written), compiled_name, made_from, value if has_items else None)
+            return
+        if is_temporary:
+            self._temporary_lists.add(name)
+        local.define(name, value, compiled_name, made_from)
 
     def _has_plain_items(self, name: str, temporary: str, generator: Query) -> bool:
         """Return whether a named generator yields single values, and no `for` block reads them as rows."""

@@ -11,9 +11,21 @@ from bloompy.lang.desugaring import row_idioms
 from bloompy.lang.desugaring.builtin_calls import FOLDS, BuiltinCalls, as_items
 from bloompy.lang.desugaring.inlining import Inliner
 from bloompy.lang.desugaring.local_names import FAILED, Definition, FollowUpError, LocalNames, Unset, is_pattern, unpack
-from bloompy.lang.desugaring.shapes import Shape, aggregate_in, calls, has_star, holds_queries, is_query, item_at, item_shape_of, may_be_row
+from bloompy.lang.desugaring.shapes import (
+    Shape,
+    aggregate_in,
+    calls,
+    direct_row,
+    has_star,
+    holds_queries,
+    is_query,
+    item_at,
+    item_shape_of,
+    may_be_row,
+)
 from bloompy.lang.desugaring.templates import Clause, loops_of, opened, placed, tuple_of
 from bloompy.lang.helper_methods import mangled
+from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.subquery_variable_renaming import Comprehension
 from bloompy.lang.symbol_table import AsRow, AsVariable, MayBeRow, MethodNames
 from bloompy.lang.syntax_trees import LEAVES, all_nodes, changed
@@ -60,6 +72,7 @@ class Rewriter:
                 if node.attr.startswith("__") and self.names.path(attribute):
                     attribute.attr = mangled(node.attr, local.helper or self.names.function)
                     self.has_changed = True
+                self._warn_if_no_row(node, attribute.value)
                 if (path := self.names.path(attribute)) in self.names.collections:
                     self.reads.append(str(path))
                     return attribute
@@ -165,6 +178,18 @@ class Rewriter:
         self.compiled_names |= meaning.compiled_names
         self.has_changed |= not meaning.compiled_names
         return changed(node, id=value.id, ctx=value.ctx) if isinstance(value, ast.Name) else value
+
+    def _warn_if_no_row(self, written: ast.Attribute, owner: ast.expr) -> None:
+        """Warn of `t.term for t in terms`, where `terms` is Python's list of `v.term`. The author takes it for a temporary."""
+        if isinstance(written.value, ast.Name) and isinstance(owner, ast.Attribute) and owner.attr == written.attr:
+            source = direct_row(self.names, owner.value)
+            is_item = isinstance(owner.value, ast.Name) and owner.value.id in self.names.original_names
+            # Enums have `value` and `name`, and a declared class may have any attribute.
+            if is_item and source is not None and owner.attr in source.schema.index.keys() - {"value", "name"}:
+                column_type = source.schema.columns[source.schema.index[owner.attr]].type
+                if column_type in (Any, int, float, str):
+                    message = f"{written.value.id} is an item of Python's list here, so it is the {owner.attr} itself"
+                    warn_at(self.names, written, message, f"write {written.value.id}")
 
     def _keep_tuple_key(self, written: ast.expr, node: ast.expr) -> ast.expr:
         """Keep a named tuple whole if it is the key of a single column. The compiler would take its items for several columns."""

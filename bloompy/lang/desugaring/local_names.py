@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from types import FunctionType
 
 from attrs import define, evolve, field, frozen
@@ -28,13 +28,14 @@ class Definition:
     Attributes:
         value: the rewritten expression.
         free_names: the variables and globals in the value. No variable around a use of the name may hide them.
-        compiled_names: if the compiler has got the assignment as written, the name itself and all such names in the value. A statement that
-            uses only these names needs no rewriting.
+        compiled_as: the name under which the compiler has got the assignment, or "" if it has not.
+        compiled_names: that name, and all such names that the value was made from.
         items: for a temporary from a generator of single values, that generator. `sum(name)` and `for x in name:` take these values.
     """
 
     value: ast.expr
     free_names: frozenset[str]
+    compiled_as: str = ""
     compiled_names: frozenset[str] = frozenset()
     items: ast.expr | None = None
 
@@ -93,6 +94,11 @@ class LocalNames:
     def has_value(self, name: str) -> bool:
         return isinstance(self.meanings.get(name), Definition)
 
+    def is_known_to_compiler(self, name: str) -> bool:
+        """Return whether a name means the same to the compiler: it is a global, or the compiler has got its last assignment."""
+        meaning = self.meanings.get(name)
+        return meaning is None or (isinstance(meaning, Definition) and meaning.compiled_as == name)
+
     def check_is_new(self, name: str, at: ast.AST) -> None:
         """Raise UnsupportedStatement if the name has a value already."""
         if self.has_value(name) or name == self.names.self_name:
@@ -143,10 +149,13 @@ class LocalNames:
         is_display = isinstance(value, ast.List | ast.Set | ast.Dict | ast.ListComp | ast.SetComp | ast.DictComp)
         return is_display or calls(self.names, value, list, set, dict, sorted)
 
-    def define(self, name: str, value: ast.expr, compiled_names: frozenset[str] = frozenset(), items: ast.expr | None = None) -> None:
+    def define(
+        self, name: str, value: ast.expr, compiled_as: str = "", made_from: Iterable[str] = (), items: ast.expr | None = None
+    ) -> None:
         """Let a name stand for a rewritten expression."""
         check_size(self.names, value, name)
-        self.meanings[name] = Definition(value, frozenset(free_names(value)), compiled_names, items)
+        compiled_names = frozenset([compiled_as, *made_from] if compiled_as else ())
+        self.meanings[name] = Definition(value, frozenset(free_names(value)), compiled_as, compiled_names, items)
 
     def is_needed(self, name: str) -> bool:
         """Return whether the value of another name contains this one, so that a new variable must not hide it."""
