@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 from operator import itemgetter
 
+from bloompy.ir.ast_templates import own_variables
 from bloompy.ir.nodes import (
     Aggregate,
     Clause,
@@ -105,27 +106,32 @@ def target_names(target: Target) -> Iterator[str]:
         yield target
 
 
-def free_names(expression: Expression) -> dict[str, None]:
+def free_names(expression: Expression, outer_only: bool = False) -> dict[str, None]:
     """Return the variables that an expression uses, in order of first use. The dict serves as an ordered set.
 
-    Variables of Python comprehensions and lambdas inside the expression are included. Variables that an `Exists` binds are left out.
+    Variables of Python comprehensions and lambdas inside the expression are included, unless `outer_only` is true.
+    Variables that an `Exists` binds are left out.
     """
     match expression:
         case Variable(name) | RowVariable(name):
             return {name: None}
         case Exists(body):
-            return _free_in_body(body)
-    return {name: None for part in parts(expression) for name in free_names(part)}
+            return _free_in_body(body, outer_only)
+        case Python(template, children) if outer_only and (hidden := own_variables(template)):
+            # The defaults of a lambda, and the first source of a comprehension, see the outer variables.
+            outside = len(children) - 1 if template.startswith("lambda") else 1
+            return {name: None for i, part in enumerate(children) for name in free_names(part, True) if i < outside or name not in hidden}
+    return {name: None for part in parts(expression) for name in free_names(part, outer_only)}
 
 
-def _free_in_body(body: tuple[Clause, ...]) -> dict[str, None]:
+def _free_in_body(body: tuple[Clause, ...], outer_only: bool) -> dict[str, None]:
     """Return the free variables of the clauses: the variables that a clause uses but no earlier clause binds."""
     free: dict[str, None] = {}
     bound: dict[str, None] = {}
     for clause in body:
         match clause:
             case Iterate(_, used) | Condition(used):
-                free |= {name: None for name in free_names(used) if name not in bound}
+                free |= {name: None for name in free_names(used, outer_only) if name not in bound}
         if not isinstance(clause, Condition):
             bound |= dict.fromkeys(target_names(clause.target))
     return free

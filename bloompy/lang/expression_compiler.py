@@ -279,7 +279,7 @@ class ExpressionCompiler(QueryBindings):
         index = schema.index.get(node.attr)
         if index is None:
             hint = did_you_mean(node.attr, schema.names, f"its columns are {schema}")
-            if node.attr in ("_replace", "replace"):
+            if node.attr == "replace":
                 hint = f"write row({self.names.text(node.value)}, column=value)"
             raise UnknownColumn(f"{shown(row.collection)} has no column {node.attr!r}", self.span(node), hint=hint)
         return nodes.Field(row, node.attr, index, self.span(node))
@@ -371,8 +371,8 @@ class ExpressionCompiler(QueryBindings):
         if builtin is not None and not scalar_subqueries.takes_set(node, builtin):
             return scalar_subqueries.read(self, node, builtin)
         if scanned is not None and callee is next and isinstance(node.args[0], ast.GeneratorExp):
-            default = "".join(f", default={ast.unparse(argument)}" for argument in node.args[1:])
-            hint = f"take the least: min({ast.unparse(node.args[0])}{default})"
+            default = "".join(f", default={self.names.text(argument)}" for argument in node.args[1:])
+            hint = f"take the least: min({self.names.text(node.args[0])}{default})"
             raise AggregateError(f"next() over {ast.unparse(scanned)}{_NO_ORDER_MESSAGE}", self.span(node), hint=hint)
         # Reject rows as the argument of an undefined function. Also reject rows in `list`, `tuple` and `dict`, because rows have no order
         # and these results would depend on it.
@@ -382,7 +382,8 @@ class ExpressionCompiler(QueryBindings):
             message = f"{function.id}() over {ast.unparse(scanned)}"
             if callee is MISSING:
                 raise AggregateError(message, self.span(node), hint="write len(…), or another function of Python")
-            raise AggregateError(message + _NO_ORDER_MESSAGE, self.span(node), hint=_NO_ORDER_HINT)
+            hint = f"write {function.id}(… for x in sorted({self.names.text(scanned)})) for the order of its keys"
+            raise AggregateError(message + _NO_ORDER_MESSAGE, self.span(node), hint=hint)
         if callee is not MISSING and callable(callee):
             if aggregate_call_compiler.is_builtin(callee):
                 return aggregate_call_compiler.builtin(self, node, callee.__name__)

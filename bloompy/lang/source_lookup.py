@@ -78,7 +78,7 @@ class _SourceFile:
             # The bytecode can only match if we compile with the same `__future__` flags as Python did.
             self._flags = code.co_flags & _FUTURE_FLAGS | _TOP_LEVEL_AWAIT
             self.codes = self._all_codes()
-        return self.functions[place] if any(_same_code(code, compiled) for compiled in self._candidates(place)) else None
+        return self.functions.get(place) if any(_same_code(code, compiled) for compiled in self._candidates(place)) else None
 
     def _candidates(self, place: tuple[int, str]) -> Iterator[CodeType]:
         """Yield the code objects that Python may have compiled for the function at this place.

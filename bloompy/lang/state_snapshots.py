@@ -6,7 +6,8 @@ depends on. The helper gets a `self` on which it can read these rows as a test w
 
 from __future__ import annotations
 
-from functools import lru_cache
+from collections.abc import Iterator
+from functools import lru_cache, partial
 from types import MethodType, SimpleNamespace
 from typing import Any, NoReturn
 
@@ -36,14 +37,29 @@ def with_state(method: MethodType, /, **state: Any) -> MethodType:
 def _handle(declaration: Any, identity: int, rows: frozenset[Any]) -> Any:
     """Return a collection with these rows. All bindings of a rule share it. The identity tells {1} from the equal {1.0}."""
     handle = declaration.bind(declaration.name, _FixedRows({declaration.schema.key_of(row): row for row in sorted_if_possible(rows)}))
+    handle.get = partial(_row_or_default, handle.get, declaration.schema)
+    handle.rows = lambda: _SortedSet(rows)
     if not declaration.schema.key_indexes and (only_row := next(iter(rows), declaration.said.get("default"))) is not None:
         # As in rules, a column comes before an attribute of the collection, such as `name`.
         vars(handle).update({name: value for name, value in zip(declaration.schema.names, only_row, strict=True) if name not in _NEEDED})
     return handle
 
 
+def _row_or_default(get: Any, schema: Any, key: Any, default: Any = None) -> Any:
+    """Do what `get` does in a rule, where the default is a row with named columns."""
+    is_row = isinstance(default, tuple) and len(default) == schema.width
+    return get(key, schema.row.make(default) if is_row else default)
+
+
 _NEEDED = ("schema", "said", "get", "lattice")
 """The attributes that a handle needs to read its rows."""
+
+
+class _SortedSet(frozenset[Any]):
+    """A set whose order does not depend on the hash seed."""
+
+    def __iter__(self) -> Iterator[Any]:
+        return iter(sorted_if_possible(super().__iter__()))
 
 
 class _FixedRows:

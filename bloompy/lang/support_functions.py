@@ -38,6 +38,11 @@ def sorted_by(pairs: Iterable[tuple[Any, Any]], reverse: bool = False) -> list[A
     return [item for _, item in sorted(pairs, key=_KEY, reverse=reverse)]
 
 
+def items_of(pairs: frozenset[tuple[Any, Any]]) -> list[Any]:
+    """Return the items as a list, sorted if they have an order. Their keys only keep equal items apart."""
+    return sorted_if_possible(item for _, item in pairs)
+
+
 def dict_of(pairs: frozenset[tuple[Any, Any]]) -> dict[Any, Any]:
     """Return a dict in the order of its keys. Nobody may change it, because all bindings of a rule share it.
 
@@ -59,12 +64,17 @@ def _cached_dict(identity: int, pairs: frozenset[tuple[Any, Any]]) -> dict[Any, 
     return {key: values[key] for key in sorted_if_possible(values)}
 
 
-def rows_in(value: Any, width: int) -> Iterable[tuple[Any, ...]]:
-    """Return the rows that a function has returned as the right side of a statement: one tuple, or a list, set or generator of them."""
+def rows_in(value: Any, width: int, has_plain_column: bool) -> Iterable[tuple[Any, ...]]:
+    """Return the rows in a Python value that is the right side of a statement: one tuple, or several.
+
+    `has_plain_column` says that the type of some column allows no tuple. Then a pair of pairs cannot be a single row.
+    """
     if isinstance(value, list | set | Iterator | ItemsView) or (isinstance(value, frozenset) and width > 1):
         return [row_in(item, width) for item in (in_stable_order(value) if isinstance(value, set | frozenset) else value)]
     if width > 1 and isinstance(value, tuple) and all(isinstance(item, tuple) and len(item) == width for item in value):
-        raise RowError(f"{value!r:.200} could be one row or several", hint="return a list of rows")
+        if len(value) == width and not has_plain_column:
+            raise RowError(f"{value!r:.200} could be one row or several", hint="return a list of rows")
+        return value
     return [row_in(value, width)]
 
 
@@ -101,9 +111,11 @@ def unpacked(value: Iterable[Any], count: int, star: int | None = None) -> tuple
     return *items[:star], [*items[star:end]], *items[end:]
 
 
-def is_sequence(value: Any, length: int) -> bool:
-    """Return whether a sequence pattern with this many items can match the value."""
-    return isinstance(value, Sequence) and not isinstance(value, str | bytes | bytearray) and len(value) == length
+def is_sequence(value: Any, length: int, has_star: bool = False) -> bool:
+    """Return whether a sequence pattern with this many items can match the value. A `*rest` does not count as an item."""
+    if not isinstance(value, Sequence) or isinstance(value, str | bytes | bytearray):
+        return False
+    return len(value) >= length if has_star else len(value) == length
 
 
 def hashable(value: Any) -> Any:

@@ -28,7 +28,7 @@ def stand_in(cls: type[ProgramClass], params: Mapping[str, Any]) -> Any:
 
 
 def _hidden_read_error(name: str) -> UsageError:
-    hint = f"write self.{name} in the source of the helper method itself, or pass the value as an argument"
+    hint = f"write self.{name} in the `def` of a method that the rule calls by its name, or pass the value as an argument"
     return UsageError(f"a helper method reads self.{name} in a way that its rule cannot follow", hint=hint)
 
 

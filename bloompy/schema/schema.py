@@ -498,6 +498,12 @@ class Row(tuple[Any, ...]):
             for callback in on_row_class:
                 callback(cls)
 
+    def _replace(self, /, **columns: Any) -> typing.Self:
+        """Return this row with other values in some columns, as a named tuple does. Raise TypeError for an unknown column."""
+        if unknown := sorted(columns.keys() - self.schema.index.keys()):
+            raise TypeError(f"this row has no column {unknown[0]!r}; its columns are {', '.join(self.schema.names)}")
+        return self.make(tuple(columns.get(name, value) for name, value in zip(self.schema.names, self, strict=False)))
+
     @classmethod
     def make(cls, values: tuple[Any, ...]) -> typing.Self:
         """Make a row from a plain tuple, without checking the values."""

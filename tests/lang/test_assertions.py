@@ -15,6 +15,7 @@ class Bank(Bloom):
     def book(self):
         for o in self.order:
             assert o.amount > 0, f"{o.amount} is no amount"
+            assert o.kind != "peek", f"it has {self.balance[o.account].amount}"
             if o.kind == "close":
                 raise ValueError(f"{o.account} cannot be closed")
             match o.kind:
@@ -44,6 +45,8 @@ class Bank(Bloom):
     ("orders", "error", "text"),
     [
         ([("ben", "credit", 0)], InvariantViolation, "Bank.book.*0 is no amount.*account='ben'"),
+        ([("ann", "peek", 1)], InvariantViolation, "it has -5"),
+        ([("ben", "peek", 1)], InvariantViolation, "o.kind != .peek."),
         ([("ben", "close", 1)], ValueError, "ben cannot be closed"),
         ([("ben", "steal", 1)], UnboundLocalError, "no case has assigned amount"),
         ([("ben", "credit", 1), ("eve", "credit", 1)], InvariantViolation, r"len\(self.balance\) < 3"),

@@ -187,7 +187,7 @@ def test_a_helper_can_have_a_decorator_but_no_cache_of_the_state():
             return 2
 
     assert offered(Logged()) == 9
-    with pytest.raises(UnsupportedStatement, match="price reads self.stock, so it cannot keep its results in a cache"):
+    with pytest.raises(UnsupportedStatement, match="price reads self.stock, so it cannot be a _lru_cache_wrapper"):
 
         class Cached(Shop):
             @functools.cache  # noqa: B019

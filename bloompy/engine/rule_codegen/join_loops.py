@@ -226,7 +226,7 @@ class LoopWriter(ExpressionWriter):
             ```
         """
         query_variables = {name for clause in self.query.body for name in target_names(getattr(clause, "target", "_"))}
-        needs = sorted(name for name in free_names(node) if name in query_variables or name in self.exists_bound)
+        needs = sorted(name for name in free_names(node, outer_only=True) if name in query_variables or name in self.exists_bound)
         subquery_variables = {name for clause in node.body for name in target_names(getattr(clause, "target", "_"))}
         needs = [name for name in needs if name not in subquery_variables]
 

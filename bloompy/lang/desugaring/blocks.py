@@ -11,6 +11,7 @@ from bloompy import declarations
 from bloompy.errors import RuleError, UnsupportedStatement
 from bloompy.ir import nodes
 from bloompy.lang import statement_operators
+from bloompy.lang.desugaring.assertions import rows_asserted, violations
 from bloompy.lang.desugaring.branches import Branch, branches_of
 from bloompy.lang.desugaring.expressions import Rewriter
 from bloompy.lang.desugaring.flat_statements import flat_queries, parts_of, under
@@ -19,13 +20,12 @@ from bloompy.lang.desugaring.missing_rows import MissingRows
 from bloompy.lang.desugaring.paths import Assignment, Path, Test, clauses_of, conditions_of
 from bloompy.lang.desugaring.row_idioms import as_bool, as_row
 from bloompy.lang.desugaring.shapes import aggregate_in, calls, has_star, holds_queries, is_choice, is_query, is_row
-from bloompy.lang.desugaring.stale_reads import Change, warn_of_stale_reads
-from bloompy.lang.desugaring.templates import Query, all_of, built, negated, placed, query_of, tuple_of
+from bloompy.lang.desugaring.stale_reads import Change, kept_columns, warn_of_stale_reads
+from bloompy.lang.desugaring.templates import Query, all_of, built, negated, placed, tuple_of
 from bloompy.lang.helper_methods import may_inline
 from bloompy.lang.mistakes.statement_errors import statement_error
 from bloompy.lang.statement_compiler import StatementCompiler
 from bloompy.lang.subquery_variable_renaming import free_names
-from bloompy.lang.symbol_table import AsVariable
 from bloompy.lang.syntax_trees import all_nodes, changed, copied
 
 
@@ -134,10 +134,12 @@ class BlockFlattener:
                 return None
             case _ if assignment := local.begin_assignment(statement):
                 return self._assignment(statement, *assignment, local, path)
-            case ast.Assert() if kind in ("rule", "invariant"):
-                self._assertion(statement, local, path)
+            case ast.Assert(test, message) if kind in ("rule", "invariant"):
+                holds = self._rewriter.condition(test, local)
+                self._fail(statement, message and self._rewriter.value(message, local), (*path, Test(negated(holds))))
+                return (*path, *rows_asserted(self._names, holds)) if self._is_in_block else path
             case ast.Raise(ast.expr() as error, None) if kind in ("rule", "invariant"):
-                self._violation(statement, {"error": built(self._names, "raised(_0)", statement, self._rewriter.value(error, local))}, path)
+                self._fail(statement, built(self._names, "raised(_0)", statement, self._rewriter.value(error, local)), path)
                 return None
             case ast.For(orelse=[]):
                 self._loop(statement, local, path)
@@ -192,10 +194,11 @@ class BlockFlattener:
         if parsed.operator == "<-":
             # To delete rows, a statement must read them. It does not expect another deletion to have happened.
             has_insert = any(change.table == target.name and change.operator != "<-" for change in self._changes)
-            rewriter.reads = [name for name in rewriter.reads if name != target.name or has_insert]
+            rewriter.reads = [read for read in rewriter.reads if read.collection != target.name or has_insert]
         self._accept_rewriting(statement, path)
         if target.kind == "table" and parsed.operator != "<=":
-            self._changes.append(Change(target.name, parsed.operator, statement.lineno, path))
+            kept = kept_columns(self._names, target, parsed.operator, right_side)
+            self._changes.append(Change(target.name, parsed.operator, statement.lineno, path, kept))
         queries = [copied(query) for query in queries if not isinstance(query, ast.List) or query.elts]
         self.missing_rows.note_rules(self._compiler.compile_rule(target, parsed.operator, queries, statement), path)
 
@@ -226,23 +229,10 @@ class BlockFlattener:
         queries = [copied(query) for query in flat_queries(names, value, path, None, None)] if has_rows else [value]
         self.missing_rows.note_rules(self._compiler.compile_invariant(queries, statement), path)
 
-    def _assertion(self, statement: ast.Assert, local: LocalNames, path: Path) -> None:
-        """Compile an `assert` to an invariant. A violation shows its message, and the variables of the loops around it."""
-        fails = Test(negated(self._rewriter.condition(statement.test, local)))
-        message = self._rewriter.value(statement.msg or placed(ast.Constant(ast.unparse(statement.test)), statement), local)
-        variables = assigned_names(*(step.target for step in path if isinstance(step, ast.comprehension)))
-        columns = {"assertion": message} | {name: placed(ast.Name(name, AsVariable()), statement) for name in variables}
-        self._violation(
-            statement, {name: built(self._names, "hashable(_0)", statement, value) for name, value in columns.items()}, (*path, fails)
-        )
-
-    def _violation(self, statement: ast.stmt, columns: dict[str, ast.expr], path: Path) -> None:
+    def _fail(self, statement: ast.Assert | ast.Raise, message: ast.expr | None, path: Path) -> None:
         """Compile an invariant that each way along the path violates."""
         self._accept_rewriting(statement, path)
-        function = placed(ast.Name(self._names.name_for_value("row", declarations.row), ast.Load()), statement)
-        keywords = [placed(ast.keyword(column, value), statement) for column, value in columns.items()]
-        head = placed(ast.Call(function, [], keywords), statement)
-        self._compiler.compile_invariant([copied(query_of(head, clauses_of(path), statement))], statement)
+        self._compiler.compile_invariant([*map(copied, violations(self._names, statement, message, path))], statement)
 
     # -- names
 
@@ -279,7 +269,7 @@ class BlockFlattener:
             self._define_compiled(name, temporary, written, value, local)
             return True
         is_composed = is_choice(names, value) or (holds_queries(names, value) and not is_query(names, value))
-        if not is_flat or is_composed or name in self._python_lists:
+        if not is_flat or is_composed or isinstance(value, ast.Lambda) or name in self._python_lists:
             return False
         self._compile_as_written(statement)
         self._define_compiled(name, name, written, value, local)

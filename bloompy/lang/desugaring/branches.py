@@ -87,16 +87,21 @@ def _tests(rewriter: Rewriter, pattern: ast.pattern, subject: ast.expr, local: L
             yield placed(ast.BoolOp(ast.Or(), tests), pattern)
         case ast.MatchSequence(patterns):
             items = None if is_choice(names, subject) else known_items(names, subject)
-            if items is None or len(items) != len(patterns):
+            star = next((i for i, inner in enumerate(patterns) if isinstance(inner, ast.MatchStar)), None)
+            if star is not None:
+                yield built(names, f"is_sequence(_0, {len(patterns) - 1}, has_star=True)", pattern, subject)
+                before = [f"_0[{i}]" for i in range(star)]
+                after = [f"_0[{i - len(patterns)}]" for i in range(star + 1, len(patterns))]
+                items = [built(names, item, pattern, subject) for item in (*before, f"list(_0)[{star}:{-len(after) or ''}]", *after)]
+            elif items is None or len(items) != len(patterns):
                 yield built(names, f"is_sequence(_0, {len(patterns)})", pattern, subject)
                 items = [built(names, f"_0[{i}]", inner, subject) for i, inner in enumerate(patterns)]
             for inner, item in zip(patterns, items, strict=True):
                 yield from _tests(rewriter, inner, item, local)
         case ast.MatchClass():
             yield from _class_tests(rewriter, pattern, subject, local)
-        case ast.MatchStar():
-            hint = "capture the whole and unpack it: `case tuple(items) if len(items) >= 1:`, and then `first, *rest = items`"
-            raise UnsupportedStatement("a pattern in a rule cannot have a *", names.span(pattern), hint=hint)
+        case ast.MatchStar(name):
+            yield from _tests(rewriter, placed(ast.MatchAs(None, name), pattern), subject, local)
         case _:
             hint = 'capture the whole and test it: `case fields if "key" in fields:`, and then `value = fields["key"]`'
             raise UnsupportedStatement("a pattern in a rule cannot match a mapping", names.span(pattern), hint=hint)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 from typing import Any, TypeVar
 
+from bloompy import declarations
 from bloompy.errors import UnknownName, UnsupportedStatement
 from bloompy.ir.nodes import Collection
 from bloompy.lang.desugaring import row_idioms
@@ -18,15 +19,19 @@ from bloompy.lang.desugaring.shapes import (
     direct_row,
     has_star,
     holds_queries,
+    is_choice,
     is_query,
+    is_row,
     item_at,
     item_shape_of,
     may_be_row,
 )
+from bloompy.lang.desugaring.stale_reads import Read
 from bloompy.lang.desugaring.templates import Clause, loops_of, opened, placed, tuple_of
 from bloompy.lang.helper_methods import mangled
 from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.subquery_variable_renaming import Comprehension
+from bloompy.lang.support_functions import with_state
 from bloompy.lang.symbol_table import AsRow, AsVariable, MayBeRow, MethodNames
 from bloompy.lang.syntax_trees import LEAVES, all_nodes, changed
 
@@ -53,7 +58,7 @@ class Rewriter:
         """Forget what is known about the previous statement."""
         self.has_changed = False
         self.compiled_names: set[str] = set()
-        self.reads: list[str] = []
+        self.reads: list[Read] = []
 
     def value(self, node: ast.expr, local: LocalNames) -> ast.expr:
         """Return the rewritten expression.
@@ -68,15 +73,14 @@ class Rewriter:
             case ast.Constant():
                 return node
             case ast.Attribute():
-                attribute = changed(node, value=self.value(node.value, local))
-                if node.attr.startswith("__") and self.names.path(attribute):
-                    attribute.attr = mangled(node.attr, local.helper or self.names.function)
-                    self.has_changed = True
-                self._warn_if_no_row(node, attribute.value)
-                if (path := self.names.path(attribute)) in self.names.collections:
-                    self.reads.append(str(path))
-                    return attribute
-                return self._idiom(attribute, self._inliner.attribute(attribute, local))
+                return self._attribute(node, local)
+            case ast.Call(ast.Attribute(owner, "_replace") as function, []):
+                row = self.value(owner, local)
+                call = changed(node, func=changed(function, value=row), keywords=self._child(node.keywords, local))
+                if not is_row(self.names, row) and not is_choice(self.names, row):
+                    return call
+                name = placed(ast.Name(self.names.name_for_value("row", declarations.row), ast.Load()), function)
+                return self._noted(call, self._idiom(changed(call, func=name, args=[row])))
             case ast.Call():
                 call = self._children(node, local)
                 if isinstance(call.func, ast.Lambda) and isinstance(node.func, ast.Name) and not call.keywords:
@@ -148,6 +152,8 @@ class Rewriter:
 
     def _idiom(self, node: ast.expr, inlined: ast.expr | None = None) -> ast.expr:
         """Rewrite a node whose children are rewritten. `inlined` is its replacement if it is a use of a helper method."""
+        if isinstance(inlined, ast.Call) and calls(self.names, inlined.func, with_state):
+            inlined = self._builtins.rewritten(inlined)  # Its arguments may be queries.
         result = inlined or row_idioms.rewritten(self.names, node)
         return self._noted(node, self._builtins.rewritten(node) if result is node else result)
 
@@ -178,6 +184,23 @@ class Rewriter:
         self.compiled_names |= meaning.compiled_names
         self.has_changed |= not meaning.compiled_names
         return changed(node, id=value.id, ctx=value.ctx) if isinstance(value, ast.Name) else value
+
+    def _attribute(self, node: ast.Attribute, local: LocalNames) -> ast.expr:
+        names = self.names
+        first_read = len(self.reads)
+        owner = self.value(node.value, local)
+        attribute = changed(node, value=owner)
+        if node.attr.startswith("__") and names.path(attribute):
+            attribute.attr = mangled(node.attr, local.helper or names.function)
+            self.has_changed = True
+        if (path := names.path(attribute)) in names.collections:
+            self.reads.append(Read(str(path)))
+            return attribute
+        source = names.collection(owner) or direct_row(names, owner)
+        if source is not None and node.attr in source.schema.index and self.reads[first_read : first_read + 1] == [Read(source.name)]:
+            self.reads[first_read] = Read(source.name, node.attr)
+        self._warn_if_no_row(node, owner)
+        return self._idiom(attribute, self._inliner.attribute(attribute, local))
 
     def _warn_if_no_row(self, written: ast.Attribute, owner: ast.expr) -> None:
         """Warn of `t.term for t in terms`, where `terms` is Python's list of `v.term`. The author takes it for a temporary."""
@@ -228,6 +251,8 @@ class Rewriter:
         clauses: list[Clause] = []
         for generator in node.generators:
             loops = self.loop(generator.target, self.value(generator.iter, local) if clauses else first_source, local)
+            if not clauses and loops[0].iter is not first_source:
+                local.define("", first_source)  # Its clauses are now ours, so no later variable may hide a name in them.
             clauses += [changed(loop, is_async=True) for loop in loops] if generator.is_async else loops
             clauses += [self.condition(test, local) for test in generator.ifs]
         heads = {field: self.value(getattr(node, field), local) for field in node._fields if field != "generators"}

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import ast
-import inspect
 from collections.abc import Iterator
-from types import FunctionType
 
 from bloompy.errors import AggregateError
 from bloompy.ir.nodes import Collection
 from bloompy.lang.comprehension_compiler import check_literal
 from bloompy.lang.desugaring.paths import Path, Test, clauses_of
+from bloompy.lang.desugaring.python_rows import as_query, with_columns, with_keywords
 from bloompy.lang.desugaring.row_idioms import as_row, none_as_row
 from bloompy.lang.desugaring.shapes import (
     aggregate_in,
@@ -20,18 +19,15 @@ from bloompy.lang.desugaring.shapes import (
     is_choice,
     is_none,
     is_query,
-    item_shape_of,
     outcomes,
-    reads_collections,
 )
 from bloompy.lang.desugaring.shared_calls import with_shared_calls
-from bloompy.lang.desugaring.templates import Query, built, negated, opened, query_of, tuple_of
+from bloompy.lang.desugaring.templates import Query, negated, opened, query_of, tuple_of
 from bloompy.lang.local_variable_type_inference import is_row
 from bloompy.lang.subquery_variable_renaming import free_names, rename_apart
-from bloompy.lang.support_functions import raised, sorted_by, with_state
+from bloompy.lang.support_functions import raised
 from bloompy.lang.symbol_table import MethodNames
 from bloompy.lang.syntax_trees import changed, names_in
-from bloompy.user_code.ownership import Owner, owner_of
 
 
 def parts_of(names: MethodNames, source: ast.expr, path: Path) -> Iterator[tuple[ast.expr, Path]]:
@@ -78,68 +74,25 @@ def flat_queries(names: MethodNames, right_side: ast.expr, path: Path, target: C
         width: the least number of columns that the statement takes, or None for an invariant.
     """
     for part, part_path in parts_of(names, right_side, path):
-        if _is_sorted(names, part) and reads_collections(names, part) and not (target and target.lattice):
-            part = _items_as_rows(names, part)
-        elif target is not None and _returns_rows(names, part, target, width):
-            part = _unpacking(names, built(names, f"rows_in(_0, {width})", part, part), target.schema.width)
+        part = as_query(names, part, target, width)
         if isinstance(part, Query) or (part_path and is_query(names, part)):
             query = part if isinstance(part, Query) else query_of(*opened(names, part), part)
             for head, tests in _heads(names, query.elt, (), width):
+                head = with_keywords(names, head, target, width)
                 is_same = head is query.elt and not tests
                 chosen = query if is_same else query_of(head, [*query.generators, *clauses_of(tests)], query, type(query))
-                yield _with_columns(names, under(names, chosen, part_path), target, width)
+                yield with_columns(names, under(names, chosen, part_path), target, width)
             continue
         rows = part.elts if isinstance(part, ast.List | ast.Set) else [part]
         heads = [head_and_path for row in rows for head_and_path in _heads(names, row, part_path, width)]
+        heads = [(with_keywords(names, head, target, width), head_path) for head, head_path in heads]
         if heads == [(row, ()) for row in rows] and (rows or (part is right_side and not path)):
             yield part
             continue
         for head, head_path in heads:
             check_literal(names, head, target)
-            query = _with_columns(names, under(names, query_of(head, [], head), head_path), target, width)
+            query = with_columns(names, under(names, query_of(head, [], head), head_path), target, width)
             yield query if query.generators else head
-
-
-def _is_sorted(names: MethodNames, node: ast.expr) -> bool:
-    """Return whether the node is the list from `sorted(…)`, or a slice of it."""
-    if isinstance(node, ast.Subscript) and isinstance(node.slice, ast.Slice):
-        return _is_sorted(names, node.value)
-    return calls(names, node, sorted, sorted_by)
-
-
-def _items_as_rows(names: MethodNames, items: ast.expr) -> Query:
-    """Return a query with one row for each item of a Python list."""
-    shape = item_shape_of(names, items)
-    return _unpacking(names, items, len(shape)) if isinstance(shape, tuple) else query_of(*opened(names, items), items)
-
-
-def _returns_rows(names: MethodNames, node: ast.expr, target: Collection, width: int | None) -> bool:
-    """Return whether the node calls a function of the user's, whose result must be whole rows of the target."""
-    if not isinstance(node, ast.Call) or width != target.schema.width or target.lattice:
-        return False
-    if calls(names, node.func, with_state):
-        return True
-    function = names.scope.methods.get(names.path(node.func) or "") or names.object_of(node.func)
-    is_users = isinstance(function, staticmethod | classmethod) or (isinstance(function, FunctionType) and owner_of(function) is Owner.USER)
-    return is_users and (width > 1 or inspect.isgeneratorfunction(function)) and not aggregate_in(names, node)
-
-
-def _unpacking(names: MethodNames, rows: ast.expr, width: int) -> Query:
-    """Return a query with one row for each tuple in a Python value."""
-    item, loops = opened(names, rows)
-    return query_of(tuple_of([built(names, f"_0[{i}]", rows, item) for i in range(width)], rows), loops, rows)
-
-
-def _with_columns(names: MethodNames, query: Query, target: Collection | None, width: int | None) -> Query:
-    """Take a head apart if only the running rule can see that it is a tuple: the result of a function, or the item of a Python value."""
-    head = query.elt
-    if target is None or width != target.schema.width or width == 1 or not isinstance(head, ast.Name | ast.Call):
-        return query
-    items = [loop.target.id for loop in query.generators if isinstance(loop.target, ast.Name) and not is_query(names, loop.iter)]
-    if not (head.id in items if isinstance(head, ast.Name) else _returns_rows(names, head, target, width)):
-        return query
-    columns = _unpacking(names, built(names, f"(row_in(_0, {width}),)", head, head), width)
-    return changed(query, elt=columns.elt, generators=[*query.generators, *columns.generators])
 
 
 def _heads(names: MethodNames, head: ast.expr, path: Path, width: int | None) -> Iterator[tuple[ast.expr, Path]]:

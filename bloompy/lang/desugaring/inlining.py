@@ -15,12 +15,14 @@ from bloompy.lang.borrowed_names import object_in
 from bloompy.lang.desugaring.branches import branches_of
 from bloompy.lang.desugaring.local_names import AFTER_LOOP, LocalNames, assigned_names, check_size, is_pattern, unpack
 from bloompy.lang.desugaring.shapes import calls, has_star, holds_queries, is_choice, is_row
+from bloompy.lang.desugaring.stale_reads import Read
 from bloompy.lang.desugaring.templates import built, opened, placed, query_of, tuple_of
 from bloompy.lang.helper_methods import attributes_read_by, functions_of, is_property, makes_rows, returned_parameters, state_read_by
 from bloompy.lang.mistakes.changed_values import lost_changes
 from bloompy.lang.source_lookup import function_syntax
+from bloompy.lang.subquery_variable_renaming import free_names
 from bloompy.lang.symbol_table import AsFunction, AsVariable
-from bloompy.lang.syntax_trees import all_nodes, changed, names_in, without_docstring
+from bloompy.lang.syntax_trees import all_nodes, changed, without_docstring
 
 if TYPE_CHECKING:
     from bloompy.lang.desugaring.expressions import Rewriter
@@ -114,8 +116,8 @@ class Inliner:
         """Return the expression for a method whose `self` has these parts of the state."""
         names = self._names
         if not isinstance(function, FunctionType):
-            message = f"{name.attr} reads self.{state[0]}, so it cannot keep its results in a cache"
-            raise UnsupportedStatement(message, names.span(name), hint="leave out its decorator, or write @property")
+            message = f"{name.attr} reads self.{state[0]}, so it cannot be a {type(function).__name__}, which may keep old results"
+            raise UnsupportedStatement(message, names.span(name), hint="write a plain `def` without a cache, or a @property")
         parts: list[ast.keyword] = []
         for part in state:
             value = built(names, f"_0.{part}", name, self._self(name))
@@ -125,7 +127,7 @@ class Inliner:
                 message = f"{name.attr} reads self.{part} of a module or a cluster, so it can only assign names, branch, raise and return"
                 raise UnsupportedStatement(message, names.span(name), hint="pass it the rows as an argument: sorted(self.collection)")
             if collection is not None:
-                self._rewriter.reads.append(part)
+                self._rewriter.reads.append(Read(part))
                 value = built(names, "_0.value", name, value) if collection.lattice else query_of(*opened(names, value), name, ast.SetComp)
             parts.append(placed(ast.keyword(part, value), name))
         return changed(built(names, "with_state(_0)", name, changed(name, ctx=AsFunction())), keywords=parts)
@@ -267,7 +269,7 @@ def _is_allowed(statement: ast.stmt) -> bool:
             return isinstance(target, ast.Name)
         case ast.For(_, _, [ast.If(_, [ast.Return() as answer], [])], []):
             # This loop searches. If its answer is the same for each hit, the order of the rows makes no difference.
-            return names_in(answer).isdisjoint(assigned_names(statement))
+            return {*free_names(answer)}.isdisjoint(assigned_names(statement))
         case ast.Raise(ast.expr(), None) | ast.Expr(ast.Constant()):
             return True
     return isinstance(statement, ast.Return | ast.If | ast.Match | ast.Assert | ast.Pass)

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Iterable
+from types import FunctionType
 from typing import Any, TypeAlias
 
 from bloompy import declarations
 from bloompy.ir.nodes import Collection
 from bloompy.lang import aggregate_call_compiler
-from bloompy.lang.support_functions import dict_of, keyed, max_by, min_by, sorted_by, unpacked, with_state
+from bloompy.lang.support_functions import dict_of, items_of, keyed, max_by, min_by, sorted_by, unpacked, with_state
 from bloompy.lang.symbol_table import AsRow, MayBeRow, MethodNames
 from bloompy.lang.syntax_trees import all_nodes
+from bloompy.user_code.ownership import Owner, owner_of
 
 Shape: TypeAlias = "Collection | tuple[Shape, ...] | None"
 """For a row, its collection. For a tuple, the shapes of its items. None for any other value."""
@@ -23,6 +25,14 @@ def calls(names: MethodNames, node: ast.AST, *functions: Any) -> bool:
         return False
     callee = names.object_of(node.func)
     return any(callee is function for function in functions)
+
+
+def is_users_call(names: MethodNames, node: ast.Call) -> bool:
+    """Return whether the node calls a helper method, or a plain function of the user's."""
+    if names.path(node.func) in names.scope.methods or calls(names, node.func, with_state):
+        return True
+    function = names.object_of(node.func)
+    return isinstance(function, FunctionType) and owner_of(function) is Owner.USER and not aggregate_call_compiler.is_aggregate(function)
 
 
 def is_none(node: ast.AST) -> bool:
@@ -154,7 +164,7 @@ def item_shape_of(names: MethodNames, node: ast.expr) -> Shape:
         case ast.Call(_, [source, *more]):
             if calls(names, node, sorted, reversed, list, tuple, set, frozenset, iter) or (calls(names, node, unpacked) and len(more) == 1):
                 return item_shape_of(names, source)
-            if calls(names, node, sorted_by):
+            if calls(names, node, sorted_by, items_of):
                 return item_at(item_shape_of(names, source), 1)
             if calls(names, node, enumerate):
                 return None, item_shape_of(names, source)

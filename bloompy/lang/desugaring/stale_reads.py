@@ -6,25 +6,47 @@ import ast
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
+from bloompy.declarations import row
+from bloompy.ir.nodes import Collection
 from bloompy.lang.desugaring.paths import Path, conditions_of
-from bloompy.lang.desugaring.shapes import calls
+from bloompy.lang.desugaring.shapes import calls, direct_row
 from bloompy.lang.desugaring.templates import negated
 from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.symbol_table import MISSING, MethodNames
 
 
+class Read(NamedTuple):
+    """A read of a collection. `column` is "" unless it takes only that column of one row."""
+
+    collection: str
+    column: str = ""
+
+
 class Change(NamedTuple):
-    """A statement in a block that changes a table with `<+`, `<-` or `<+-`."""
+    """A statement in a block that changes a table with `<+`, `<-` or `<+-`. It leaves the values in `kept_columns` as they are."""
 
     table: str
     operator: str
     line: int
     path: Path
+    kept_columns: frozenset[str]
+
+    def concerns(self, read: Read) -> bool:
+        return read.collection == self.table and read.column not in self.kept_columns
 
 
-def warn_of_stale_reads(names: MethodNames, reads: list[str], changes: Iterable[Change], path: Path, at: ast.AST) -> None:
+def kept_columns(names: MethodNames, table: Collection, operator: str, right_side: ast.expr) -> frozenset[str]:
+    """Return the columns that an upsert such as `row(old, state="done")` copies from the row that it replaces."""
+    match right_side:
+        case ast.Call(_, [old], keywords) if operator == "<+-" and calls(names, right_side, row) and direct_row(names, old) is table:
+            kept = frozenset(table.schema.names).difference(keyword.arg for keyword in keywords)
+            return kept if kept.issuperset(table.schema.key_names) else frozenset()
+    return frozenset()
+
+
+def warn_of_stale_reads(names: MethodNames, reads: list[Read], changes: Iterable[Change], path: Path, at: ast.AST) -> None:
     """Warn for each table that the line `at` reads, if Python could get there after one of the changes."""
-    stale = {change.table: change for change in changes if change.table in reads and not _exclude(names, change.path, path)}
+    stale = {change.table: change for change in changes if any(map(change.concerns, reads)) and not _exclude(names, change.path, path)}
     for table, change in stale.items():
         message = f"self.{table} still has its old rows here, because the {change.operator} in line {change.line} waits for the next tick"
         warn_at(names, at, message, "name the old or the new value above that line, or move this line above it")

@@ -32,8 +32,8 @@ _STATEMENTS: dict[type[ast.AST], tuple[str, str]] = {
     ast.Try: ("a try statement", "put it into a function of the module, and call that in the query"),
     ast.Raise: ("a raise", "write `raise SomeError(…)`, without `from`, in a @rule or @invariant method"),
     ast.Assert: ("an assert", "move it to a @rule or @invariant method"),
-    ast.FunctionDef: ("a function inside a rule method", "define it in the module, or as a static method of the class"),
-    ast.AsyncFunctionDef: ("a function inside a rule method", "define it in the module, or as a static method of the class"),
+    ast.FunctionDef: ("a function inside a rule method", "define it in the module, or as a helper method of the class"),
+    ast.AsyncFunctionDef: ("a function inside a rule method", "define it in the module, or as a helper method of the class"),
     ast.ClassDef: ("a class inside a rule method", "define it in the module"),
     ast.Import: ("an import", "import at the top of the module"),
     ast.ImportFrom: ("an import", "import at the top of the module"),
@@ -184,6 +184,8 @@ def _call(names: MethodNames, node: ast.Call) -> UnsupportedStatement:
         return UnsupportedStatement("rules cannot call print", names.span(node), hint="declare out = stdio(), and write self.out <~ query")
     hint = "call it inside a query, or outside the rules"
     match function:
+        case ast.Attribute(ast.Call(ast.Name("super"))):
+            hint = "to keep the inherited rules, leave this line out, and give this method another name"
         case ast.Attribute(ast.Name(names.self_name)):
             hint = "a helper method only returns a value; to share statements, fill a scratch here, and loop over it in a @rule method"
         case ast.Attribute(ast.Name(name), "append" | "add" | "extend" | "update"):

@@ -144,6 +144,6 @@ def _hashed_elements(node: ast.expr) -> Iterator[ast.expr]:
 
 def _error(query: QueryBindings, node: ast.expr, mutable: _MutableValue, why: str) -> ColumnTypeError:
     """Return the error for a mutable value, with a hint on how to convert it."""
-    text = ast.unparse(node)
+    text = query.names.text(node)
     hint = f"write {mutable.remedy.format(text)}" if mutable.remedy else "call it, or compute the value in a function of the module"
     return ColumnTypeError(f"{mutable.what} {why}", query.span(node), hint=hint)
