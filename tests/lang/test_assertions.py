@@ -19,7 +19,7 @@ class Bank(Bloom):
             if o.kind == "close":
                 raise ValueError(f"{o.account} cannot be closed")
             match o.kind:
-                case "credit":
+                case "credit" | "peek":
                     amount = o.amount
                 case "debit":
                     amount = -o.amount
