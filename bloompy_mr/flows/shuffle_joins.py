@@ -9,6 +9,7 @@ If the rest has another large join, it is cut again. The inputs that the previou
 
 from __future__ import annotations
 
+import ast
 from collections.abc import Iterator, Mapping, Sequence
 from copy import copy
 from typing import Any, TypeAlias
@@ -19,6 +20,7 @@ from bloompy.analysis.dependencies import expressions
 from bloompy.engine.planning.lookups_to_joins import desugared
 from bloompy.engine.planning.query_planner import is_safe
 from bloompy.ir import nodes
+from bloompy.ir.ast_templates import parsed
 from bloompy.ir.equality_condition_classes import column_of
 from bloompy.ir.lookup_key_expressions import columns_of
 from bloompy.ir.rewrite import rebuild
@@ -211,8 +213,11 @@ class _ShuffleJoinPlanner:
         return isinstance(clause, nodes.Scan) or self._is_known(clause.source)
 
     def _is_known(self, expression: nodes.Expression) -> bool:
-        """Return whether all of the rule's variables in `expression` are bound."""
-        return free_names(expression).keys() & self.names <= self.bound.keys()
+        """Return whether all variables in `expression` are bound. That of a comprehension or lambda around it never is."""
+        syntax = [part for node in walk(expression) if isinstance(node, nodes.Python) for part in ast.walk(parsed(node.template))]
+        own_variables = {part.id for part in syntax if isinstance(part, ast.Name) and isinstance(part.ctx, ast.Store)}
+        own_variables |= {part.arg for part in syntax if isinstance(part, ast.arg)}
+        return free_names(expression).keys() - (own_variables - self.names) <= self.bound.keys()
 
     def _reachable_join(self) -> tuple[tuple[nodes.Expression, ...], dict[str, tuple[int, ...]]] | None:
         """Return the join key for the first large input that the bound variables can join.

@@ -70,10 +70,28 @@ def test_jobs_give_what_a_tick_gives(program, params, expected, tmp_path):
     assert sorted(by_jobs.result) == sorted(by_tick.result) == expected
 
 
-def test_guards_and_constants_of_the_class_go_by_columns():
+@pytest.mark.parametrize(("is_open", "expected"), [(True, [(0, 140), (1, 140)]), (False, [])])
+def test_guards_and_constants_of_the_class_go_by_columns(is_open, expected):
     pytest.importorskip("pyarrow")
-    assert "by columns" in str(Totals().explain(small=0))
+    flow = Totals(is_open=is_open)
+    flow.run(small=100)
+    assert "by columns" in str(flow.explain())
+    assert sorted(flow.result) == expected
 
 
 def test_the_plan_names_the_function_that_the_user_wrote():
     assert "by rows: calls halves()" in str(Halves().explain(small=0))
+
+
+def test_a_key_function_may_look_up_a_large_input(tmp_path):
+    class Cheapest(Totals):
+        rents = files("rents.csv", "shop: int -> rent: int")
+
+        @rule
+        def compute(self):
+            for s in self.sales:
+                self.result <= (s.shop, min(self.SHOPS, key=lambda other: self.rents[other].rent))
+
+    flow = Cheapest(rents=[(0, 9), (1, 4)])
+    flow.run(small=0, on=InProcess(tmp_path / "jobs"))
+    assert sorted(flow.result) == [(0, 1), (1, 1), (2, 1)]
