@@ -1,7 +1,7 @@
 """Finds the lines of a rule method on which the meaning of one statement depends.
 
-These are the heads of the blocks around the statement, the earlier branches of these blocks, each `continue` or `return` that can skip the
-statement, and the assignments of the names in all those lines.
+These are the heads of the blocks around the statement, the earlier branches of these blocks, each `continue`, `return` or `raise` that
+can skip the statement, and the assignments of the names in all those lines.
 """
 
 from __future__ import annotations
@@ -53,7 +53,8 @@ def contains(statement: ast.stmt, span: Span) -> bool:
 def _is_temporary(statement: ast.stmt, method_name: str, program: Program) -> bool:
     match statement:
         case ast.Assign([ast.Name(name)]):
-            return f"{method_name}:{name}" in program.by_name
+            temporary = program.by_name.get(f"{method_name}:{name}")
+            return temporary is not None and contains(statement, temporary.span)
     return False
 
 
@@ -92,10 +93,10 @@ class _LineChooser:
                 return [self._kept(head), *_indented(lines or ["..."])] if lines or self._has_used_walrus(head) else []
             case ast.Assign(targets):
                 is_needed = any(self._has_used_name(self._text(target)) for target in targets)
-            case ast.AnnAssign(target):
+            case ast.AnnAssign(target) | ast.AugAssign(target):
                 is_needed = self._has_used_name(self._text(target))
             case _:
-                is_needed = isinstance(statement, ast.Continue | ast.Return)
+                is_needed = isinstance(statement, ast.Continue | ast.Return | ast.Raise)
         source_text = text_at(Span.of(statement, self._statement.file))
         return [self._kept(in_one_line(source_text))] if is_on_path or is_needed or self._has_used_walrus(source_text) else []
 

@@ -18,7 +18,7 @@ from bloompy.lang.enclosing_lines import contains
 from bloompy.lang.method_source import method_around
 
 _GENERATED_VARIABLE = re.compile(r"some_([^\W\d]\w*?)\d*")
-_GENERATED_WORD = re.compile(r"\b(?:some_\w+|keyed|unpacked|is_sequence)\b")
+_GENERATED_WORD = re.compile(r"\b(?:some_\w+|keyed|unpacked|is_sequence|rows?_in|key_in|hashable|with_state)\b")
 
 
 class WrittenForms:
@@ -114,7 +114,9 @@ class _SupportCallRemover(ast.NodeTransformer):
         match function, node.args:
             case ("keyed", [_, _]):
                 return ast.Tuple(node.args, ast.Load())
-            case ("unpacked", [value, _]) | ("dict", [ast.DictComp() as value]) if not node.keywords:
+            case ("unpacked" | "rows_in" | "row_in" | "key_in", [value, _]) | ("hashable" | "with_state", [value]):
+                return value
+            case ("dict", [ast.DictComp() as value]) if not node.keywords:
                 return value
             case ("dict_of", [ast.SetComp(ast.Tuple([key, value]), loops)]):
                 return ast.DictComp(key, value, loops)

@@ -134,9 +134,10 @@ def _count_method(node: ast.FunctionDef, code: frozenset[int]) -> RuleLineCount:
 
 
 def _count_statements(statements: Sequence[ast.stmt]) -> int:
-    """Return the number of queries and assignments, including those in blocks."""
+    """Return the number of queries, assignments and checks, including those in blocks."""
     nested = (node for statement in statements for node in ast.walk(statement))
-    return sum(isinstance(node, ast.Expr | ast.Assign | ast.AnnAssign) and not _is_docstring_or_pass(node) for node in nested)
+    counted_kinds = ast.Expr | ast.Assign | ast.AnnAssign | ast.AugAssign | ast.Assert | ast.Raise
+    return sum(isinstance(node, counted_kinds) and not _is_docstring_or_pass(node) for node in nested)
 
 
 def _called_names(expression: ast.expr | None) -> set[str]:

@@ -27,6 +27,11 @@ class Program(Bloom):
     out = table("n")
     view = scratch("n")
 
+    def last_link(self, k):
+        while k in self.kv:
+            k = self.kv[k].v
+        return k
+
     @rule
     def answer(self):
 """
@@ -57,6 +62,15 @@ METHODS = {
                 step = 1
             total = a.n + step
             self.other <= (unused,)  # hidden
+            self.out <= (total,)
+    """,
+    "second assignment and raise": """
+        for a in self.ask:
+            total = a.n
+            if total < 0:
+                raise ValueError(total)
+            if total > 9:
+                total += 1
             self.out <= (total,)
     """,
     "return": """
@@ -141,6 +155,7 @@ def test_reports_show_the_blocks(report):
         "max(self.kv, key=lambda kv: kv.v).v == a.n",
         "min((e for e in self.kv if e.v), key=lambda e: e.k).v == a.n",
         "sorted(self.kv, key=lambda kv: kv.v, reverse=True)[0].v == a.n",
+        "self.last_link('a') == a.n",
         "{e.k: e.v for e in self.kv}.get('a') == a.n",
     ],
 )
