@@ -19,7 +19,9 @@ class Bank(Bloom):
             if o.kind == "close":
                 raise ValueError(f"{o.account} cannot be closed")
             match o.kind:
-                case "credit" | "peek":
+                case "peek":
+                    continue
+                case "credit":
                     amount = o.amount
                 case "debit":
                     amount = -o.amount
