@@ -73,11 +73,12 @@ def complaints(source: str, explains_collections: bool = True) -> Iterator[tuple
 @pytest.mark.slow
 @pytest.mark.parametrize("package", PACKAGES)
 def test_the_source_keeps_the_rules(package: str) -> None:
-    problems = [
-        f"{path.relative_to(ROOT)}:{line}: {remedy}"
-        for path in sorted((ROOT / package).rglob("*.py"))
-        for line, remedy in complaints(path.read_text(encoding="utf-8"), explains_collections="rules" in path.parts or "std" in path.parts)
-    ]
+    problems = []
+    for path in sorted((ROOT / package).rglob("*.py")):
+        file = path.relative_to(ROOT)
+        has_rules = "rules" in file.parts or "std" in file.parts
+        source = path.read_text(encoding="utf-8")
+        problems += [f"{file}:{line}: {remedy}" for line, remedy in complaints(source, explains_collections=has_rules)]
     assert problems == []
 
 
