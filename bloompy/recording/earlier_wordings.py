@@ -39,6 +39,7 @@ EARLIER_WORDINGS: list[tuple[str, int, int]] = [
     ("Transactions.conclude", 0x7E6BF8E0, 0x80F38103),
     ("Transactions.rule_on", 0x6810C74F, 0xE4195BFD),
     ("Transactions.say_decide", 0x5562EECD, 0x07C14805),
+    ("Transactions.settle", 0x805AE234, 0xA299D360),
     ("Transactions.vote", 0x508F5B80, 0x17DF18F0),
     ("Upgrading.wait_for_the_upgrade", 0x2EB57ECF, 0x4824C93E),
     ("VersionedStore.respond", 0xD08158AE, 0x6F1BE6CB),

@@ -313,9 +313,10 @@ class Transactions(Moving):
     @rule
     def settle(self) -> None:
         # Store the outcome of the decision, delete the vote, and release the locks.
-        self.answered <+ (v for r in self.ruling for v in self.verdict(r))
-        self.answered <- (row(r, reqid=STEPS * r.tx + PREPARE) for r in self.ruling)
-        self.prepared <- (row(r) for r in self.ruling)
+        for r in self.ruling:
+            self.answered <+ (v for v in self.verdict(r))
+            self.answered <- row(r, reqid=STEPS * r.tx + PREPARE)
+            self.prepared <- row(r)
 
     @rule
     def conclude(self) -> None:
@@ -330,7 +331,7 @@ class Transactions(Moving):
                 self.result <= (row(c, value=(s.path,)) for s in self.share(tx=c.tx, op="take"))
                 if not self.share(tx=c.tx, op="take"):
                     self.result <= row(c, value=self.result[TRANSACTIONS, c.step].value)
-        self.answered <+ (v for c in concluded for v in self.verdict(c))
+            self.answered <+ (v for v in self.verdict(c))
 
     @rule
     def say_decide(self) -> None:
