@@ -24,6 +24,7 @@ NAMES = [
     "deploys",
     "silent_links",
     "call_costs",
+    "own_classes",
     "slow_links",
     "servers",
     "files", "hdfs_file", "hdfs_names", "hdfs_fixture", "appended_lines", "formats", "tls", "backups",
