@@ -14,8 +14,10 @@ from typing import get_origin
 from bloompy.base.human_readable_text import counted
 from bloompy.errors import ArityError, UnsupportedStatement
 from bloompy.ir import nodes
+from bloompy.ir.ast_templates import parsed
 from bloompy.ir.lookup_key_expressions import key_of
 from bloompy.lang import query_heads
+from bloompy.lang.helper_methods import returned_arguments
 from bloompy.lang.mistakes.rows_as_scalars import check_value
 from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.query_compiler_base import QueryBindings
@@ -69,8 +71,10 @@ def key(query: QueryBindings, source: nodes.Collection, node: ast.expr, in_selec
 
 
 def _chooses_row(query: QueryBindings, value: nodes.Expression, width: int) -> bool:
-    """Return whether `a if … else b` can give a row that, as a plain tuple, is not a key with so many columns."""
+    """Return whether `a if … else b` or a helper method can give a row that, as a plain tuple, is not a key with so many columns."""
     match value:
+        case nodes.Python(template, (nodes.Method(name), *arguments)) if isinstance(call := parsed(template), ast.Call):
+            return any(_chooses_row(query, arguments[i], width) for i in returned_arguments(query.names.scope.methods.get(name), call))
         case nodes.Python("_0 if _1 else _2", (then, _, otherwise)):
             return _chooses_row(query, then, width) or _chooses_row(query, otherwise, width)
         case nodes.RowVariable() | nodes.Lookup() | nodes.Get():

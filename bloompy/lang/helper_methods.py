@@ -64,9 +64,7 @@ def mangled(name: str, method: FunctionType) -> str:
 def may_inline(scope: ClassScope, attributes: Iterable[str]) -> bool:
     """Return whether code with these attributes may use a helper that a rule cannot simply call."""
     members = [scope.members[name] for name in attributes if name in scope.members]
-    return any(
-        is_property(member) or makes_rows(member) or returned_parameters(member) or state_read_by(scope, member) for member in members
-    )
+    return any(is_property(member) or makes_rows(member) or state_read_by(scope, member) for member in members)
 
 
 def makes_rows(member: Any) -> bool:
@@ -76,17 +74,19 @@ def makes_rows(member: Any) -> bool:
     return any(isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id == "row" for node in _nodes_of(member))
 
 
-def returned_parameters(member: Any) -> list[str]:
-    """Return the parameters that a method visibly returns. If one of them gets a row, the compiler must learn which one comes back."""
+def returned_arguments(member: Any, call: ast.Call) -> list[int]:
+    """Return the positions of those arguments of a call that the method visibly returns. Keywords count after the other arguments."""
     if not isinstance(member, FunctionType):
         return []
-    parameters = member.__code__.co_varnames[1 : member.__code__.co_argcount + member.__code__.co_kwonlyargcount]
+    parameters = member.__code__.co_varnames[1 : member.__code__.co_argcount]
     results = [node.value for node in _nodes_of(member) if isinstance(node, ast.Return)]
     for result in results:
         match result:
             case ast.IfExp(_, first, second) | ast.Call(ast.Name("min" | "max"), [first, second]):
                 results += [first, second]
-    return [result.id for result in results if isinstance(result, ast.Name) and result.id in parameters]
+    returned = {result.id for result in results if isinstance(result, ast.Name)}
+    given = [*enumerate(parameters[: len(call.args)]), *enumerate((keyword.arg for keyword in call.keywords), len(call.args))]
+    return [position for position, name in given if name in returned]
 
 
 def _nodes_of(function: FunctionType) -> list[ast.AST]:

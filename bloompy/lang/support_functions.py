@@ -1,4 +1,7 @@
-"""The functions that rules call at run time for some forms of ordinary Python. The package `desugaring` generates these calls."""
+"""The functions that rules call at run time for some forms of ordinary Python. The package `desugaring` generates these calls.
+
+Do not rename one, because the checksums of stored replicas contain these names. `written_forms` hides each of them from readers.
+"""
 
 from __future__ import annotations
 

@@ -114,14 +114,17 @@ class _SupportCallRemover(ast.NodeTransformer):
         match function, node.args:
             case ("keyed", [_, _]):
                 return ast.Tuple(node.args, ast.Load())
-            case ("unpacked" | "rows_in" | "row_in" | "key_in", [value, _]) | ("hashable" | "with_state", [value]):
+            case ("unpacked" | "row_in" | "key_in", [value, _]) | ("rows_in", [value, _, _]) | ("hashable" | "with_state", [value]):
                 return value
             case ("dict", [ast.DictComp() as value]) if not node.keywords:
                 return value
             case ("dict_of", [ast.SetComp(ast.Tuple([key, value]), loops)]):
                 return ast.DictComp(key, value, loops)
+            case ("items_of", [ast.SetComp(ast.Tuple([_, item]), loops)]):
+                return ast.ListComp(item, loops)
             case ("is_sequence", [value, ast.Constant(int(length))]):
-                return ast.Name(f"({ast.unparse(value)} matches [{', '.join('_' * length)}])", ast.Load())
+                items = ["_"] * length + ["*_"] * len(node.keywords)
+                return ast.Name(f"({ast.unparse(value)} matches [{', '.join(items)}])", ast.Load())
             case ("min_by" | "max_by" | "sorted_by", [ast.Call(ast.Name("sorted"), [pairs]) | pairs]):
                 return _call_with_key(function.removesuffix("_by"), pairs, node.keywords) or node
         return node

@@ -78,3 +78,35 @@ class Forms(Bloom):
     @invariant
     def no_loops(self):
         (x for x in self.link if x.source == x.target)
+
+
+class Blocks(Bloom):
+    """Forms that the compiler rewrites. The names and clauses that it generates for them are part of a stored checksum."""
+
+    LIMIT = 3
+    order = table("no -> text")
+    out = table("no, value")
+
+    def words(self, no):
+        old = self.order.get(no)
+        return old.text.split() if old else []
+
+    def total(self):
+        length = 0
+        for o in self.order:
+            length += len(o.text)
+        return length
+
+    @rule
+    def derive(self):
+        if len(self.order) > self.LIMIT:
+            self.out <= max(self.order, key=lambda o: o.text)
+            self.out <= {o.no: o.text for o in self.order}.items()
+        for o in self.order:
+            assert o.text
+            left, right = o.text.split("=")
+            match self.words(o.no + 1):
+                case [first, *_] if first in [other.text for other in self.order]:
+                    self.out <= (left, right)
+                case _:
+                    self.out <= (self.total(), tuple(self.order))

@@ -24,7 +24,7 @@ from bloompy.stores.backup import check
 from bloompy.tools.serving.group_directory import GroupDirectory
 from bloompy.transports.memory import MemoryNetwork
 from bloompy_paxos import replicated
-from tests.compat.kept_group_programs import Forms, Partitions, Replicas, Shelf
+from tests.compat.kept_group_programs import Blocks, Forms, Partitions, Replicas, Shelf
 from tests.compat.kept_places import STORES, unpacked
 from tests.groups.served_groups import UNRECORDED, Group
 from tests.groups.served_programs import Messages
@@ -100,6 +100,7 @@ def test_a_new_group_from_a_backup_or_from_replicas(kept: Path, source: str) -> 
 
 def test_the_checksums_of_rules_and_params_never_change() -> None:
     """If this fails, replicas that were stopped without a seal no longer open. Repair the checksum, and not these numbers."""
+    assert rules_checksum(Blocks) == 531176562
     assert rules_checksum(Shelf) == 133942790
     assert tuple(ProgramVersion.of(Forms(me="a:1,b:1"))) == (3608518436, (('limit', 427853197), ('names', 3217853447), ('options', 3256226929)), 1557003353)
 

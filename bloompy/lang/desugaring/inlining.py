@@ -17,7 +17,7 @@ from bloompy.lang.desugaring.local_names import AFTER_LOOP, LocalNames, assigned
 from bloompy.lang.desugaring.shapes import calls, has_star, holds_queries, is_choice, is_row
 from bloompy.lang.desugaring.stale_reads import Read
 from bloompy.lang.desugaring.templates import built, opened, placed, query_of, tuple_of
-from bloompy.lang.helper_methods import attributes_read_by, functions_of, is_property, makes_rows, returned_parameters, state_read_by
+from bloompy.lang.helper_methods import attributes_read_by, functions_of, is_property, makes_rows, returned_arguments, state_read_by
 from bloompy.lang.mistakes.changed_values import lost_changes
 from bloompy.lang.source_lookup import function_syntax
 from bloompy.lang.subquery_variable_renaming import free_names
@@ -49,23 +49,14 @@ class Inliner:
             keyword.value = self._as_lambda(keyword.value, local)
         if isinstance(node.func, ast.Attribute) and (member := self._member(node.func, local)) is not None:
             arguments = [*node.args, *(keyword.value for keyword in node.keywords)]
-            is_wanted = self._returns_given_row(member, node) or any(holds_queries(names, argument) for argument in arguments)
+            # If the helper returns one of the rows that it gets, the compiler must learn which.
+            returns_row = any(is_row(names, arguments[i]) or is_choice(names, arguments[i]) for i in returned_arguments(member, node))
+            is_wanted = returns_row or any(holds_queries(names, argument) for argument in arguments)
             return None if is_property(member) else self._replaced(member, node.func, node.args, node.keywords, node, is_wanted)
         match node.args:
             case [ast.Name(names.self_name), *_] if isinstance(function := names.object_of(node.func), FunctionType):
                 return self._inlined(function, node.args, node.keywords, node)
         return None
-
-    def _returns_given_row(self, member: Any, call: ast.Call) -> bool:
-        """Return whether a method can return an argument of this call that is a row."""
-        returned = returned_parameters(member)
-        if not returned:
-            return False
-        given = [
-            *zip(member.__code__.co_varnames[1:], call.args, strict=False),
-            *((keyword.arg, keyword.value) for keyword in call.keywords),
-        ]
-        return any(name in returned and (is_row(self._names, value) or is_choice(self._names, value)) for name, value in given)
 
     def _self(self, at: ast.AST) -> ast.Name:
         return placed(ast.Name(self._names.self_name, ast.Load()), at)
