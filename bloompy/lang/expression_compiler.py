@@ -59,8 +59,6 @@ _FORBIDDEN = {
     ast.Starred: ("a * here", "to unpack a row in a head, write (*row, more)"),
     ast.Slice: ("a slice here", "write it after a tuple or a text, as in x.entries[:2]"),
 }
-_NO_ORDER_MESSAGE = " has no order"
-_NO_ORDER_HINT = "write sorted(… for …), or {… for …} for a set; or read the rows with another `for`"
 
 
 Check: TypeAlias = "Callable[[ExpressionCompiler, nodes.Expression, ast.expr], None]"
@@ -370,20 +368,6 @@ class ExpressionCompiler(QueryBindings):
         builtin = None if scanned is None else scalar_subqueries.name_of(callee)
         if builtin is not None and not scalar_subqueries.takes_set(node, builtin):
             return scalar_subqueries.read(self, node, builtin)
-        if scanned is not None and callee is next and isinstance(node.args[0], ast.GeneratorExp):
-            default = "".join(f", default={self.names.text(argument)}" for argument in node.args[1:])
-            hint = f"take the least: min({self.names.text(node.args[0])}{default})"
-            raise AggregateError(f"next() over {ast.unparse(scanned)}{_NO_ORDER_MESSAGE}", self.span(node), hint=hint)
-        # Reject rows as the argument of an undefined function. Also reject rows in `list`, `tuple` and `dict`, because rows have no order
-        # and these results would depend on it.
-        if scanned is not None and (callee is MISSING or callee in (list, tuple, dict)):
-            # If the rule may not even read the collection, `source` raises that error first.
-            self.source(scanned.func if isinstance(scanned, ast.Call) else scanned)
-            message = f"{function.id}() over {ast.unparse(scanned)}"
-            if callee is MISSING:
-                raise AggregateError(message, self.span(node), hint="write len(…), or another function of Python")
-            hint = f"write {function.id}(… for x in sorted({self.names.text(scanned)})) for the order of its keys"
-            raise AggregateError(message + _NO_ORDER_MESSAGE, self.span(node), hint=hint)
         if callee is not MISSING and callable(callee):
             if aggregate_call_compiler.is_builtin(callee):
                 return aggregate_call_compiler.builtin(self, node, callee.__name__)
@@ -509,14 +493,16 @@ class ExpressionCompiler(QueryBindings):
         """Compile a comprehension that is part of an expression.
 
         Any comprehension may iterate over Python values.
-        Only a set comprehension may iterate over a collection, because rows have no order.
+        Only a set comprehension may iterate over a collection, because only a set needs no order.
         """
         for generator in node.generators:
             if self.names.scanned_collection(generator.iter) is not None:
                 if isinstance(node, ast.SetComp):
                     return scalar_subqueries.read(self, node, "set")
-                message = f"a query over {ast.unparse(generator.iter)} inside an expression{_NO_ORDER_MESSAGE}"
-                raise UnsupportedStatement(message, self.span(node), hint=_NO_ORDER_HINT)
+                # `desugaring` makes a list of it in most places.
+                text = self.names.text(node)
+                hint = f"write tuple(sorted({text}))" if self.names.scope.keeps_duplicates else f"write tuple({text})"
+                raise UnsupportedStatement(f"a query over {ast.unparse(generator.iter)} is not a value here", self.span(node), hint=hint)
         try:
             return self.python(node)
         except UnsupportedStatement:

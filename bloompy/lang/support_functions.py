@@ -42,8 +42,14 @@ def sorted_by(pairs: Iterable[tuple[Any, Any]], reverse: bool = False) -> list[A
 
 
 def items_of(pairs: frozenset[tuple[Any, Any]]) -> list[Any]:
-    """Return the items as a list, sorted if they have an order. Their keys only keep equal items apart."""
-    return sorted_if_possible(item for _, item in pairs)
+    """Return the items as a list, in the order of their keys. All keys differ."""
+    items = dict(pairs)
+    return [items[key] for key in sorted_if_possible(items)]
+
+
+def numbered(values: Iterable[Any]) -> Iterable[tuple[int, Any]]:
+    """Do what `enumerate` does, but with an order for sets that does not depend on the hash seed."""
+    return enumerate(sorted_if_possible(values) if isinstance(values, set | frozenset) else values)
 
 
 def dict_of(pairs: frozenset[tuple[Any, Any]]) -> dict[Any, Any]:

@@ -120,6 +120,8 @@ class _SupportCallRemover(ast.NodeTransformer):
                 return value
             case ("dict_of", [ast.SetComp(ast.Tuple([key, value]), loops)]):
                 return ast.DictComp(key, value, loops)
+            case ("numbered", [_]):
+                return ast.Call(ast.Name("enumerate", ast.Load()), node.args, [])
             case ("items_of", [ast.SetComp(ast.Tuple([_, item]), loops)]):
                 return ast.ListComp(item, loops)
             case ("is_sequence", [value, ast.Constant(int(length))]):

@@ -498,6 +498,10 @@ class Row(tuple[Any, ...]):
             for callback in on_row_class:
                 callback(cls)
 
+    def _asdict(self) -> dict[str, Any]:
+        """Return the values by the names of their columns, as a named tuple does."""
+        return dict(zip(self.schema.names, self, strict=False))
+
     def _replace(self, /, **columns: Any) -> typing.Self:
         """Return this row with other values in some columns, as a named tuple does. Raise TypeError for an unknown column."""
         if unknown := sorted(columns.keys() - self.schema.index.keys()):

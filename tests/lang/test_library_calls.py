@@ -5,7 +5,7 @@ import pytest
 from bloompy import exec_source
 
 PROGRAM = """
-import heapq, itertools, math, statistics
+import functools, heapq, itertools, math, statistics
 from collections import Counter
 from bloompy import *
 
@@ -14,6 +14,10 @@ class Program(Bloom):
     batch = table("-> entries")
     out = scratch("no: int, value")
     size = property(lambda self: 2)
+
+    @functools.cached_property
+    def address(self):
+        return self.me
 
     def first(self):
         for row in sorted(self.score.rows()):
@@ -51,6 +55,19 @@ VALUES = [
     "self.first()._replace(points=9)",
     "self.score['c']._replace(points=9).points",
     "self.middle()",
+    "tuple(s.note for s in self.score)",
+    "[note for _, _, note in self.score][1]",
+    "tuple((n, s.name) for n in (2, 1, 2) for s in self.score(points=5))",
+    "next((s.note for s in self.score if s.note), None)",
+    "next((s for s in self.score if s.points == 2), None).name",
+    "', '.join(s.name for s in self.score)",
+    "sum(((s.note,) for s in self.score), ())",
+    "[s.points for s in self.score] == [2, 5, 5, 2]",
+    "sum(a.points * i for i, a in enumerate(self.score))",
+    "len([a for a, b in itertools.combinations(self.score, 2) if b in self.score])",
+    "all(s in self.score for s in itertools.islice(self.score, 2))",
+    "self.score['c']._asdict()['points']",
+    "self.address",
 ]
 ROWS = [
     "enumerate(sorted(s.name for s in self.score))",

@@ -63,12 +63,13 @@ class BlockFlattener:
     def run(self) -> None:
         """Compile all statements."""
         local = LocalNames.at_start(self._names, self._compiler.body)
+        own_lines = {statement.lineno for statement in self._compiler.body if isinstance(statement, ast.Expr)}
         path: Path | None = ()
         for statement in self._compiler.body:
             if path is None:
                 return
-            if not path:
-                self._changes = []
+            # Each outermost block is a handler of its own, so we forget its changes.
+            self._changes = [change for change in self._changes if change.path and change.line in own_lines]
             # After `if …: return`, the rest of the method is a block.
             self._is_in_block = bool(path) or isinstance(statement, ast.For | ast.If | ast.Match)
             if not self._is_in_block and self._try_as_written(statement, local):
@@ -345,9 +346,9 @@ class BlockFlattener:
         )
 
     def _unsorted(self, source: ast.expr) -> ast.expr:
-        """Drop the `sorted` or `tuple` around a query. The rounds of a loop cannot see each other, so their order means nothing."""
+        """Drop the `sorted` around a query. The rounds of a loop cannot see each other, so their order means nothing."""
         match source:
-            case ast.Call(_, [query], []) if calls(self._names, source, sorted, tuple) and is_query(self._names, query):
+            case ast.Call(_, [query], []) if calls(self._names, source, sorted) and is_query(self._names, query):
                 return query
         return source
 

@@ -1,17 +1,17 @@
 """Rewrites Python's builtins over queries, such as `max(self.c, key=…)`, `x in [… for …]` and `{k: v for … in self.c}`.
 
-Rows have no order. So a query may go only where the order of its items makes no difference, or where the sorted items decide a tie.
+These become aggregates and tests for rows, which the engine updates. `query_lists` gives a list to all other uses of a query.
 """
 
 from __future__ import annotations
 
 import ast
 from collections.abc import Callable
-from functools import reduce
 
 from attrs import frozen
 
 from bloompy.lang.desugaring.local_names import known_items
+from bloompy.lang.desugaring.query_lists import as_items, with_lists
 from bloompy.lang.desugaring.row_idioms import as_bool, as_condition, as_row, in_each_branch
 from bloompy.lang.desugaring.shapes import (
     aggregate_in,
@@ -21,65 +21,17 @@ from bloompy.lang.desugaring.shapes import (
     is_none,
     is_query,
     is_row,
-    is_users_call,
     outcomes,
     reads_collections,
 )
 from bloompy.lang.desugaring.templates import Query, built, negated, opened, placed, query_of, tuple_of
 from bloompy.lang.support_functions import dict_of
-from bloompy.lang.symbol_table import MISSING, AsVariable, MethodNames
+from bloompy.lang.symbol_table import MethodNames
 from bloompy.lang.syntax_trees import changed
 from bloompy.values.frozen_mappings import frozendict
 
 FOLDS = (sum, min, max, sorted, any, all, set, frozenset)
 """The builtins that read all items of their argument, and whose result does not depend on the order of the items."""
-_ORDERLESS_FUNCTIONS = {
-    "collections": ("Counter",),
-    "heapq": ("nlargest", "nsmallest"),
-    "math": ("prod", "fsum"),
-    "statistics": ("mean", "fmean", "median", "median_low", "median_high", "mode", "multimode", "stdev", "pstdev", "variance", "quantiles"),
-}
-"""More such functions, by their module. At most a tie depends on the order, and then the least item wins."""
-_SET_METHODS = ("union", "intersection", "difference", "issubset", "issuperset", "isdisjoint")
-
-
-def as_items(names: MethodNames, node: ast.expr) -> ast.expr:
-    """Turn the queries in an expression such as `[0] + [x.v for x in self.c]` into sorted lists, which are Python values."""
-    if not holds_queries(names, node):
-        return node
-    match node:
-        case ast.IfExp():
-            return in_each_branch(names, node, lambda chosen: as_items(names, chosen))
-        case ast.BinOp(left, _, right):
-            return changed(node, left=as_items(names, left), right=as_items(names, right))
-        case ast.BoolOp(_, operands):
-            return changed(node, values=[as_items(names, operand) for operand in operands])
-        case ast.List(items) | ast.Tuple(items) | ast.Set(items):
-            return changed(node, elts=[as_items(names, item) if isinstance(item, ast.Starred) else item for item in items])
-        case ast.Starred(inner):
-            return changed(node, value=as_items(names, inner))
-        case ast.Call(_, [inner]) if calls(names, node, tuple, list):
-            return changed(node, args=[as_items(names, inner)])
-    item, loops = opened(names, node)
-    has_named_rows = all(isinstance(loop.target, ast.Name) and loop.target.id != "_" and is_query(names, loop.iter) for loop in loops)
-    if not has_named_rows or names.scope.keeps_duplicates:
-        return built(names, "sorted(_0)", node, query_of(item, loops, node))
-    # The rows of the loops tell equal items apart, so a set can hold them all. Unlike `sorted`, that needs no order of the items.
-    rows: list[ast.expr] = [changed(loop.target, ctx=AsVariable()) for loop in loops]
-    origin = reduce(lambda first, second: built(names, "keyed(_0, _1)", node, first, second), rows)
-    pairs = query_of(built(names, "keyed(_0, _1)", node, origin, item), loops, node, ast.SetComp)
-    return built(names, "items_of(_0)", node, pairs)
-
-
-def _is_in_key_order(names: MethodNames, query: ast.expr) -> bool:
-    """Return whether the sorted items of a query are in the order of the keys of its rows, which is the only order that they can mean."""
-    match query:
-        case ast.GeneratorExp(head, [loop]) | ast.ListComp(head, [loop]) if (source := names.scanned_collection(loop.iter)) is not None:
-            row = ast.unparse(loop.target)
-            fixed = [keyword.arg for keyword in getattr(loop.iter, "keywords", ())]
-            key = [f"{row}.{name}" for name in source.schema.key_names if name not in fixed]
-            return ast.unparse(head) == row or [*map(ast.unparse, getattr(head, "elts", [head]))][: len(key)] == key
-    return names.scanned_collection(query) is not None
 
 
 @frozen
@@ -96,13 +48,14 @@ class BuiltinCalls:
 
     def rewritten(self, node: ast.expr) -> ast.expr:
         """Return the rewritten node, or the very same node if there is nothing to do."""
+        result = self._special_form(node)
+        return with_lists(self.names, node) if result is node else result
+
+    def _special_form(self, node: ast.expr) -> ast.expr:
         names = self.names
         match node:
-            case ast.Call(function, [_, *_]) if all(keyword.arg for keyword in node.keywords):
-                result = self._call(node) if isinstance(function, ast.Name) else node
-                return self._with_lists(node) if result is node else result
-            case ast.Attribute(ast.ListComp() as items, "count") if is_query(names, items):
-                return changed(node, value=as_items(names, items))
+            case ast.Call(ast.Name(), [_, *_]) if all(keyword.arg for keyword in node.keywords):
+                return self._call(node)
             case ast.Compare(_, [ast.In() | ast.NotIn()], [source]) if names.collection(source) is None:
                 return self._membership(node, source)
             case ast.Compare(ast.ListComp() as items, [ast.Eq() | ast.NotEq() as operator], [ast.List([])]) if is_query(names, items):
@@ -132,29 +85,16 @@ class BuiltinCalls:
             match known_items(names, head):
                 case [key, value]:
                     return changed(self._dict(key, value, loops, node), func=node.func)
+        if function is next and len(more) <= 1 and isinstance(source, ast.GeneratorExp) and is_query(names, source):
+            if [ast.unparse(loop.target) for loop in source.generators] == [ast.unparse(source.elt)] and more:
+                first = built(names, "min(_0, default=_1)", node, source, *more)
+                return self.rewritten(first)
+            return changed(node, args=[built(names, "iter(_0)", source, as_items(names, source)), *more])
         if (function is map or function is filter) and len(more) == 1 and not node.keywords:
             return self._map_or_filter(node, function is map)
         if any(function is fold for fold in (len, *FOLDS)):
             return self._fold(node, function.__name__)
         return node
-
-    def _with_lists(self, node: ast.Call) -> ast.expr:
-        """Give a function sorted lists in place of queries, if it ignores their order, or if they can mean only one."""
-        names = self.names
-        if not any(holds_queries(names, argument) for argument in node.args):
-            return node
-        function = names.object_of(node.func)
-        ignores_order = getattr(function, "__name__", None) in _ORDERLESS_FUNCTIONS.get(getattr(function, "__module__", ""), ())
-        ignores_order |= function is MISSING and isinstance(node.func, ast.Attribute) and node.func.attr in _SET_METHODS
-
-        def takes(argument: ast.expr) -> bool:
-            if function is tuple:
-                return _is_in_key_order(names, argument)
-            # A function might look up keys in a whole collection, and a list has only positions.
-            return is_users_call(names, node) and names.collection(argument) is None and _is_in_key_order(names, argument)
-
-        arguments = [as_items(names, argument) if ignores_order or takes(argument) else argument for argument in node.args]
-        return node if arguments == node.args else changed(node, args=arguments)
 
     def _fold(self, node: ast.Call, function: str) -> ast.expr:
         """Rewrite a call of `len` or of one of `FOLDS`."""
@@ -177,8 +117,10 @@ class BuiltinCalls:
             start = more[0] if more else options["start"]
             if isinstance(start, ast.Constant):
                 return built(names, "_0 + sum(_1)", node, start, source)
+            if isinstance(source, ast.SetComp):
+                return node
             # The start may be a tuple or a timedelta, to which we cannot add the 0 of an empty sum.
-            return built(names, "sum(sorted(_1), _0)", node, start, source)
+            return built(names, "sum(_1, _0)", node, start, as_items(names, source))
         if function in ("any", "all") and isinstance(source, Query):
             test = as_condition(names, source.elt) if self._is_over_rows(source) else as_bool(names, source.elt)
             return node if test is source.elt else changed(node, args=[changed(source, elt=test), *more])

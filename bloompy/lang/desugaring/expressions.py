@@ -9,9 +9,10 @@ from bloompy import declarations
 from bloompy.errors import UnknownName, UnsupportedStatement
 from bloompy.ir.nodes import Collection
 from bloompy.lang.desugaring import row_idioms
-from bloompy.lang.desugaring.builtin_calls import FOLDS, BuiltinCalls, as_items
+from bloompy.lang.desugaring.builtin_calls import FOLDS, BuiltinCalls
 from bloompy.lang.desugaring.inlining import Inliner
 from bloompy.lang.desugaring.local_names import FAILED, Definition, FollowUpError, LocalNames, Unset, is_pattern, unpack
+from bloompy.lang.desugaring.query_lists import as_items
 from bloompy.lang.desugaring.shapes import (
     Shape,
     aggregate_in,

@@ -41,8 +41,12 @@ def parts_of(names: MethodNames, source: ast.expr, path: Path) -> Iterator[tuple
             yield from parts_of(names, right, path)
         case ast.List(items) if has_star(items):
             for item in items:
-                part = query_of(*opened(names, item.value), item) if isinstance(item, ast.Starred) else changed(source, elts=[item])
-                yield part, path
+                if not isinstance(item, ast.Starred):
+                    yield changed(source, elts=[item]), path
+                elif all(map(_is_list, outcomes(item.value))):
+                    yield from parts_of(names, item.value, path)
+                else:
+                    yield query_of(*opened(names, item.value), item), path
         case _:
             yield source, path
 

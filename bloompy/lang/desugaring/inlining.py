@@ -17,7 +17,15 @@ from bloompy.lang.desugaring.local_names import AFTER_LOOP, LocalNames, assigned
 from bloompy.lang.desugaring.shapes import calls, has_star, holds_queries, is_choice, is_row
 from bloompy.lang.desugaring.stale_reads import Read
 from bloompy.lang.desugaring.templates import built, opened, placed, query_of, tuple_of
-from bloompy.lang.helper_methods import attributes_read_by, functions_of, is_property, makes_rows, returned_arguments, state_read_by
+from bloompy.lang.helper_methods import (
+    attributes_read_by,
+    functions_of,
+    getter_of,
+    is_property,
+    makes_rows,
+    returned_arguments,
+    state_read_by,
+)
 from bloompy.lang.mistakes.changed_values import lost_changes
 from bloompy.lang.source_lookup import function_syntax
 from bloompy.lang.subquery_variable_renaming import free_names
@@ -86,6 +94,8 @@ class Inliner:
         if not functions_of(member) or not (state or is_wanted or is_inherited or makes_rows(member)):
             return None
         function = member.fget if isinstance(member, property) else member
+        if state == ["me"] and is_property(member):
+            function = getter_of(member)  # The address never changes, so the cache of a property makes no difference.
         is_recursion = function in self._active
         try:
             result = self._inlined(function, [self._self(at), *arguments], keywords, at)

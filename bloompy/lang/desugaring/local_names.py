@@ -10,10 +10,12 @@ from attrs import define, evolve, field, frozen
 
 from bloompy.errors import ArityError, UnsupportedStatement
 from bloompy.lang.borrowed_names import Function
-from bloompy.lang.desugaring.shapes import calls, direct_row, has_star
+from bloompy.lang.desugaring.query_lists import as_items
+from bloompy.lang.desugaring.shapes import calls, direct_row, has_star, is_query, outcomes
 from bloompy.lang.desugaring.templates import built, placed
 from bloompy.lang.mistakes.statement_errors import assigned_twice_error
 from bloompy.lang.subquery_variable_renaming import free_names
+from bloompy.lang.support_functions import sorted_by
 from bloompy.lang.symbol_table import MethodNames
 from bloompy.lang.syntax_trees import all_nodes, changed
 
@@ -128,6 +130,9 @@ class LocalNames:
                 if self._shares_container(name):
                     hint = f"write {name} = {ast.unparse(right_side)}"
                     raise UnsupportedStatement(f"rules cannot change {name} in place", self.names.span(statement), hint=hint)
+            case ast.Expr(ast.Call(ast.Attribute(ast.Name(name) as owner)) as call) if new_list := self._changed_list(name, call):
+                targets = [changed(owner, ctx=ast.Store())]
+                right_side = new_list
             case _:
                 return None
         if isinstance(right_side, ast.Lambda):
@@ -140,14 +145,29 @@ class LocalNames:
             self.check_assignable(name, statement)
         return targets, right_side
 
+    def _changed_list(self, name: str, call: ast.Call) -> ast.expr | None:
+        """Return the new list after `name.sort()`, `name.append(x)` or `name.extend(xs)`. Return None for any other call."""
+        meaning = self.meanings.get(name)
+        if not isinstance(meaning, Definition) or self._shares_container(name):
+            return None
+        for value in outcomes(meaning.value):
+            if not (isinstance(value, ast.List | ast.ListComp) or calls(self.names, value, list, sorted, sorted_by)):
+                return None
+        match call:
+            case ast.Call(ast.Attribute(owner, "sort"), [], options):
+                return changed(built(self.names, "sorted(_0)", call, owner), keywords=options)
+            case ast.Call(ast.Attribute(owner, "append" | "extend" as method), [argument], []):
+                return built(self.names, "[*_0, _1]" if method == "append" else "[*_0, *_1]", call, owner, argument)
+        return None
+
     def _shares_container(self, name: str) -> bool:
         """Return whether a name stands for a list, set or dict that has a second name. Python's `+=` would change both."""
         values = {other: meaning.value for other, meaning in self.meanings.items() if isinstance(meaning, Definition)}
         value = values.pop(name, None)
         if value is None or value not in values.values():
             return False
-        is_display = isinstance(value, ast.List | ast.Set | ast.Dict | ast.ListComp | ast.SetComp | ast.DictComp)
-        return is_display or calls(self.names, value, list, set, dict, sorted)
+        displays = ast.List | ast.Set | ast.Dict | ast.ListComp | ast.SetComp | ast.DictComp
+        return any(isinstance(part, displays) or calls(self.names, part, list, set, dict, sorted, sorted_by) for part in outcomes(value))
 
     def define(
         self, name: str, value: ast.expr, compiled_as: str = "", made_from: Iterable[str] = (), items: ast.expr | None = None
@@ -228,6 +248,8 @@ def unpack(names: MethodNames, target: ast.expr, value: ast.expr) -> Iterator[tu
 def _items(names: MethodNames, targets: list[ast.expr], value: ast.expr, at: ast.expr) -> list[ast.expr]:
     """Return the expression for each of several targets."""
     count = len(targets)
+    if is_query(names, value):
+        value = as_items(names, value)
     if has_star(targets):
         star = next(i for i, target in enumerate(targets) if isinstance(target, ast.Starred))
         return [built(names, f"unpacked(_0, {count}, {star})[{i}]", value, value) for i in range(count)]

@@ -25,7 +25,7 @@ from bloompy.lang.desugaring.shapes import (
 )
 from bloompy.lang.desugaring.templates import Query, built, opened, placed, query_of, tuple_of
 from bloompy.lang.mistakes.wrong_types import fits
-from bloompy.lang.support_functions import sorted_by, with_state
+from bloompy.lang.support_functions import items_of, sorted_by, with_state
 from bloompy.lang.symbol_table import MISSING, MethodNames
 from bloompy.lang.syntax_trees import changed
 
@@ -70,10 +70,10 @@ def with_keywords(names: MethodNames, head: ast.expr, target: Collection | None,
 
 
 def _is_sorted(names: MethodNames, node: ast.expr) -> bool:
-    """Return whether the node is the list from `sorted(…)`, or a slice of it."""
+    """Return whether the node is the list from `sorted(…)` or from a query, or a slice of it."""
     if isinstance(node, ast.Subscript) and isinstance(node.slice, ast.Slice):
         return _is_sorted(names, node.value)
-    return calls(names, node, sorted, sorted_by)
+    return calls(names, node, sorted, sorted_by, items_of)
 
 
 def _returns_rows(names: MethodNames, node: ast.expr, width: int) -> bool:

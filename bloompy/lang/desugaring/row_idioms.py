@@ -59,6 +59,8 @@ def _call(names: MethodNames, node: ast.Call) -> ast.expr:
             return in_each_branch(names, function, lambda chosen: _call(names, changed(node, func=chosen)))
         case ast.Call(ast.IfExp() as function) if all(getattr(outcome, "attr", "") == "get" for outcome in outcomes(function)):
             return in_each_branch(names, function, lambda chosen: _call(names, changed(node, func=chosen)))
+        case ast.Call(ast.Attribute(row, "_asdict"), [], []) if (collection := direct_row(names, row)) is not None:
+            return built(names, f"dict(zip({collection.schema.names[: collection.schema.shown]!r}, tuple(_0)))", node, row)
         case ast.Call(ast.Attribute(source, "get"), [key, *more], options) if (collection := names.collection(source)) is not None:
             defaults = [*more, *(option.value for option in options)]
             # For a single column, `get(key, None)` has always meant a default row that holds None.

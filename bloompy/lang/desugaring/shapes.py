@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Iterable
+from itertools import combinations, pairwise, permutations
 from types import FunctionType
 from typing import Any, TypeAlias
 
@@ -70,8 +71,6 @@ def holds_queries(names: MethodNames, node: ast.expr) -> bool:
             return any(holds_queries(names, part) for part in parts)
         case ast.Starred(part):
             return holds_queries(names, part)
-        case ast.Call(_, [part], []) if calls(names, node, tuple, list):
-            return holds_queries(names, part)
     return is_query(names, node)
 
 
@@ -98,8 +97,9 @@ def may_be_row(names: MethodNames, node: ast.expr) -> bool:
         match part:
             case ast.Name(_, MayBeRow()):
                 return True
-            case ast.Call(_, [ast.SetComp(ast.Call(_, pair))]) if calls(names, part, dict_of) and any(is_row(names, side) for side in pair):
-                return True
+            case ast.Call(_, [ast.SetComp(ast.Call(_, [key, item]))]) if calls(names, part, dict_of, items_of):
+                if is_row(names, item) or (is_row(names, key) and calls(names, part, dict_of)):
+                    return True
             case ast.Call(ast.Name(), _, state) if any(isinstance(item.value, ast.SetComp) for item in state) and calls(
                 names, part, with_state
             ):
@@ -166,6 +166,10 @@ def item_shape_of(names: MethodNames, node: ast.expr) -> Shape:
                 return item_shape_of(names, source)
             if calls(names, node, sorted_by, items_of):
                 return item_at(item_shape_of(names, source), 1)
+            if calls(names, node, combinations, permutations) and more and isinstance(length := getattr(more[0], "value", None), int):
+                return (item_shape_of(names, source),) * length
+            if calls(names, node, pairwise):
+                return (item_shape_of(names, source),) * 2
             if calls(names, node, enumerate):
                 return None, item_shape_of(names, source)
             if calls(names, node, zip) and not has_star(node.args):

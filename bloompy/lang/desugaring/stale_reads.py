@@ -53,8 +53,21 @@ def warn_of_stale_reads(names: MethodNames, reads: list[Read], changes: Iterable
 
 
 def _exclude(names: MethodNames, first: Path, second: Path) -> bool:
-    """Return whether two paths visibly contradict each other, as `if r.op == "put"` and `if r.op == "get"` do."""
+    """Return whether two paths visibly contradict each other, as `if r.op == "put"` and `if r.op == "get"` do.
+
+    The handlers of two different inputs count as such paths, too.
+    """
+    first_inputs = _inputs(names, first)
+    second_inputs = _inputs(names, second)
+    if first_inputs and second_inputs and first_inputs.isdisjoint(second_inputs):
+        return True
     return any(_contradict(names, a, b) or _contradict(names, b, a) for a in conditions_of(first) for b in conditions_of(second))
+
+
+def _inputs(names: MethodNames, path: Path) -> set[str]:
+    """Return the channels, timers and inputs that must have a row on this path."""
+    sources = map(names.scanned_collection, [*conditions_of(path), *(step.iter for step in path if isinstance(step, ast.comprehension))])
+    return {source.name for source in sources if source is not None and source.kind in ("channel", "loopback", "periodic", "input")}
 
 
 def _contradict(names: MethodNames, first: ast.expr, second: ast.expr) -> bool:

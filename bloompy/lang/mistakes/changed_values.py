@@ -28,10 +28,13 @@ def lost_changes(body: list[ast.stmt]) -> Iterator[tuple[str, ast.Call]]:
     if all(isinstance(statement, ast.Expr) for statement in body):
         return
     nodes = all_nodes(*body)
+    # A call that is a whole statement is rewritten to an assignment, or refused.
+    statements = {node.value for node in nodes if isinstance(node, ast.Expr)}
+    calls = [node for node in nodes if isinstance(node, ast.Call) and node not in statements]
     for assignment in nodes:
         match assignment:
             case ast.Assign([ast.Name(name)], value) | ast.AnnAssign(ast.Name(name), _, ast.expr() as value):
-                call = next((node for node in nodes if isinstance(node, ast.Call) and _changes(node, name, value)), None)
+                call = next((node for node in calls if _changes(node, name, value)), None)
                 if call is None:
                     continue
                 uses = [node for node in nodes if isinstance(node, ast.Name) and node.id == name and isinstance(node.ctx, ast.Load)]
