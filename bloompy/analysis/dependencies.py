@@ -99,7 +99,7 @@ def references(rule: Rule, schemas: Mapping[str, Schema]) -> list[Reference]:
     `schemas` maps collection names to schemas. It is needed only to check the use of lattice values, and may be empty otherwise.
     """
     reads = _of_query(rule.query)
-    if not any(read.collection in schemas and schemas[read.collection].lattices for read in reads):
+    if not schemas or not any(read.collection in schemas and schemas[read.collection].lattices for read in reads):
         return [*reads]
     misused_lattices = misused(rule, schemas)
     return [_as_lattice_misuse(read) if read.monotone and read.collection in misused_lattices else read for read in reads]

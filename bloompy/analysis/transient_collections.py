@@ -36,7 +36,7 @@ def transient(program: Program, staged: Names[str] = ()) -> frozenset[str]:
     transient_names |= {rule.head for rule in rules if _depends_on_tick(rule)}
     readers = defaultdict[str, set[str]](set)
     for rule in rules:
-        for reference in references(rule, program.schemas):
+        for reference in references(rule, {}):
             readers[reference.collection].add(rule.head)
     # A view that reads transient rows is transient too. A table stores its rows, so the search stops there.
     transient_names -= tables

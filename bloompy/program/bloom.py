@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, TypeAlias
 
 from bloompy.analysis.on_demand_views import check_readers
 from bloompy.analysis.transient_collections import check_soft
+from bloompy.base.gc_pause import gc_slowed
 from bloompy.base.human_readable_text import counted
 from bloompy.declarations import Collection
 from bloompy.engine.evaluator_protocols import Evaluator
@@ -169,7 +170,8 @@ class Bloom:
             cls._stages = collect_stages(cls, stages)
             # `cls._compile()` would fail if the class body declares something called `_compile`. So we call `Bloom._compile` directly.
             # It then reports that the name `_compile` is reserved.
-            Bloom._compile.__func__(cls)  # type: ignore[attr-defined]
+            with gc_slowed():  # The compiler creates many nodes, and hardly any cycles.
+                Bloom._compile.__func__(cls)  # type: ignore[attr-defined]
         except RuleError as error:
             # The error already points to the user's line. The frames of the compiler would only distract from it.
             raise error.with_traceback(None) from None
