@@ -23,6 +23,13 @@ from bloompy.engine.rows.relation import Relation
 from bloompy.engine.rule_codegen.single_rule_runner import Binding, RuleRunner
 
 
+class OldStateError(ValueError):
+    """A rule has failed on the old state, which had passed its own tick. The evaluator then recomputes the views from the new state.
+
+    `any(…)` stops at its first hit, and the old state can give its rows in another order. So it can reach a row that it never tested.
+    """
+
+
 @define
 class RuleInputChanges:
     """The inputs of one rule that have changed in this tick.
@@ -67,7 +74,10 @@ def difference(runner: RuleRunner, changes: RuleInputChanges, lost: Any, gained:
     affected_now = _affected_bindings(runner, changes, False)
     if affected is None or affected_now is None:
         # We cannot find the affected bindings by a join with the changed rows, so the whole rule is evaluated in both states.
-        runner.listed(None, (), lost, True)
+        try:
+            runner.listed(None, (), lost, True)
+        except Exception as error:  # The rule can call any function.
+            raise OldStateError from error
         runner.listed(None, (), gained, False)
         return
     # The same bindings must be evaluated in both states. If the rule has a flat map, one binding can yield some items in the old state, and
@@ -75,7 +85,10 @@ def difference(runner: RuleRunner, changes: RuleInputChanges, lost: Any, gained:
     affected |= affected_now
     if affected:
         # The old state did not have the inserted rows, and the new state does not have the deleted rows.
-        runner.contribute(_without(runner, affected, changes, inserted=True), lost, True)
+        try:
+            runner.contribute(_without(runner, affected, changes, inserted=True), lost, True)
+        except Exception as error:
+            raise OldStateError from error
         runner.contribute(_without(runner, affected, changes, inserted=False), gained, False)
 
 
@@ -88,10 +101,15 @@ def follow(runner: RuleRunner, changes: RuleInputChanges, out: Any, before: bool
         _list_scanned(runner, changes.scans, out, before)
         return
     affected = _affected_bindings(runner, changes, before)
-    if affected is None:
-        runner.listed(None, (), out, before)
-    elif affected:
-        runner.contribute(affected, out, before)
+    try:
+        if affected is None:
+            runner.listed(None, (), out, before)
+        elif affected:
+            runner.contribute(affected, out, before)
+    except Exception as error:  # The rule can call any function.
+        if before:
+            raise OldStateError from error
+        raise
 
 
 def _list_scanned(runner: RuleRunner, scans: list[tuple[int, Relation]], out: Any, before: bool) -> None:
