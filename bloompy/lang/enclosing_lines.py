@@ -93,7 +93,11 @@ class _LineChooser:
                 return [self._kept(head), *_indented(lines or ["..."])] if lines or self._has_used_walrus(head) else []
             case ast.Assign(targets):
                 is_needed = any(self._has_used_name(self._text(target)) for target in targets)
-            case ast.AnnAssign(target) | ast.AugAssign(target):
+            case ast.FunctionDef(name):
+                if not self._has_used_name(name):
+                    return []
+                return [self._kept(line) for line in ast.unparse(statement).split("\n")]
+            case ast.AnnAssign(target) | ast.AugAssign(target) | ast.Delete([target]) | ast.Expr(ast.Call(ast.Attribute(target))):
                 is_needed = self._has_used_name(self._text(target))
             case _:
                 is_needed = isinstance(statement, ast.Continue | ast.Return | ast.Raise)

@@ -84,7 +84,10 @@ def _definitions_above(lines: list[str], statement: Span) -> Iterator[int]:
     """Yield the index of each line that looks like the `def` of a statement's method, nearest first."""
     for index in reversed(range(min(statement.line, len(lines)))):
         if "def " in lines[index] and (head := _DEFINITION.match(lines[index])) and len(head[1]) < statement.column:
-            yield index
+            # A function inside the method may have ended above the statement.
+            below = lines[index + 1 : statement.line]
+            if not any(_is_outside(line, lines[index]) and _BLOCK_HEAD.match(line) for line in below):
+                yield index
 
 
 def _is_outside(line: str, definition: str) -> bool:

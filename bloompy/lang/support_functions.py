@@ -1,6 +1,6 @@
 """The functions that rules call at run time for some forms of ordinary Python. The package `desugaring` generates these calls.
 
-Do not rename one, because the checksums of stored replicas contain these names. `written_forms` hides each of them from readers.
+Do not rename one, because the checksums of stored replicas contain these names. `written_forms` hides most of them from readers.
 """
 
 from __future__ import annotations
@@ -102,6 +102,13 @@ def key_in(value: Any, key_names: tuple[str, ...]) -> Any:
         return value
     key = tuple(value) if len(value) == len(key_names) else tuple(getattr(value, name) for name in key_names)
     return key[0] if len(key) == 1 else key
+
+
+def after(container: Any, method: str, /, *arguments: Any, **options: Any) -> Any:
+    """Return a copy of a list, set or dict, after calling one of its methods. The set of a query is frozen, and its copy is not."""
+    copy = set(container) if isinstance(container, frozenset) else container.copy()
+    getattr(copy, method)(*arguments, **options)
+    return copy
 
 
 def unpacked(value: Iterable[Any], count: int, star: int | None = None) -> tuple[Any, ...]:

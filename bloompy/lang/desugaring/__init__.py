@@ -20,5 +20,5 @@ Begin with these modules:
 - `blocks` goes through the statements, and `flat_statements` builds a query for each.
 - `expressions` replaces the names in an expression. `local_names` holds what they stand for.
 - `inlining` replaces helper methods, and `branches` turns `if` and `match` into conditions.
-- `row_idioms` and `builtin_calls` rewrite single forms, such as `self.c.get(k)` and `max(self.c, key=…)`.
+- `row_idioms`, `builtin_calls` and `query_lists` rewrite single forms, such as `self.c.get(k)` and `max(self.c, key=…)`.
 """

@@ -142,6 +142,10 @@ class BlockFlattener:
             case ast.Raise(ast.expr() as error, None) if kind in ("rule", "invariant"):
                 self._fail(statement, built(self._names, "raised(_0)", statement, self._rewriter.value(error, local)), path)
                 return None
+            case ast.FunctionDef(name) if function := self._rewriter.inliner.inner_function(statement, local):
+                self._accept_rewriting(statement, path)
+                local.check_assignable(name, statement)
+                local.define(name, function)
             case ast.For(orelse=[]):
                 self._loop(statement, local, path)
             case ast.If() | ast.Match():
@@ -312,8 +316,12 @@ class BlockFlattener:
         names = self._names
         source = self._rewriter.items(statement.iter, local)
         self._accept_rewriting(statement, path)
+        outer_variables = assigned_names(*(step.target for step in path if isinstance(step, ast.comprehension)))
         for name in assigned_names(statement.target):
-            local.check_is_new(name, statement.target)
+            if name in outer_variables or name in local.outside_loop:
+                local.check_is_new(name, statement.target)
+            local.check_assignable(name, statement.target)
+            local.meanings[name] = AFTER_LOOP
         rounds: list[tuple[LocalNames, Path]] = []
         for part, part_path in parts_of(names, source, path):
             if isinstance(part, ast.Tuple | ast.List) and self._must_unroll(part.elts):

@@ -39,7 +39,7 @@ class Branch(NamedTuple):
 def branches_of(rewriter: Rewriter, statement: ast.If | ast.Match, local: LocalNames) -> list[Branch]:
     """Return the branches of a statement. The last one has no condition; its body may be empty."""
     if isinstance(statement, ast.If):
-        test = rewriter.condition(statement.test, local)
+        test = rewriter.head_of_if(statement.test, local)
         if isinstance(test, ast.Compare) and not statement.lineno <= test.lineno < statement.body[0].lineno:
             # The comparison comes from a name or a helper. Its operands keep their lines, so debuggers stop both there and here.
             test = placed(changed(test), statement.test)

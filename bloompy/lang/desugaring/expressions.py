@@ -44,6 +44,7 @@ class Rewriter:
 
     Attributes:
         names: the names of the rule method.
+        inliner: replaces helper methods.
         has_changed: whether the statement has a form that the compiler does not take as written.
         compiled_names: the names in the statement whose assignments the compiler has got as written.
         reads: the collections that the statement reads, also in helper methods. Those behind a local name do not count.
@@ -52,7 +53,8 @@ class Rewriter:
     def __init__(self, names: MethodNames) -> None:
         self.names = names
         self._builtins = BuiltinCalls(names, self._applied)
-        self._inliner = Inliner(self)
+        self.inliner = Inliner(self)
+        self._certain_assignment: ast.expr | None = None
         self.begin()
 
     def begin(self) -> None:
@@ -88,7 +90,7 @@ class Rewriter:
                     return self._noted(node, self._applied(call.func, *call.args))
                 if node.args and isinstance(node.args[0], ast.Name) and calls(self.names, call, *FOLDS):
                     call.args[0] = self.items(node.args[0], local)
-                return self._idiom(self._keep_tuple_key(node, call), self._inliner.call(call, local))
+                return self._idiom(self._keep_tuple_key(node, call), self.inliner.call(call, local))
             case ast.GeneratorExp() | ast.ListComp() | ast.SetComp() | ast.DictComp():
                 source = self.value(node.generators[0].iter, local)
                 if isinstance(source, ast.IfExp) and holds_queries(self.names, source):
@@ -99,7 +101,10 @@ class Rewriter:
                 return self._lambda(node, local.copy())
             case ast.NamedExpr(ast.Name(name), right_side):
                 value = self.value(right_side, local)
-                local.check_is_new(name, node)
+                if node is self._certain_assignment:
+                    local.check_assignable(name, node)
+                else:
+                    local.check_is_new(name, node)  # Python may skip it, and the name would then keep its old value.
                 local.define(name, value)
                 self.has_changed = True
                 return value
@@ -113,6 +118,17 @@ class Rewriter:
         """Return a rewritten expression of which only the truth counts."""
         value = self.value(node, local)
         return self._noted(value, row_idioms.as_condition(self.names, value))
+
+    def head_of_if(self, test: ast.expr, local: LocalNames) -> ast.expr:
+        """Return the rewritten condition of an `if` statement. Python always runs a `:=` at its start, so that can assign a name again."""
+        first = test
+        while True:
+            match first:
+                case ast.Compare(operand) | ast.UnaryOp(_, operand) | ast.BoolOp(_, [operand, *_]):
+                    first = operand
+                case _:
+                    self._certain_assignment = first
+                    return self.condition(test, local)
 
     def items(self, node: ast.expr, local: LocalNames) -> ast.expr:
         """Return a rewritten expression over which Python iterates. The name of a generator then gives its values, and not rows."""
@@ -201,7 +217,7 @@ class Rewriter:
         if source is not None and node.attr in source.schema.index and self.reads[first_read : first_read + 1] == [Read(source.name)]:
             self.reads[first_read] = Read(source.name, node.attr)
         self._warn_if_no_row(node, owner)
-        return self._idiom(attribute, self._inliner.attribute(attribute, local))
+        return self._idiom(attribute, self.inliner.attribute(attribute, local))
 
     def _warn_if_no_row(self, written: ast.Attribute, owner: ast.expr) -> None:
         """Warn of `t.term for t in terms`, where `terms` is Python's list of `v.term`. The author takes it for a temporary."""

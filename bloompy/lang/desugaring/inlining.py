@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from bloompy.errors import ArityError, SourceNotAvailable, UnknownName, UnsupportedStatement
 from bloompy.lang.borrowed_names import object_in
 from bloompy.lang.desugaring.branches import branches_of
-from bloompy.lang.desugaring.local_names import AFTER_LOOP, LocalNames, assigned_names, check_size, is_pattern, unpack
+from bloompy.lang.desugaring.local_names import AFTER_LOOP, NOT_YET, LocalNames, assigned_names, check_size, is_pattern, unpack
 from bloompy.lang.desugaring.shapes import calls, has_star, holds_queries, is_choice, is_row
 from bloompy.lang.desugaring.stale_reads import Read
 from bloompy.lang.desugaring.templates import built, opened, placed, query_of, tuple_of
@@ -65,6 +65,20 @@ class Inliner:
             case [ast.Name(names.self_name), *_] if isinstance(function := names.object_of(node.func), FunctionType):
                 return self._inlined(function, node.args, node.keywords, node)
         return None
+
+    def inner_function(self, function: ast.FunctionDef, local: LocalNames) -> ast.expr | None:
+        """Return a lambda for a `def` in a rule method, or None if it has more than plain parameters and statements that we can inline."""
+        signature = function.args
+        if function.decorator_list or [*ast.iter_child_nodes(signature)] != signature.args or not _has_simple_body(function.body):
+            return None
+        inner = LocalNames(self._names, local.meanings | dict.fromkeys([function.name, *assigned_names(*function.body)], NOT_YET))
+        parameters = [placed(ast.arg(self._names.fresh(parameter.arg)), parameter) for parameter in signature.args]
+        for written, parameter in zip(signature.args, parameters, strict=True):
+            inner.define(written.arg, placed(ast.Name(parameter.arg, AsVariable()), written))
+        local.read_later |= {
+            name for line in function.body for name in free_names(line) if inner.meanings.get(name) is local.meanings.get(name)
+        }
+        return placed(ast.Lambda(changed(signature, args=parameters), self._result(function.body, inner, function)), function)
 
     def _self(self, at: ast.AST) -> ast.Name:
         return placed(ast.Name(self._names.self_name, ast.Load()), at)
@@ -246,7 +260,7 @@ class Inliner:
         for test, inner, body in reversed(earlier):
             assert test is not None
             result = placed(ast.IfExp(test, self._result([*body, *rest], inner, at), result), statement)
-        check_size(self._names, result, self._active[-1].__name__)
+        check_size(self._names, result, self._active[-1].__name__ if self._active else "this function")
         return result
 
 
@@ -255,9 +269,12 @@ def _is_simple(function: Any) -> bool:
     if functions_of(function) != [function] or inspect.isgeneratorfunction(function) or inspect.iscoroutinefunction(function):
         return False
     try:
-        body = function_syntax(function).body
+        return _has_simple_body(function_syntax(function).body)
     except SourceNotAvailable:
         return False
+
+
+def _has_simple_body(body: list[ast.stmt]) -> bool:
     return all(_is_allowed(node) for node in all_nodes(*body) if isinstance(node, ast.stmt)) and not any(lost_changes(body))
 
 

@@ -10,12 +10,12 @@ from attrs import define, evolve, field, frozen
 
 from bloompy.errors import ArityError, UnsupportedStatement
 from bloompy.lang.borrowed_names import Function
+from bloompy.lang.desugaring.in_place_changes import changed_name, is_new_container, new_value
 from bloompy.lang.desugaring.query_lists import as_items
-from bloompy.lang.desugaring.shapes import calls, direct_row, has_star, is_query, outcomes
+from bloompy.lang.desugaring.shapes import direct_row, has_star, is_query, outcomes
 from bloompy.lang.desugaring.templates import built, placed
 from bloompy.lang.mistakes.statement_errors import assigned_twice_error
 from bloompy.lang.subquery_variable_renaming import free_names
-from bloompy.lang.support_functions import sorted_by
 from bloompy.lang.symbol_table import MethodNames
 from bloompy.lang.syntax_trees import all_nodes, changed
 
@@ -130,9 +130,11 @@ class LocalNames:
                 if self._shares_container(name):
                     hint = f"write {name} = {ast.unparse(right_side)}"
                     raise UnsupportedStatement(f"rules cannot change {name} in place", self.names.span(statement), hint=hint)
-            case ast.Expr(ast.Call(ast.Attribute(ast.Name(name) as owner)) as call) if new_list := self._changed_list(name, call):
+            case _ if (owner := changed_name(statement)) and isinstance(old := self.meanings.get(owner.id), Definition):
+                if not is_new_container(self.names, old.value) or self._shares_container(owner.id):
+                    return None
                 targets = [changed(owner, ctx=ast.Store())]
-                right_side = new_list
+                right_side = new_value(self.names, statement, old.value)
             case _:
                 return None
         if isinstance(right_side, ast.Lambda):
@@ -145,29 +147,14 @@ class LocalNames:
             self.check_assignable(name, statement)
         return targets, right_side
 
-    def _changed_list(self, name: str, call: ast.Call) -> ast.expr | None:
-        """Return the new list after `name.sort()`, `name.append(x)` or `name.extend(xs)`. Return None for any other call."""
-        meaning = self.meanings.get(name)
-        if not isinstance(meaning, Definition) or self._shares_container(name):
-            return None
-        for value in outcomes(meaning.value):
-            if not (isinstance(value, ast.List | ast.ListComp) or calls(self.names, value, list, sorted, sorted_by)):
-                return None
-        match call:
-            case ast.Call(ast.Attribute(owner, "sort"), [], options):
-                return changed(built(self.names, "sorted(_0)", call, owner), keywords=options)
-            case ast.Call(ast.Attribute(owner, "append" | "extend" as method), [argument], []):
-                return built(self.names, "[*_0, _1]" if method == "append" else "[*_0, *_1]", call, owner, argument)
-        return None
-
     def _shares_container(self, name: str) -> bool:
-        """Return whether a name stands for a list, set or dict that has a second name. Python's `+=` would change both."""
+        """Return whether a name stands for a list, set or dict that another name holds too. Python would change it for both."""
         values = {other: meaning.value for other, meaning in self.meanings.items() if isinstance(meaning, Definition)}
-        value = values.pop(name, None)
-        if value is None or value not in values.values():
-            return False
-        displays = ast.List | ast.Set | ast.Dict | ast.ListComp | ast.SetComp | ast.DictComp
-        return any(isinstance(part, displays) or calls(self.names, part, list, set, dict, sorted, sorted_by) for part in outcomes(value))
+        containers = [part for part in outcomes(values.pop(name)) if is_new_container(self.names, part)] if name in values else []
+        held = [part for value in values.values() for part in outcomes(value)]
+        for part in held:
+            held += getattr(part, "elts", getattr(part, "values", ()))
+        return any(container in held for container in containers)
 
     def define(
         self, name: str, value: ast.expr, compiled_as: str = "", made_from: Iterable[str] = (), items: ast.expr | None = None
@@ -207,13 +194,16 @@ def check_size(names: MethodNames, value: ast.expr, name: str) -> None:
 
 
 def assigned_names(*statements: ast.AST) -> list[str]:
-    """Return the names that statements assign. The variables of comprehensions do not count, and neither does `_`."""
+    """Return the names that statements assign. The variables of comprehensions and inner functions do not count, nor does `_`."""
     assigned: list[str] = []
     variables: set[ast.AST] = set()
     for node in all_nodes(*statements):
         if isinstance(node, ast.Name):
             if isinstance(node.ctx, ast.Store) and node not in variables:
                 assigned.append(node.id)
+        elif isinstance(node, ast.FunctionDef):
+            assigned.append(node.name)
+            variables.update(all_nodes(*node.body))
         elif isinstance(node, ast.comprehension):
             variables.update(all_nodes(node.target))
         elif isinstance(node, ast.MatchAs | ast.MatchStar) and node.name:

@@ -25,7 +25,7 @@ from bloompy.lang.desugaring.shapes import (
 )
 from bloompy.lang.desugaring.templates import Query, built, opened, placed, query_of, tuple_of
 from bloompy.lang.mistakes.wrong_types import fits
-from bloompy.lang.support_functions import items_of, sorted_by, with_state
+from bloompy.lang.support_functions import after, items_of, sorted_by, with_state
 from bloompy.lang.symbol_table import MISSING, MethodNames
 from bloompy.lang.syntax_trees import changed
 
@@ -81,6 +81,8 @@ def _returns_rows(names: MethodNames, node: ast.expr, width: int) -> bool:
     if not isinstance(node, ast.Call) or is_query(names, node) or is_row(names, node) or aggregate_in(names, node):
         return False
     function = names.scope.methods.get(names.path(node.func) or "") or names.object_of(node.func)
+    if calls(names, node, after):
+        return True
     if width == 1:
         return calls(names, node.func, with_state) or inspect.isgeneratorfunction(function)
     is_method = function is MISSING and isinstance(node.func, ast.Attribute)

@@ -15,6 +15,7 @@ from bloompy import declarations
 from bloompy.base.human_readable_text import did_you_mean
 from bloompy.errors import UnknownColumn
 from bloompy.ir.nodes import Collection
+from bloompy.lang.desugaring.query_lists import as_items
 from bloompy.lang.desugaring.shapes import calls, direct_row, has_star, is_choice, is_none, is_query, is_row, may_be_row, outcomes, shape_of
 from bloompy.lang.desugaring.templates import built, negated, placed, query_of, tuple_of
 from bloompy.lang.support_functions import key_in, max_by, min_by, raised
@@ -86,8 +87,8 @@ def as_condition(names: MethodNames, node: ast.expr) -> ast.expr:
             return node if tests == operands else changed(node, values=tests)
         case ast.ListComp(_, loops) if is_query(names, node):
             return built(names, "any(_0)", node, query_of(placed(ast.Constant(True), node), loops, node))
-        case ast.BinOp(left, ast.Add(), right) if any(isinstance(side, ast.ListComp) and is_query(names, side) for side in (left, right)):
-            return as_condition(names, built(names, "_0 or _1", node, left, right))
+        case ast.BinOp() | ast.List() | ast.Tuple():
+            return as_items(names, node)
         case ast.IfExp() if is_choice(names, node) or any(as_bool(names, outcome) is not outcome for outcome in outcomes(node)):
             return _is_there(names, node, lambda value: as_bool(names, value))
     return node

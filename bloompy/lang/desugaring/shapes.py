@@ -154,7 +154,7 @@ def item_shape_of(names: MethodNames, node: ast.expr) -> Shape:
         case ast.GeneratorExp(head) | ast.ListComp(head) | ast.SetComp(head):
             return shape_of(names, head)
         case ast.Tuple(items) | ast.List(items):
-            return _common([shape_of(names, item) for item in items])
+            return _common([item_shape_of(names, item.value) if isinstance(item, ast.Starred) else shape_of(names, item) for item in items])
         case ast.IfExp(_, source, ast.List([]) | ast.Tuple([])) | ast.IfExp(_, ast.List([]) | ast.Tuple([]), source):
             return item_shape_of(names, source)
         case ast.IfExp(_, first, second) | ast.BinOp(first, ast.Add(), second):

@@ -189,7 +189,7 @@ def _call(names: MethodNames, node: ast.Call) -> UnsupportedStatement:
         case ast.Attribute(ast.Name(names.self_name)):
             hint = "a helper method only returns a value; to share statements, fill a scratch here, and loop over it in a @rule method"
         case ast.Attribute(ast.Name(name), "append" | "add" | "extend" | "update"):
-            hint = f"collect the items at once, {name} = [… for … if …], or build {name} in a helper method"
+            hint = f"first give {name} a copy of its own, with list(…), set(…) or dict(…); or build {name} in a helper method"
         case ast.Attribute(ast.Name(name), "sort"):
             hint = f"write {name} = sorted({', '.join([name, *map(ast.unparse, node.keywords)])})"
     return UnsupportedStatement(f"a call of {ast.unparse(function)} is not a Bloom statement", names.span(node), hint=hint)

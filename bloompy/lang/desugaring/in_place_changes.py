@@ -1,0 +1,64 @@
+"""Turns a statement that changes a local list, set or dict into an assignment of a changed copy, such as `xs = [*xs, e]`.
+
+That means the same as in Python if nothing else refers to the old value.
+"""
+
+from __future__ import annotations
+
+import ast
+from collections import Counter, defaultdict, deque
+
+from bloompy.lang.desugaring.shapes import calls, outcomes
+from bloompy.lang.desugaring.templates import built, placed
+from bloompy.lang.support_functions import after, items_of, sorted_by
+from bloompy.lang.symbol_table import MethodNames
+from bloompy.lang.syntax_trees import changed
+
+_METHODS = ("append", "extend", "insert", "sort", "reverse", "add", "update", "remove", "discard", "pop", "setdefault", "clear")
+
+
+def changed_name(statement: ast.stmt) -> ast.Name | None:
+    """Return the `xs` of `xs.append(e)`, `xs[k] = e`, `xs[k] += e` or `del xs[k]`. Return None for any other statement."""
+    match statement:
+        case ast.Expr(ast.Call(ast.Attribute(ast.Name() as name, method))) if method in _METHODS:
+            return name
+        case ast.Assign([target]) | ast.AugAssign(target) | ast.Delete([target]):
+            if isinstance(target, ast.Subscript) and isinstance(target.value, ast.Name) and not isinstance(target.slice, ast.Slice):
+                return target.value
+    return None
+
+
+def is_new_container(names: MethodNames, value: ast.expr) -> bool:
+    """Return whether an expression visibly builds a list, set or dict."""
+    match value:
+        case ast.IfExp():
+            return all(is_new_container(names, outcome) for outcome in outcomes(value))
+        case ast.BinOp(operand) | ast.Subscript(operand, ast.Slice()):
+            return is_new_container(names, operand)
+        case ast.List() | ast.Set() | ast.Dict() | ast.ListComp() | ast.SetComp() | ast.DictComp():
+            return True
+        case ast.Call(ast.Attribute(_, "copy" | "split")):
+            return True
+    return calls(names, value, list, set, dict, sorted, sorted_by, items_of, Counter, defaultdict, deque, after)
+
+
+def new_value(names: MethodNames, statement: ast.stmt, old: ast.expr) -> ast.expr:
+    """Return the right side of the assignment for a statement that `changed_name` knows. `old` is what the name stands for until then."""
+    # For a list, we write out the common changes, so that the compiler still sees the rows and queries in it.
+    is_list = all(isinstance(value, ast.List | ast.ListComp) or calls(names, value, list, sorted, sorted_by) for value in outcomes(old))
+    match statement:
+        case ast.Expr(ast.Call(ast.Attribute(name, "sort"), [], options)):
+            return changed(built(names, "sorted(_0)", statement, name), keywords=options)
+        case ast.Expr(ast.Call(ast.Attribute(name, "append" | "extend" as method), [argument], [])) if is_list:
+            return built(names, "[*_0, _1]" if method == "append" else "[*_0, *_1]", statement, name, argument)
+        case ast.Expr(ast.Call(ast.Attribute(name, method), arguments, options)):
+            method_name = placed(ast.Constant(method), statement)
+            return changed(built(names, "after()", statement), args=[name, method_name, *arguments], keywords=options)
+        case ast.Assign([ast.Subscript(name, key)], value):
+            return built(names, "after(_0, '__setitem__', _1, _2)", statement, name, key, value)
+        case ast.AugAssign(ast.Subscript(name, key) as item, operator, operand):
+            result = placed(ast.BinOp(changed(item, ctx=ast.Load()), operator, operand), statement)
+            return built(names, "after(_0, '__setitem__', _1, _2)", statement, name, key, result)
+        case ast.Delete([ast.Subscript(name, key)]):
+            return built(names, "after(_0, '__delitem__', _1)", statement, name, key)
+    raise AssertionError(statement)
