@@ -128,7 +128,7 @@ def _check_width(query: QueryBindings, source: nodes.Collection, value: nodes.Ex
     if type_ is tuple or get_origin(type_) is tuple:
         return
     names = source.schema.key_names
-    value_text = ast.unparse(node)
+    value_text = query.names.text(node)
     message = f"the key of {shown(source.name)} has {counted(len(names), 'column')}, but {value_text} is one value"
     hint = f"write ({', '.join(names)}), or (*{value_text},) if it holds a tuple of them"
     if source.default is not None:
@@ -244,7 +244,7 @@ def _warn_not_matched_by_name(
     query: QueryBindings, source: nodes.Collection, row: nodes.RowVariable | nodes.Lookup | nodes.Get, node: ast.expr, how: str
 ) -> None:
     """Warn that a row is not matched to the key by name, although it has columns with the key's names. `how` says what happens instead."""
-    names = [f"{ast.unparse(node)}.{name}" for name in source.schema.key_names]
+    names = [f"{query.names.text(node)}.{name}" for name in source.schema.key_names]
     key_by_names = names[0] if len(names) == 1 else f"({', '.join(names)})"
     warn_at(query.names, node, f"{_described(row, node)}, {how}", f"write {key_by_names} to match the columns by name")
 

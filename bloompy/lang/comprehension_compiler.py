@@ -431,12 +431,12 @@ def _check_is_no_query(names: MethodNames, node: ast.expr) -> None:
         if any(names.collection(argument) is not None for argument in node.args):
             raise _not_a_query_error(names, node, "write what it does as a query: (… for row in self.collection)")
         if node.func.id in _ITERABLE_BUILTINS:
-            raise _not_a_query_error(names, node, f"to take Python values as rows, write (value for value in {ast.unparse(node)})")
+            raise _not_a_query_error(names, node, f"to take Python values as rows, write (value for value in {names.text(node)})")
 
 
 def _not_a_query_error(names: MethodNames, node: ast.expr, hint: str, description: str = "") -> RuleError:
     """Return the error "… is not a query". Without a description, the message quotes the start of the node's source."""
-    return UnsupportedStatement(f"{description or ast.unparse(node)[:60]} is not a query", names.span(node), hint=hint)
+    return UnsupportedStatement(f"{description or names.text(node)[:60]} is not a query", names.span(node), hint=hint)
 
 
 def _checked_against_target(

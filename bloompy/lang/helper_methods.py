@@ -80,8 +80,11 @@ def returned_arguments(member: Any, call: ast.Call) -> list[int]:
         return []
     parameters = member.__code__.co_varnames[1 : member.__code__.co_argcount]
     results = [node.value for node in _nodes_of(member) if isinstance(node, ast.Return)]
+    assignments = [node for node in _nodes_of(member) if isinstance(node, ast.Assign)]
     for result in results:
         match result:
+            case ast.Name(name):
+                results += [line.value for line in assignments if name in map(ast.unparse, line.targets) and line.value not in results]
             case ast.IfExp(_, first, second) | ast.Call(ast.Name("min" | "max"), [first, second]):
                 results += [first, second]
     returned = {result.id for result in results if isinstance(result, ast.Name)}

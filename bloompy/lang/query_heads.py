@@ -147,7 +147,7 @@ def check_order(query: QueryBindings, head: Head, columns: Sequence[Column], tar
     target_names = [column.name for column in columns]
     if row_names != target_names and sorted(row_names) == sorted(target_names):
         _, row_node = head[0]
-        message = f"{ast.unparse(row_node)} has the columns of {plain_name(target.name)} in another order, and is copied by position"
+        message = f"{query.names.text(row_node)} has the columns of {plain_name(target.name)} in another order, and is copied by position"
         warn_at(query.names, row_node, message, f"write {_by_names(query, head)} to copy the columns by name")
 
 
@@ -176,7 +176,7 @@ def _whole_row_names(head: Head) -> list[str]:
 def _by_names(query: QueryBindings, head: Head) -> str:
     """Return source text that copies a whole row by column names: `row(x)` for a row, or `(row(x) for x in self.c)` for a collection."""
     _, row_node = head[0]
-    text = ast.unparse(row_node)
+    text = query.names.text(row_node)
     return f"row({text})" if query.names.scanned_collection(row_node) is None else f"(row(x) for x in {text})"
 
 

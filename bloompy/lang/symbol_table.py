@@ -97,6 +97,7 @@ class MethodNames:
         warnings: the place and text of each warning so far. The dict serves as an ordered set.
         else_conditions: for each statement number, the places of the conditions that lead to an `else` or past a `continue`.
         certain_lookups: the collection and place of each generated lookup, which always finds its row.
+        followed_changes: the calls such as `xs.pop()` after which the name stands for the changed value.
         borrowed, members, inlined, block_loops, flag_tests: as in `CompiledMethod`.
     """
 
@@ -121,6 +122,7 @@ class MethodNames:
         self.warnings: dict[tuple[Span, str], None] = {}
         self.else_conditions: dict[int, set[Span]] = {}
         self.certain_lookups: set[tuple[str, Span]] = set()
+        self.followed_changes: set[ast.expr] = set()
         self.borrowed: dict[str, Borrowed] = {}
         self.members: set[str] = set()
         self.inlined: set[str] = set()

@@ -74,6 +74,9 @@ ROWS = [
     "Counter(s.points for s in self.score).items()",
     "itertools.product([len(self.score)], 'xy')",
     "self.batch[()].entries",
+    "map(lambda n: (n, self.me), (1, 2))",
+    "[(*pair[:1], len(self.score)) for pair in self.batch.entries]",
+    "[pair[:1] + (0,) for pair in self.batch.entries]",
     "[pair for pair in self.batch.entries]",
     "[divmod(s.points, 2) for s in self.score]",
 ]

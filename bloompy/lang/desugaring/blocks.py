@@ -15,6 +15,7 @@ from bloompy.lang.desugaring.assertions import rows_asserted, violations
 from bloompy.lang.desugaring.branches import Branch, branches_of
 from bloompy.lang.desugaring.expressions import Rewriter
 from bloompy.lang.desugaring.flat_statements import flat_queries, parts_of, under
+from bloompy.lang.desugaring.in_place_changes import taking_in_two_steps
 from bloompy.lang.desugaring.local_names import AFTER_LOOP, FAILED, FollowUpError, LocalNames, assigned_names, unpack
 from bloompy.lang.desugaring.missing_rows import MissingRows
 from bloompy.lang.desugaring.paths import Assignment, Path, Test, clauses_of, conditions_of
@@ -90,6 +91,8 @@ class BlockFlattener:
         if isinstance(statement, ast.Expr):
             return self._compiler.try_statement(statement)
         name = ast.unparse(statement.targets[0])
+        if taking_in_two_steps(names, statement):
+            return False
         if name in self._python_lists or local.has_value(name) or not self._compiler.try_statement(statement):
             return False
         # The rewritten statements below need the rewritten value.
@@ -133,6 +136,9 @@ class BlockFlattener:
                 return None
             case ast.Return(None | ast.Constant(None)) if not self._loop_depth:
                 return None
+            case ast.Assign(_, call) if (taking := taking_in_two_steps(self._names, statement)) and local.owns_container(taking[0].id):
+                self._names.followed_changes.add(call)
+                return self._block(taking[1], local, path)
             case _ if assignment := local.begin_assignment(statement):
                 return self._assignment(statement, *assignment, local, path)
             case ast.Assert(test, message) if kind in ("rule", "invariant"):
@@ -284,6 +290,8 @@ class BlockFlattener:
         """Define a name whose assignment the compiler has got under `compiled_name`."""
         names = self._names
         made_from = self._rewriter.compiled_names
+        if self._rewriter.has_changed:
+            self._rewriter.rewritten_names.add(compiled_name)
         is_temporary = compiled_name not in names.named_values
         has_aggregate = aggregate_in(names, value) is not None
         if has_aggregate or (is_temporary and isinstance(written, ast.GeneratorExp)):

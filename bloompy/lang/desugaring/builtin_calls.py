@@ -85,6 +85,8 @@ class BuiltinCalls:
             match known_items(names, head):
                 case [key, value]:
                     return changed(self._dict(key, value, loops, node), func=node.func)
+        if function is next and isinstance(source, ast.IfExp) and holds_queries(names, source):
+            return changed(node, args=[built(names, "iter(_0)", source, as_items(names, source)), *more])
         if function is next and len(more) <= 1 and isinstance(source, ast.GeneratorExp) and is_query(names, source):
             if [ast.unparse(loop.target) for loop in source.generators] == [ast.unparse(source.elt)] and more:
                 first = built(names, "min(_0, default=_1)", node, source, *more)

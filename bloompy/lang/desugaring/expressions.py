@@ -45,6 +45,7 @@ class Rewriter:
     Attributes:
         names: the names of the rule method.
         inliner: replaces helper methods.
+        rewritten_names: the names that the compiler has got as written, although rewriting changes their values.
         has_changed: whether the statement has a form that the compiler does not take as written.
         compiled_names: the names in the statement whose assignments the compiler has got as written.
         reads: the collections that the statement reads, also in helper methods. Those behind a local name do not count.
@@ -54,6 +55,7 @@ class Rewriter:
         self.names = names
         self._builtins = BuiltinCalls(names, self._applied)
         self.inliner = Inliner(self)
+        self.rewritten_names: set[str] = set()
         self._certain_assignment: ast.expr | None = None
         self.begin()
 
@@ -199,7 +201,7 @@ class Rewriter:
             self.has_changed |= value.id != node.id and not isinstance(value.ctx, AsVariable)
             return changed(node, id=value.id, ctx=value.ctx)
         self.compiled_names |= meaning.compiled_names
-        self.has_changed |= not meaning.compiled_names
+        self.has_changed |= not meaning.compiled_names or meaning.compiled_as in self.rewritten_names
         return changed(node, id=value.id, ctx=value.ctx) if isinstance(value, ast.Name) else value
 
     def _attribute(self, node: ast.Attribute, local: LocalNames) -> ast.expr:

@@ -12,9 +12,9 @@ from bloompy.lang.desugaring.shapes import calls, outcomes
 from bloompy.lang.desugaring.templates import built, placed
 from bloompy.lang.support_functions import after, items_of, sorted_by
 from bloompy.lang.symbol_table import MethodNames
-from bloompy.lang.syntax_trees import changed
+from bloompy.lang.syntax_trees import changed, names_in
 
-_METHODS = ("append", "extend", "insert", "sort", "reverse", "add", "update", "remove", "discard", "pop", "setdefault", "clear")
+_METHODS = ("append", "extend", "insert", "sort", "reverse", "add", "update", "remove", "discard", "pop", "popleft", "setdefault", "clear")
 
 
 def changed_name(statement: ast.stmt) -> ast.Name | None:
@@ -25,6 +25,16 @@ def changed_name(statement: ast.stmt) -> ast.Name | None:
         case ast.Assign([target]) | ast.AugAssign(target) | ast.Delete([target]):
             if isinstance(target, ast.Subscript) and isinstance(target.value, ast.Name) and not isinstance(target.slice, ast.Slice):
                 return target.value
+    return None
+
+
+def taking_in_two_steps(names: MethodNames, statement: ast.stmt) -> tuple[ast.Name, list[ast.stmt]] | None:
+    """For `x = xs.pop()`, return `xs`, and the statements `x = copy(xs).pop()` and `xs.pop()`. Return None for any other statement."""
+    match statement:
+        case ast.Assign([target], ast.Call(ast.Attribute(ast.Name() as name, "pop" | "popleft" | "setdefault") as method) as call):
+            if names_in(target).isdisjoint(names_in(call)):
+                on_copy = changed(call, func=changed(method, value=built(names, "after(_0, 'copy')", name, name)))
+                return name, [changed(statement, value=on_copy), placed(ast.Expr(call), statement)]
     return None
 
 

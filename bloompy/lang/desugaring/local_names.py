@@ -131,7 +131,7 @@ class LocalNames:
                     hint = f"write {name} = {ast.unparse(right_side)}"
                     raise UnsupportedStatement(f"rules cannot change {name} in place", self.names.span(statement), hint=hint)
             case _ if (owner := changed_name(statement)) and isinstance(old := self.meanings.get(owner.id), Definition):
-                if not is_new_container(self.names, old.value) or self._shares_container(owner.id):
+                if not self.owns_container(owner.id):
                     return None
                 targets = [changed(owner, ctx=ast.Store())]
                 right_side = new_value(self.names, statement, old.value)
@@ -146,6 +146,11 @@ class LocalNames:
         for name in assigned_names(*targets):
             self.check_assignable(name, statement)
         return targets, right_side
+
+    def owns_container(self, name: str) -> bool:
+        """Return whether a name stands for a list, set or dict to which nothing else refers."""
+        meaning = self.meanings.get(name)
+        return isinstance(meaning, Definition) and is_new_container(self.names, meaning.value) and not self._shares_container(name)
 
     def _shares_container(self, name: str) -> bool:
         """Return whether a name stands for a list, set or dict that another name holds too. Python would change it for both."""

@@ -39,6 +39,8 @@ def as_query(names: MethodNames, node: ast.expr, target: Collection | None, widt
         return _unpacking(names, node, len(shape)) if isinstance(shape, tuple) else query_of(*opened(names, node), node)
     if width != target.schema.width:
         return node
+    if width > 1 and _is_joined_tuple(names, node):
+        return query_of(node, [], node)
     has_plain_column = not all(fits(tuple, column.type) for column in target.schema.columns)
     if _returns_rows(names, node, width) or (width > 1 and has_plain_column and _is_column_of_rows(names, node)):
         return _unpacking(names, built(names, f"rows_in(_0, {width}, {has_plain_column})", node, node), width)
@@ -46,12 +48,12 @@ def as_query(names: MethodNames, node: ast.expr, target: Collection | None, widt
 
 
 def with_columns(names: MethodNames, query: Query, target: Collection | None, width: int | None) -> Query:
-    """Take the head of a query apart, if it is the result of a function, or the item of a Python value."""
+    """Take the head of a query apart, if it is the result of a function, the item of a Python value, or a joined tuple."""
     head = query.elt
-    if target is None or width != target.schema.width or width == 1 or not isinstance(head, ast.Name | ast.Call):
+    if target is None or width != target.schema.width or width == 1:
         return query
     items = [loop.target.id for loop in query.generators if isinstance(loop.target, ast.Name) and not is_query(names, loop.iter)]
-    if not (head.id in items if isinstance(head, ast.Name) else _returns_rows(names, head, width)):
+    if not (head.id in items if isinstance(head, ast.Name) else _returns_rows(names, head, width) or _is_joined_tuple(names, head)):
         return query
     columns = _unpacking(names, built(names, f"(row_in(_0, {width}),)", head, head), width)
     return changed(query, elt=columns.elt, generators=[*query.generators, *columns.generators])
@@ -81,13 +83,27 @@ def _returns_rows(names: MethodNames, node: ast.expr, width: int) -> bool:
     if not isinstance(node, ast.Call) or is_query(names, node) or is_row(names, node) or aggregate_in(names, node):
         return False
     function = names.scope.methods.get(names.path(node.func) or "") or names.object_of(node.func)
-    if calls(names, node, after):
+    if calls(names, node, after, map, filter):
         return True
     if width == 1:
         return calls(names, node.func, with_state) or inspect.isgeneratorfunction(function)
     is_method = function is MISSING and isinstance(node.func, ast.Attribute)
     is_from_library = calls(names, node, zip, enumerate, divmod, sorted) or getattr(function, "__module__", "") in ("itertools", "heapq")
     return is_method or is_from_library or is_users_call(names, node)
+
+
+def _is_joined_tuple(names: MethodNames, node: ast.expr) -> bool:
+    """Return whether the node is a tuple of unknown length, such as `(*x.id, 1)` or `x.id + (1,)`."""
+    match node:
+        case ast.Tuple(items):
+            is_joined = any(
+                isinstance(item, ast.Starred) and not (is_row(names, item.value) or isinstance(item.value, ast.Tuple)) for item in items
+            )
+        case ast.BinOp(left, ast.Add(), right):
+            is_joined = isinstance(left, ast.Tuple) or isinstance(right, ast.Tuple)
+        case _:
+            is_joined = False
+    return is_joined and not aggregate_in(names, node)
 
 
 def _is_column_of_rows(names: MethodNames, node: ast.expr) -> bool:

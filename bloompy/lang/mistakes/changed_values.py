@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.subquery_variable_renaming import Comprehension
@@ -18,19 +18,19 @@ _CONTAINER_METHODS = ("add", "append", "extend", "update", "remove", "discard")
 
 def check_changed_values(names: MethodNames, body: list[ast.stmt]) -> None:
     """Warn of each lost change in a rule method."""
-    for name, call in lost_changes(body):
+    for name, call in lost_changes(body, names.followed_changes):
         message = f"each use of {name} computes its value anew, so no other use sees this change"
         warn_at(names, call, message, f"move {name} and its uses into a helper method, which returns the result")
 
 
-def lost_changes(body: list[ast.stmt]) -> Iterator[tuple[str, ast.Call]]:
+def lost_changes(body: list[ast.stmt], followed: Collection[ast.expr] = ()) -> Iterator[tuple[str, ast.Call]]:
     """Yield each call that changes an assigned value which Python would use again, with the name of that value."""
     if all(isinstance(statement, ast.Expr) for statement in body):
         return
     nodes = all_nodes(*body)
     # A call that is a whole statement is rewritten to an assignment, or refused.
     statements = {node.value for node in nodes if isinstance(node, ast.Expr)}
-    calls = [node for node in nodes if isinstance(node, ast.Call) and node not in statements]
+    calls = [node for node in nodes if isinstance(node, ast.Call) and node not in statements and node not in followed]
     for assignment in nodes:
         match assignment:
             case ast.Assign([ast.Name(name)], value) | ast.AnnAssign(ast.Name(name), _, ast.expr() as value):

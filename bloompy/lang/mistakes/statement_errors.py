@@ -182,7 +182,7 @@ def _call(names: MethodNames, node: ast.Call) -> UnsupportedStatement:
         return UnsupportedStatement(f"rules cannot call {text}.{function.attr}", names.span(node), hint=hint)
     if isinstance(function, ast.Name) and function.id == "print":
         return UnsupportedStatement("rules cannot call print", names.span(node), hint="declare out = stdio(), and write self.out <~ query")
-    hint = "call it inside a query, or outside the rules"
+    hint = "rules have no side effects: fill an interface.output(…) here, and give the function to its .on_insert(…) outside the rules"
     match function:
         case ast.Attribute(ast.Call(ast.Name("super"))):
             hint = "to keep the inherited rules, leave this line out, and give this method another name"
