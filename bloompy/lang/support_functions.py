@@ -52,6 +52,16 @@ def numbered(values: Iterable[Any]) -> Iterable[tuple[int, Any]]:
     return enumerate(sorted_if_possible(values) if isinstance(values, set | frozenset) else values)
 
 
+def ranked(pairs: list[tuple[Any, Any]]) -> list[tuple[Any, Any]]:
+    """Sort pairs (key, item), so that the items decide a tie. Python needs no order of the items, so they may have none."""
+    return sorted_if_possible(pairs)
+
+
+def tie_winner(best_key: Any, tied_items: frozenset[Any]) -> Any:
+    """Return the least of the items with the best key. That key is an argument only so that the binding is dropped if there is none."""
+    return sorted_if_possible(tied_items)[0]
+
+
 def dict_of(pairs: frozenset[tuple[Any, Any]]) -> dict[Any, Any]:
     """Return a dict in the order of its keys. Nobody may change it, because all bindings of a rule share it.
 

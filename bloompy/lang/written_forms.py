@@ -18,7 +18,7 @@ from bloompy.lang.enclosing_lines import contains
 from bloompy.lang.method_source import method_around
 
 _GENERATED_VARIABLE = re.compile(r"some_([^\W\d]\w*?)\d*")
-_GENERATED_WORD = re.compile(r"\b(?:some_\w+|keyed|unpacked|is_sequence|rows?_in|key_in|hashable|with_state)\b")
+_GENERATED_WORD = re.compile(r"\b(?:some_\w+|keyed|unpacked|is_sequence|rows?_in|key_in|hashable|with_state|tie_winner)\b")
 
 
 class WrittenForms:
@@ -120,6 +120,8 @@ class _SupportCallRemover(ast.NodeTransformer):
                 return value
             case ("dict_of", [ast.SetComp(ast.Tuple([key, value]), loops)]):
                 return ast.DictComp(key, value, loops)
+            case ("tie_winner", [_, items]):
+                return ast.Call(ast.Name("min", ast.Load()), [items], [])
             case ("numbered", [_]):
                 return ast.Call(ast.Name("enumerate", ast.Load()), node.args, [])
             case ("items_of", [ast.SetComp(ast.Tuple([_, item]), loops)]):
@@ -127,7 +129,7 @@ class _SupportCallRemover(ast.NodeTransformer):
             case ("is_sequence", [value, ast.Constant(int(length))]):
                 items = ["_"] * length + ["*_"] * len(node.keywords)
                 return ast.Name(f"({ast.unparse(value)} matches [{', '.join(items)}])", ast.Load())
-            case ("min_by" | "max_by" | "sorted_by", [ast.Call(ast.Name("sorted"), [pairs]) | pairs]):
+            case ("min_by" | "max_by" | "sorted_by", [ast.Call(ast.Name("sorted" | "ranked"), [pairs]) | pairs]):
                 return _call_with_key(function.removesuffix("_by"), pairs, node.keywords) or node
         return node
 
@@ -142,7 +144,7 @@ def _position_of_target(index: int, count: int, star: int) -> ast.expr:
 def _call_with_key(function: str, pairs: ast.expr, options: list[ast.keyword]) -> ast.expr | None:
     """Return `function(items, key=lambda …)` for a comprehension of pairs `(key, item)`."""
     match pairs:
-        case ast.GeneratorExp(ast.Tuple([key, item]), loops):
+        case ast.GeneratorExp(ast.Tuple([key, item]), loops) | ast.ListComp(ast.Tuple([key, item]), loops):
             is_plain = len(loops) == 1 and not loops[0].ifs and ast.unparse(loops[0].target) == ast.unparse(item)
             items = loops[0].iter if is_plain else ast.GeneratorExp(item, loops)
             # If the item is not a variable, the key is written in terms of the comprehension's variables.

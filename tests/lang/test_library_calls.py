@@ -68,6 +68,8 @@ VALUES = [
     "all(s in self.score for s in itertools.islice(self.score, 2))",
     "self.score['c']._asdict()['points']",
     "self.address",
+    "bool(max((s.note for s in self.score), key=bool))",
+    "tuple(map(bool, sorted((s.note for s in self.score), key=bool)))",
 ]
 ROWS = [
     "enumerate(sorted(s.name for s in self.score))",

@@ -151,8 +151,16 @@ class BuiltinCalls:
         if key is not None and (over_rows or (isinstance(key, ast.Lambda) and reads_collections(names, key))):
             item, loops = opened(self.names, source)
             pairs = query_of(built(names, "keyed(_0, _1)", key, self.apply(key, item), item), loops, source)
-            template = "sorted_by(sorted(_0))" if function == "sorted" and over_rows else f"{function}_by(_0)"
-            return changed(built(names, template, node, pairs), keywords=options)
+            if over_rows and function == "sorted":
+                # `sorted` fails for a tie of items without an order. Rows differ in their keys, which nearly always have one.
+                is_orderable = is_row(names, item) or names.scope.keeps_duplicates
+                in_order = (
+                    built(names, "sorted(_0)", node, pairs) if is_orderable else built(names, "ranked(_0)", node, as_items(names, pairs))
+                )
+                return changed(built(names, "sorted_by(_0)", node, in_order), keywords=options)
+            if over_rows and not any(is_row(names, part) for part in getattr(item, "elts", [item])):
+                return self._best_value(node, function, source, key, options)
+            return changed(built(names, f"{function}_by(_0)", node, pairs), keywords=options)
         if not over_rows:
             return node
         if function == "sorted" and options:
@@ -166,6 +174,21 @@ class BuiltinCalls:
         result = changed(node, args=[query_of(*opened(names, source), source)], keywords=options)
         # As a lookup, a row of one column gets the compiler's errors where the author means its value.
         return as_row(names, result) if is_single and not options else result
+
+    def _best_value(self, node: ast.Call, function: str, source: ast.expr, key: ast.expr, options: list[ast.keyword]) -> ast.expr:
+        """Rewrite `min` or `max` of plain values with a key: find the best key, and then choose among the items that have it.
+
+        `agg.argmax` would fail for a tie of items without an order, such as data classes.
+        """
+        names = self.names
+        item, loops = opened(names, source)
+        best_key = built(names, f"{function}(_0)", node, query_of(self.apply(key, item), loops, source))
+        item, loops = opened(names, source)
+        is_tied = built(names, "_0 == _1", key, self.apply(key, item), best_key)
+        tied_items = query_of(item, [*loops, is_tied], source, ast.SetComp)
+        if options:
+            return built(names, "tie_winner(None, _0) if _0 else _1", node, tied_items, options[0].value)
+        return built(names, "tie_winner(_0, _1)", node, best_key, tied_items)
 
     def _map_or_filter(self, node: ast.Call, is_map: bool) -> ast.expr:
         function, source = node.args

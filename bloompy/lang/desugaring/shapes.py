@@ -11,7 +11,7 @@ from typing import Any, TypeAlias
 from bloompy import declarations
 from bloompy.ir.nodes import Collection
 from bloompy.lang import aggregate_call_compiler
-from bloompy.lang.support_functions import dict_of, items_of, keyed, max_by, min_by, sorted_by, unpacked, with_state
+from bloompy.lang.support_functions import dict_of, items_of, keyed, max_by, min_by, ranked, sorted_by, unpacked, with_state
 from bloompy.lang.symbol_table import AsRow, MayBeRow, MethodNames
 from bloompy.lang.syntax_trees import all_nodes
 from bloompy.user_code.ownership import Owner, owner_of
@@ -162,7 +162,9 @@ def item_shape_of(names: MethodNames, node: ast.expr) -> Shape:
         case ast.Subscript(source, ast.Slice()):
             return item_shape_of(names, source)
         case ast.Call(_, [source, *more]):
-            if calls(names, node, sorted, reversed, list, tuple, set, frozenset, iter) or (calls(names, node, unpacked) and len(more) == 1):
+            if calls(names, node, sorted, ranked, reversed, list, tuple, set, frozenset, iter) or (
+                calls(names, node, unpacked) and len(more) == 1
+            ):
                 return item_shape_of(names, source)
             if calls(names, node, sorted_by, items_of):
                 return item_at(item_shape_of(names, source), 1)
