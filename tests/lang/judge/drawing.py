@@ -146,7 +146,8 @@ class _Drawing:
         is_allowed = {"+": not self._is_flat, "?": scope.may_miss, "V": scope.reads_view, "B": in_block, "T": not in_block}
         forbidden = {mark for mark, allowed in is_allowed.items() if not allowed}
         kinds = {variable.kind for variable in scope.variables.values() if scope.names_of(variable.kind)}
-        return [form for form in FORMS[kind] if forbidden.isdisjoint(form.marks) and form.needs <= kinds and scope.outer_name not in form.words]
+        forms = [form for form in FORMS[kind] if forbidden.isdisjoint(form.marks) and form.needs <= kinds]
+        return [form for form in forms if scope.outer_name not in form.words]
 
     def _choose_names(self, template: str, scope: _Scope) -> dict[str, str]:
         """Return a different name for each letter of the template's variables."""

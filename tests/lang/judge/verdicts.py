@@ -87,7 +87,8 @@ def _compared(text: str, ticks: list[Contents], expected: _Run, actual: _Run) ->
                 return Judgement(Verdict.SILENT, f"{name} in tick {step}: {difference}\ngiven {read}")
     if len(actual.ticks) > len(expected.ticks):
         return Judgement(Verdict.SILENT, f"only Python raises {expected.error!r} in tick {len(expected.ticks) + 1}")
-    if actual.error and (len(actual.ticks) < len(expected.ticks) or type(actual.error).__name__ != _INTENDED_ERRORS.get(type(expected.error))):
+    is_same_error = type(actual.error).__name__ == _INTENDED_ERRORS.get(type(expected.error))
+    if actual.error and (len(actual.ticks) < len(expected.ticks) or not is_same_error):
         return Judgement(Verdict.RAISED, _described(actual.error))
     return Judgement(Verdict.SAME)
 
