@@ -205,7 +205,9 @@ class ExpressionCompiler(QueryBindings):
             raise UnsupportedStatement(f"{ast.unparse(node)} is not allowed in a rule", self.span(node), hint=hint)
         compiled_owner = self.read(owner)
         if isinstance(compiled_owner, nodes.RowVariable | nodes.Lookup | nodes.Get):
-            return self.column(compiled_owner, node)
+            source = self.names.collections[compiled_owner.collection]
+            if not singleton_columns.is_method_of_rows(source, node.attr):
+                return self.column(compiled_owner, node)
         return nodes.Python(f"_0.{node.attr}", (compiled_owner,), self.span(node))
 
     def attribute_of_self(self, node: ast.Attribute) -> nodes.Expression:

@@ -85,6 +85,15 @@ class _TemplateSplitter:
         self.parts.append(expression)
         return f"_{len(self.parts) - 1}"
 
+    def guarded_part(self, node: ast.expr, *tests: Expression) -> str:
+        """Compile a part that Python evaluates only if these tests are true."""
+        outer_tests = self.query.passed_tests
+        self.query.passed_tests += tests
+        try:
+            return self.part(node)
+        finally:
+            self.query.passed_tests = outer_tests
+
     def item(self, node: ast.expr) -> str:
         """Return the hole for an item of a tuple, a list or an argument list. A starred item keeps its star: "*_0"."""
         return f"*{self.part(node.value)}" if isinstance(node, ast.Starred) else self.part(node)
@@ -97,8 +106,10 @@ class _TemplateSplitter:
             case ast.Compare(left, operators, comparators):
                 pairs = zip(operators, comparators, strict=True)
                 return self.part(left) + "".join(f" {_OPERATORS[type(operator)]} {self.part(right)}" for operator, right in pairs)
-            case ast.BoolOp(word, values):
-                return (" and " if isinstance(word, ast.And) else " or ").join([self.part(value) for value in values])
+            case ast.BoolOp(ast.And(), values):
+                return " and ".join([self.guarded_part(value, *self.parts) for value in values])
+            case ast.BoolOp(_, values):
+                return " or ".join([self.part(value) for value in values])
             case ast.UnaryOp(operator, operand):
                 return f"{_OPERATORS[type(operator)]}{self.part(operand)}"
             case ast.Tuple([only]):
@@ -115,6 +126,11 @@ class _TemplateSplitter:
                     f"{keyword.arg}={self.part(keyword.value)}" if keyword.arg else f"**{self.part(keyword.value)}" for keyword in keywords
                 ]
                 return f"{called}({', '.join(argument_texts)})"
+            case ast.IfExp(test, body, orelse) if self.query.names.is_rewritten:
+                condition = self.query.read(test)
+                self.guarded_part(body, condition)
+                self.parts.append(condition)
+                return f"_0 if _1 else {self.part(orelse)}"
             case ast.IfExp(test, body, orelse):
                 return f"{self.part(body)} if {self.part(test)} else {self.part(orelse)}"
             case ast.Subscript(value, ast.Slice() as piece):

@@ -34,6 +34,7 @@ class QueryBindings(ABC):
         inside: "comprehension" or "lambda" while we compile inside a plain Python comprehension or a lambda; otherwise "".
         aggregates_allowed: True while we compile the head of a comprehension, outside any aggregate.
         clauses_so_far: the clauses of the enclosing queries, followed by the clauses of this query that are already compiled.
+        passed_tests: the earlier operands of each `and`, and the test of each `… if … else …`, around the current expression.
         unlisted: the variables whose values these clauses do not give, such as the parameters of a lambda.
     """
 
@@ -45,6 +46,7 @@ class QueryBindings(ABC):
         self.inside = ""
         self.aggregates_allowed = False
         self.clauses_so_far: list[nodes.Clause] = []
+        self.passed_tests: tuple[nodes.Expression, ...] = ()
         self.unlisted: frozenset[str] = frozenset()
 
     def span(self, node: ast.AST) -> Span:
@@ -61,6 +63,7 @@ class QueryBindings(ABC):
         inner = type(self)(self.names, self.rows, self.values, self.bound_later)
         inner.inside = inside
         inner.clauses_so_far = [*self.clauses_so_far]
+        inner.passed_tests = self.passed_tests
         inner.unlisted = self.unlisted.union(bound)
         for name in bound:
             inner.rows.pop(name, None)
@@ -94,6 +97,7 @@ class QueryBindings(ABC):
         """Return the bindings for a subquery, which can use all variables that this query has bound so far."""
         inner = type(self)(self.names, self.rows, self.values)
         inner.clauses_so_far = [*self.clauses_so_far]
+        inner.passed_tests = self.passed_tests
         inner.unlisted = self.unlisted
         return inner
 

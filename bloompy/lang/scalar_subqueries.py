@@ -21,11 +21,12 @@ second temporary.
 from __future__ import annotations
 
 import ast
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple, TypeAlias
 
 from attrs import frozen
 
+from bloompy.analysis.dependencies import expressions
 from bloompy.errors import AggregateError, UnsupportedStatement
 from bloompy.ir import nodes
 from bloompy.ir.lookup_key_expressions import key_of, row_of
@@ -105,11 +106,47 @@ def read(query: QueryBindings, node: ast.Call | ast.SetComp, function: str) -> n
         aggregate = nodes.Aggregate(aggregate_name, (value,), False, span)
     else:
         aggregate = nodes.Aggregate(aggregate_name, (), False, span)
+    if query.names.is_rewritten:
+        body = _with_guards(query, body, aggregate)
     subquery = _ScalarSubquery(query, node, frozenset(outer), type_of(aggregate, query.names.collections, inner.values))
     decorrelated = subquery.decorrelate_equalities(body, aggregate) or subquery.decorrelate_by_join(body, aggregate)
     result = subquery.look_up(decorrelated, _default(query, node, aggregate_name))
     # `agg.collect` gives a sorted tuple, but Python's `sorted` returns a list.
     return nodes.Python("[*_0]", (result,), span) if function == "sorted" else result
+
+
+def _with_guards(query: QueryBindings, body: _Body, aggregate: nodes.Aggregate) -> _Body:
+    """Copy into a subquery those tests around it that check the form of a value which it uses.
+
+    The subquery is computed even if such a test fails. So `len(self.c(k=key))` under `case Put(key):` would read the key of any command.
+    Values that depend on outer variables need no copy, because only the bindings that pass the tests give them to the subquery.
+    """
+    used = [*expressions(nodes.Select((aggregate,), body))]
+    tests = [*(clause.test for clause in query.clauses_so_far if isinstance(clause, nodes.Condition)), *query.passed_tests]
+    guards = [
+        nodes.Condition(test, test.span)
+        for test in _conjuncts(tests)
+        if (value := _tested_value(query, test)) in used and not isinstance(value, nodes.Const) and not free_names(test, outer_only=True)
+    ]
+    # After a first scan, the guards run only if the subquery would evaluate the value anyway.
+    start = 1 if isinstance(body[0], nodes.Scan) else 0
+    return *body[:start], *guards, *body[start:]
+
+
+def _conjuncts(tests: Sequence[nodes.Expression]) -> Iterator[nodes.Expression]:
+    """Yield the tests, with each `and` taken apart."""
+    for test in tests:
+        yield from _conjuncts(test.parts) if isinstance(test, nodes.Python) and test.template.startswith("_0 and ") else [test]
+
+
+def _tested_value(query: QueryBindings, test: nodes.Expression) -> nodes.Expression:
+    """Return the `x` of `isinstance(x, …)`, of a sequence pattern, or of `x is not None`. Any other test checks its own truth."""
+    match test:
+        case nodes.Python(_, (nodes.Global(name), value, *_)) if query.names.as_written(name) in ("isinstance", "is_sequence"):
+            return value
+        case nodes.Python("_0 is not _1", (value, _)):
+            return value
+    return test
 
 
 def takes_set(node: ast.Call, function: str) -> bool:

@@ -12,9 +12,20 @@ from bloompy.declarations import HANDLE_ATTRIBUTES
 from bloompy.errors import ArityError, UnknownColumn, UnsupportedStatement
 from bloompy.ir import nodes
 from bloompy.lang.query_compiler_base import QueryBindings
+from bloompy.schema import KeylessRow
 
 STAGING = {"insert": "<+", "delete": "<-", "upsert": "<+-"}
 """For each method that changes a collection from plain Python, the operator that does the same in a rule."""
+
+
+def is_method_of_rows(source: nodes.Collection, name: str) -> bool:
+    """Return whether the user's `Row` class of a collection defines this name, and not as a column."""
+    return (
+        name not in source.schema.index
+        and hasattr(source.schema.row, name)
+        and not hasattr(KeylessRow, name)
+        and name not in HANDLE_ATTRIBUTES
+    )
 
 
 def of_one_row(query: QueryBindings, source: nodes.Collection, node: ast.Attribute) -> nodes.Field:

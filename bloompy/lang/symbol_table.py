@@ -64,7 +64,7 @@ class AsRow(AsVariable):
 
 
 class MayBeRow(AsVariable):
-    """The mark of a variable whose values come from a dict of rows, or from a helper that runs on a snapshot."""
+    """The mark of a variable whose values may be rows of an unknown collection, such as the values of a dict."""
 
 
 class AsFunction(ast.Load):
@@ -98,6 +98,7 @@ class MethodNames:
         else_conditions: for each statement number, the places of the conditions that lead to an `else` or past a `continue`.
         certain_lookups: the collection and place of each generated lookup, which always finds its row.
         followed_changes: the calls such as `xs.pop()` after which the name stands for the changed value.
+        is_rewritten: whether the current statement comes from `desugaring`.
         borrowed, members, inlined, block_loops, flag_tests: as in `CompiledMethod`.
     """
 
@@ -123,6 +124,7 @@ class MethodNames:
         self.else_conditions: dict[int, set[Span]] = {}
         self.certain_lookups: set[tuple[str, Span]] = set()
         self.followed_changes: set[ast.expr] = set()
+        self.is_rewritten = False
         self.borrowed: dict[str, Borrowed] = {}
         self.members: set[str] = set()
         self.inlined: set[str] = set()

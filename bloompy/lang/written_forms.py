@@ -127,8 +127,8 @@ class _SupportCallRemover(ast.NodeTransformer):
             case ("items_of", [ast.SetComp(ast.Tuple([_, item]), loops)]):
                 return ast.ListComp(item, loops)
             case ("is_sequence", [value, ast.Constant(int(length))]):
-                items = ["_"] * length + ["*_"] * len(node.keywords)
-                return ast.Name(f"({ast.unparse(value)} matches [{', '.join(items)}])", ast.Load())
+                patterns = ["_"] * length + ["*_"] * len(node.keywords)
+                return ast.Name(f"({ast.unparse(value)} matches [{', '.join(patterns)}])", ast.Load())
             case ("min_by" | "max_by" | "sorted_by", [ast.Call(ast.Name("sorted" | "ranked"), [pairs]) | pairs]):
                 return _call_with_key(function.removesuffix("_by"), pairs, node.keywords) or node
         return node

@@ -4,7 +4,7 @@ import functools
 
 import pytest
 
-from bloompy import Bloom, exec_source, interface, lattice, module, param, rule, scratch, table
+from bloompy import Bloom, KeylessRow, exec_source, interface, lattice, module, param, row, rule, scratch, table
 from bloompy.errors import KeyConflict, RowError, UnknownColumn, UnsupportedStatement, UsageError
 
 
@@ -263,6 +263,67 @@ def test_a_function_returns_one_row_or_a_list_of_rows(result, rows):
     else:
         program.tick()
         assert program.pair.rows() == rows
+
+
+def test_a_row_from_a_helper_with_a_loop_is_a_row():
+    class Cheapest(Shop):
+        chosen = scratch("price, item, note")
+
+        def cheapest(self):
+            for s in sorted(self.stock, key=lambda s: s.price):
+                return s
+            return None
+
+        @rule
+        def choose(self):
+            if self.stock:
+                self.chosen <= row(self.cheapest(), note=self.cheapest() in self.offer)
+
+    shop = Cheapest()
+    shop.stock.insert(("desk", 50))
+    offered(shop)
+    assert shop.chosen.rows() == {(10, "lamp", True)}
+
+
+def test_a_rule_calls_the_methods_of_a_row_class():
+    class Lease(KeylessRow):
+        since: int = 3
+
+        def age(self, now):
+            return now - self.since
+
+    class Holder(Bloom):
+        lease = table(Lease)
+        age = scratch("of_table, of_row")
+
+        @rule
+        def look(self):
+            self.age <= (self.lease.age(10), self.lease[()].age(20))
+
+    holder = Holder()
+    holder.tick()
+    assert holder.age.rows() == {(7, 17)}
+
+
+@pytest.mark.parametrize("choice", ["first, *_ = sorted(self.todo)", "first = {1: min(self.todo)}[1]", "first = sorted(self.todo)[::-1].pop()"])
+def test_a_row_of_one_column_stays_a_row_on_any_way_through_python(choice):
+    source = f"""
+from bloompy import *
+class Worker(Bloom):
+    todo = table("task")
+    done = table("task")
+    @rule
+    def work(self):
+        if self.todo:
+            {choice}
+            self.todo <- first
+            self.done <= first
+"""
+    worker = exec_source(source)["Worker"]()
+    worker.todo.insert("a", "b", "c")
+    worker.tick()
+    worker.tick()
+    assert (worker.done.rows(), worker.todo.rows()) == ({("a",), ("b",)}, {("b",), ("c",)})
 
 
 def test_a_statement_calls_the_function_behind_its_names_once_for_each_row():

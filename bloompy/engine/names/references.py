@@ -57,9 +57,10 @@ def add_rule(walk: Walk, scope_key: str, names: Names, environment: Environment)
 
 
 def classes_in_columns(program: Program) -> list[type]:
-    """Return the user's classes that the types of a program's columns name, with their subclasses. Rules may call their methods."""
+    """Return the user's classes of a program's rows and columns, with their subclasses. Rules may call their methods."""
     classes: dict[type, None] = {}
     waiting: list[Any] = [column.type for collection in program.collections for column in collection.schema.columns]
+    waiting += [collection.schema.row for collection in program.collections]
     while waiting:
         annotation = waiting.pop()
         if not isinstance(annotation, type):

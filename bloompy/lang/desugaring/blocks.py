@@ -73,6 +73,7 @@ class BlockFlattener:
             self._changes = [change for change in self._changes if change.path and change.line in own_lines]
             # After `if …: return`, the rest of the method is a block.
             self._is_in_block = bool(path) or isinstance(statement, ast.For | ast.If | ast.Match)
+            self._names.is_rewritten = False
             if not self._is_in_block and self._try_as_written(statement, local):
                 continue
             path = self._block([statement], local, path)
@@ -183,6 +184,7 @@ class BlockFlattener:
     def _accept_rewriting(self, statement: ast.stmt, path: Path) -> None:
         """Note that we use the rewritten form of a statement, or of the head of a block."""
         rewriter = self._rewriter
+        self._names.is_rewritten = True
         self._names.read_as_value |= rewriter.compiled_names
         self.needed_lists |= rewriter.compiled_names & self._temporary_lists
         warn_of_stale_reads(self._names, rewriter.reads, self._changes, path, statement)

@@ -112,6 +112,13 @@ class Rewriter:
                 return value
             case ast.IfExp(test, then, otherwise):
                 return changed(node, test=self.condition(test, local), body=self.value(then, local), orelse=self.value(otherwise, local))
+            case ast.Compare(left, [ast.Is() | ast.IsNot() as operator], [ast.Constant(None)]):
+                value = self.value(left, local)
+                is_from_helper = (local.helper is not None and isinstance(left, ast.Name)) or isinstance(left, ast.Call)
+                if is_from_helper and isinstance(value, ast.Name) and direct_row(self.names, value) is not None:
+                    # Another call may pass or return None, so this test is no mistake.
+                    return placed(ast.Constant(isinstance(operator, ast.IsNot)), node)
+                return self._idiom(changed(node, left=value))
             case ast.UnaryOp(ast.Not(), operand):
                 return changed(node, operand=self.condition(operand, local))
         return self._idiom(self._keep_tuple_key(node, self._children(node, local)))

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import ast
 import inspect
+from functools import partial
 from types import FunctionType
 from typing import TYPE_CHECKING, Any
 
@@ -14,6 +15,7 @@ from bloompy.errors import ArityError, SourceNotAvailable, UnknownName, Unsuppor
 from bloompy.lang.borrowed_names import object_in
 from bloompy.lang.desugaring.branches import branches_of
 from bloompy.lang.desugaring.local_names import AFTER_LOOP, NOT_YET, LocalNames, assigned_names, check_size, is_pattern, unpack
+from bloompy.lang.desugaring.row_idioms import in_each_branch
 from bloompy.lang.desugaring.shapes import calls, has_star, holds_queries, is_choice, is_row
 from bloompy.lang.desugaring.stale_reads import Read
 from bloompy.lang.desugaring.templates import built, opened, placed, query_of, tuple_of
@@ -227,12 +229,11 @@ class Inliner:
                 case _ if assignment := local.begin_assignment(statement):
                     self._assign(*assignment, local)
                 case ast.For(target, source, [ast.If(test, [answer])]):
-                    inner = local.copy()
-                    loops = rewriter.loop(target, rewriter.value(source, local), inner)
-                    hits = query_of(placed(ast.Constant(True), test), [*loops, rewriter.condition(test, inner)], statement)
+                    search = query_of(placed(ast.Constant(True), test), [ast.comprehension(target, source, [test], 0)], statement)
+                    has_hit = in_each_branch(self._names, rewriter.value(search, local), partial(built, self._names, "any(_0)", statement))
                     local.meanings |= dict.fromkeys(assigned_names(statement), AFTER_LOOP)
                     if_hit = self._result([answer], local, at)
-                    return built(self._names, "_0 if any(_1) else _2", statement, if_hit, hits, self._result(body[i + 1 :], local, at))
+                    return built(self._names, "_0 if _1 else _2", statement, if_hit, has_hit, self._result(body[i + 1 :], local, at))
                 case ast.If() | ast.Match():
                     if any(isinstance(node, ast.Return | ast.Raise | ast.Assert) for node in all_nodes(statement)):
                         return self._result_of_branches(statement, body[i + 1 :], local, at)

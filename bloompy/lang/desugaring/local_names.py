@@ -91,7 +91,7 @@ class LocalNames:
 
     def for_loop(self) -> LocalNames:
         """Return the names at the start of a loop's body."""
-        return evolve(self.copy(), outside_loop=frozenset(filter(self.has_value, self.meanings)))
+        return evolve(self.copy(), outside_loop=frozenset(filter(self.has_value, self.meanings)), read_later={*self.read_later})
 
     def has_value(self, name: str) -> bool:
         return isinstance(self.meanings.get(name), Definition)

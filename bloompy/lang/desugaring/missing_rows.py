@@ -55,8 +55,9 @@ class MissingRows:
         for lookup in self._lookups.get(assignment, ()):
             tests = (node for node in expressions(rule.query) if isinstance(node, nodes.Member))
             is_tested = any((test.collection, test.key) == (lookup.collection, lookup.key) for test in tests)
-            if not is_tested and applies_without(self._names, rule.query, lookup):
+            deletes_it = rule.operator == "<-" and rule.head == lookup.collection
+            if not is_tested and not deletes_it and applies_without(self._names, rule.query, lookup):
                 message = f"line {rule.span.line} applies even if {assignment.name} finds no row"
-                warn_at(self._names, assignment.at, message, f"move that line above this one, or {remedy(self._names, lookup)}")
+                warn_at(self._names, assignment.at, message, remedy(self._names, lookup))
                 del self._lookups[assignment]
                 return

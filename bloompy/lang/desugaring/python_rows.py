@@ -16,6 +16,7 @@ from bloompy.lang.desugaring.shapes import (
     aggregate_in,
     calls,
     direct_row,
+    is_hidden_row,
     is_query,
     is_row,
     is_users_call,
@@ -37,6 +38,8 @@ def as_query(names: MethodNames, node: ast.expr, target: Collection | None, widt
     if _is_sorted(names, node) and reads_collections(names, node):
         shape = item_shape_of(names, node)
         return _unpacking(names, node, len(shape)) if isinstance(shape, tuple) else query_of(*opened(names, node), node)
+    if is_hidden_row(names, node) and not _returns_rows(names, node, width or 1):
+        return query_of(node, [], node)
     if width != target.schema.width:
         return node
     if width > 1 and _is_joined_tuple(names, node):
@@ -50,10 +53,15 @@ def as_query(names: MethodNames, node: ast.expr, target: Collection | None, widt
 def with_columns(names: MethodNames, query: Query, target: Collection | None, width: int | None) -> Query:
     """Take the head of a query apart, if it is the result of a function, the item of a Python value, or a joined tuple."""
     head = query.elt
+    if target is not None and width == 1 and not target.lattice and not target.schema.key_is_tuple and is_hidden_row(names, head):
+        column = target.schema.key_names or target.schema.names
+        return changed(query, elt=built(names, f"key_in(_0, {column!r})", head, head))
     if target is None or width != target.schema.width or width == 1:
         return query
     items = [loop.target.id for loop in query.generators if isinstance(loop.target, ast.Name) and not is_query(names, loop.iter)]
-    if not (head.id in items if isinstance(head, ast.Name) else _returns_rows(names, head, width) or _is_joined_tuple(names, head)):
+    if not (
+        head.id in items if isinstance(head, ast.Name) else _returns_rows(names, head, width) or _is_joined_tuple(names, head)
+    ) and not is_hidden_row(names, head):
         return query
     columns = _unpacking(names, built(names, f"(row_in(_0, {width}),)", head, head), width)
     return changed(query, elt=columns.elt, generators=[*query.generators, *columns.generators])

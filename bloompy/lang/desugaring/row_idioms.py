@@ -16,9 +16,21 @@ from bloompy.base.human_readable_text import did_you_mean
 from bloompy.errors import UnknownColumn
 from bloompy.ir.nodes import Collection
 from bloompy.lang.desugaring.query_lists import as_items
-from bloompy.lang.desugaring.shapes import calls, direct_row, has_star, is_choice, is_none, is_query, is_row, may_be_row, outcomes, shape_of
+from bloompy.lang.desugaring.shapes import (
+    calls,
+    direct_row,
+    has_star,
+    is_choice,
+    is_hidden_row,
+    is_none,
+    is_query,
+    is_row,
+    outcomes,
+    shape_of,
+)
 from bloompy.lang.desugaring.templates import built, negated, placed, query_of, tuple_of
-from bloompy.lang.support_functions import key_in, max_by, min_by, raised
+from bloompy.lang.singleton_columns import is_method_of_rows
+from bloompy.lang.support_functions import max_by, min_by, raised
 from bloompy.lang.symbol_table import MethodNames, shown
 from bloompy.lang.syntax_trees import changed
 
@@ -175,6 +187,8 @@ def _is_there(names: MethodNames, node: ast.expr, test_value: Callable[[ast.expr
 def _attribute(names: MethodNames, node: ast.Attribute) -> ast.expr:
     """Rewrite `x.column`, and check the column if the compiler cannot."""
     owner = _known_to_exist(names, node.value)
+    if (table := names.collection(owner)) is not None and is_method_of_rows(table, node.attr):
+        owner = _only_row(names, owner)
     if is_choice(names, owner):
         return in_each_branch(names, owner, lambda chosen: _attribute(names, changed(node, value=chosen)))
     if (columns := _named_columns(names, owner)) is not None:
@@ -216,8 +230,7 @@ def _with_key(names: MethodNames, node: ast.expr, source: Collection, key: ast.e
     if calls(names, key, declarations.row):
         return rebuild(_key_by_names(names, source, key))
     row = as_row(names, key)
-    is_opaque = isinstance(key, ast.Name | ast.Call | ast.Subscript) and not is_row(names, key) and not calls(names, key, key_in)
-    if is_opaque and not source.schema.key_is_tuple and may_be_row(names, key):
+    if not source.schema.key_is_tuple and is_hidden_row(names, key):
         return rebuild(built(names, f"key_in(_0, {source.schema.key_names!r})", key, key))
     if not is_choice(names, row):
         return node if row is key else rebuild(row)

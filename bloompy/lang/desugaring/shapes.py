@@ -11,7 +11,7 @@ from typing import Any, TypeAlias
 from bloompy import declarations
 from bloompy.ir.nodes import Collection
 from bloompy.lang import aggregate_call_compiler
-from bloompy.lang.support_functions import dict_of, items_of, keyed, max_by, min_by, ranked, sorted_by, unpacked, with_state
+from bloompy.lang.support_functions import items_of, key_in, keyed, max_by, min_by, ranked, sorted_by, unpacked, with_state
 from bloompy.lang.symbol_table import AsRow, MayBeRow, MethodNames
 from bloompy.lang.syntax_trees import all_nodes
 from bloompy.user_code.ownership import Owner, owner_of
@@ -93,18 +93,37 @@ def is_choice(names: MethodNames, node: ast.expr) -> bool:
 
 def may_be_row(names: MethodNames, node: ast.expr) -> bool:
     """Return whether only the running rule can tell if this value, or one of its items, is a row of a collection."""
-    for part in all_nodes(node):
-        match part:
-            case ast.Name(_, MayBeRow()):
-                return True
-            case ast.Call(_, [ast.SetComp(ast.Call(_, [key, item]))]) if calls(names, part, dict_of, items_of):
-                if is_row(names, item) or (is_row(names, key) and calls(names, part, dict_of)):
-                    return True
-            case ast.Call(ast.Name(), _, state) if any(isinstance(item.value, ast.SetComp) for item in state) and calls(
-                names, part, with_state
-            ):
-                return True
-    return False
+    match node:
+        case ast.Name(_, MayBeRow()):
+            return True
+        case ast.Call(_, _, state) if calls(names, node, with_state):
+            return any(isinstance(part.value, ast.SetComp) for part in state)
+        case ast.Call(_, [ast.SetComp(ast.Call(_, [_, item]))]) if calls(names, node, items_of):
+            items = [item]
+        case ast.Call(_, items) if calls(names, node, keyed):
+            pass
+        case ast.Call(function, arguments) if not is_query(names, node) and not calls(names, node, len, sum, any, all, bool, str, key_in):
+            owner = function.value if isinstance(function, ast.Attribute) else function
+            return any(may_be_row(names, part) for part in (owner, *arguments))
+        case ast.Subscript(whole) | ast.Starred(whole):
+            return not is_row(names, whole) and may_be_row(names, whole)
+        case ast.GeneratorExp(item) | ast.ListComp(item) | ast.SetComp(item) | ast.DictComp(_, item):
+            items = [item]
+        case ast.IfExp(_, first, second) | ast.BinOp(first, _, second):
+            items = [first, second]
+        case ast.List(items) | ast.Tuple(items) | ast.Set(items) | ast.Dict(_, items) | ast.BoolOp(_, items):
+            pass
+        case _:
+            return False
+    return any(is_row(names, item) or may_be_row(names, item) for item in items)
+
+
+def is_hidden_row(names: MethodNames, node: ast.expr) -> bool:
+    """Return whether this very value may be a row, although we cannot tell its collection."""
+    is_container = calls(names, node, tuple, list, set, frozenset, dict, sorted)
+    return (
+        isinstance(node, ast.Name | ast.Call | ast.Subscript) and not is_container and not is_row(names, node) and may_be_row(names, node)
+    )
 
 
 def direct_row(names: MethodNames, node: ast.expr) -> Collection | None:
@@ -126,6 +145,8 @@ def shape_of(names: MethodNames, node: ast.expr) -> Shape:
             return mark.collection
         case ast.Tuple(items) if not has_star(items):
             return tuple(shape_of(names, item) for item in items)
+        case ast.Subscript(ast.Call(_, [source, _, ast.Constant(star)]) as call, ast.Constant(position)) if calls(names, call, unpacked):
+            return None if position == star else item_shape_of(names, source)
         case ast.Subscript(sequence, index) if not isinstance(index, ast.Slice):
             whole = shape_of(names, sequence)
             if isinstance(whole, tuple) and isinstance(index, ast.Constant) and isinstance(index.value, int):
@@ -159,6 +180,8 @@ def item_shape_of(names: MethodNames, node: ast.expr) -> Shape:
             return item_shape_of(names, source)
         case ast.IfExp(_, first, second) | ast.BinOp(first, ast.Add(), second):
             return _common([item_shape_of(names, first), item_shape_of(names, second)])
+        case ast.Subscript(ast.Call(_, [source, _, ast.Constant(star)]) as call, ast.Constant(position)) if calls(names, call, unpacked):
+            return item_shape_of(names, source) if position == star else None
         case ast.Subscript(source, ast.Slice()):
             return item_shape_of(names, source)
         case ast.Call(_, [source, *more]):

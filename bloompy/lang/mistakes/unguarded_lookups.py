@@ -259,6 +259,9 @@ class _QueryWithoutRow:
                     (construct if way is not None and not is_true else way, not is_true)
                     for way, is_true in self.condition_outcomes(operand, python)
                 )
+            case ast.GeneratorExp(_, [loop]) | ast.ListComp(_, [loop]) | ast.SetComp(_, [loop]) | ast.DictComp(_, _, [loop]) if loop.ifs:
+                if self.and_or_outcomes(False, loop.ifs, python) == {(None, False)}:
+                    return _needing_all([self.template_outcomes(loop.iter, python)])  # No item passes without the row.
             case ast.BoolOp(operator, values):
                 return self.and_or_outcomes(isinstance(operator, ast.Or), values, python)
             case ast.IfExp(test, then, otherwise):
