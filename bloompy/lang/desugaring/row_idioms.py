@@ -83,7 +83,8 @@ def _call(names: MethodNames, node: ast.Call) -> ast.expr:
                 return built(names, "_0 if _1 else None", node, lookup, test)
             return _with_key(names, node, collection, key, lambda new_key: changed(node, args=[new_key, *more]))
         case ast.Call(source, [key]) if (collection := names.collection(source)) is not None:
-            if all(is_row(names, outcome) or is_none(outcome) for outcome in outcomes(key)) and is_choice(names, key):
+            chooses_row = is_choice(names, key) and all(is_row(names, outcome) or is_none(outcome) for outcome in outcomes(key))
+            if chooses_row or (len(collection.schema.key_indexes) > 1 and is_hidden_row(names, key)):
                 return changed(node, args=[_key_by_names(names, collection, key)])
             return _with_key(names, node, collection, key, lambda new_key: changed(node, args=[new_key]))
         case ast.Call(_, [_, *_]) if calls(names, node, declarations.row):

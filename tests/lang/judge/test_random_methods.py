@@ -15,7 +15,7 @@ from tests.lang.judge.verdicts import Verdict, judge
     "is_flat",
     [
         pytest.param(True, id="flat", marks=pytest.mark.campaign(size=100)),
-        pytest.param(False, id="blocks and helpers", marks=pytest.mark.campaign(size=400, regressions=[4327, 6023, 6736, 8062, 8129])),
+        pytest.param(False, id="blocks and helpers", marks=pytest.mark.campaign(size=400, regressions=[4327, 6023, 6736, 8062, 8129, 203490])),
     ],
 )
 def test_random_methods_mean_what_they_mean_in_python(is_flat: bool, seeds: Seeds) -> None:
