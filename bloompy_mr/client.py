@@ -122,6 +122,10 @@ class Client:
         assert self._connection is not None
         return self._connection
 
+    def _ask(self, question: str, *values: Any) -> Any:
+        """Send a request to the JobTracker on the channel `question`, and return the reply."""
+        return self._rpc.ask(question, *values)
+
     def check_running(self) -> None:
         """Raise NodeStopped if the client cannot send requests: it was never started, it is closed, or its background thread is gone."""
         if self._connection is None:
@@ -253,7 +257,7 @@ class Client:
         """
         row = (name, self.identity(user)["user"], priority, len(hosts), reduces, hosts, file.code, file.settings, file.signature)
         try:
-            reply = self._rpc.ask("submit", *row)
+            reply = self._ask("submit", *row)
         except WireError as error:
             sizes = f"{len(file.code):,} bytes of code and data, {counted(len(hosts), 'map task')}"
             hint = "move large data from your functions to side_files, or use larger splits, which make fewer tasks"
@@ -332,7 +336,7 @@ class Client:
             UnknownJob: the JobTracker has no such job.
             CallTimeout: the JobTracker does not answer.
         """
-        reply = self._rpc.ask("ask_status", jobid)
+        reply = self._ask("ask_status", jobid)
         if reply.status == "UNKNOWN":
             hint = "bloompy mr jobs lists all jobs; a JobTracker without --store forgets them when it restarts"
             raise UnknownJob(f"the JobTracker has no job {jobid}", hint=hint)
@@ -452,7 +456,7 @@ class Client:
         Raises:
             UnknownJob: the JobTracker has no such job.
         """
-        if not self._rpc.ask("kill_job", jobid).known:
+        if not self._ask("kill_job", jobid).known:
             raise UnknownJob(f"the JobTracker has no job {jobid}", hint="bloompy mr jobs lists all jobs")
 
     def set_priority(self, jobid: int, priority: int) -> None:
@@ -461,17 +465,17 @@ class Client:
         Raises:
             UnknownJob: no job with this number is running.
         """
-        if not self._rpc.ask("set_priority", jobid, priority).known:
+        if not self._ask("set_priority", jobid, priority).known:
             raise UnknownJob(f"job {jobid} is not running", hint="bloompy mr jobs lists all jobs")
 
     def jobs(self) -> list[ListedJob]:
         """List the jobs of the JobTracker. A client with a user's certificate gets only the jobs of that user."""
-        return [ListedJob(*row) for row in self._rpc.ask("ask_jobs").jobs]
+        return [ListedJob(*row) for row in self._ask("ask_jobs").jobs]
 
     def attempts(self, jobid: int) -> list[ListedAttempt]:
         """List the attempts of a job: which task ran on which TaskTracker, and how it ended."""
         attempts = []
-        for *columns, reason in self._rpc.ask("ask_attempts", jobid).attempts:
+        for *columns, reason in self._ask("ask_attempts", jobid).attempts:
             attempt = ListedAttempt(*columns)
             attempt.reason = reason
             attempts.append(attempt)
@@ -502,7 +506,7 @@ class Client:
             while True:
                 # Read the status before the logs, so that the last round includes everything up to the end of the job.
                 is_over = self.status(jobid).over
-                for taskid, n, kind, tracker, state, address in self._rpc.ask("ask_logs", jobid).logs:
+                for taskid, n, kind, tracker, state, address in self._ask("ask_logs", jobid).logs:
                     if (taskid, n) in finished_attempts or task not in (None, taskid) or address in unreachable_addresses:
                         continue
                     try:
@@ -525,7 +529,7 @@ class Client:
 
     def trackers(self) -> list[ListedTracker]:
         """List the live TaskTrackers."""
-        return [ListedTracker(*row) for row in self._rpc.ask("ask_trackers").trackers]
+        return [ListedTracker(*row) for row in self._ask("ask_trackers").trackers]
 
 
 def _warn_of_lacking_settings(status: JobStatus) -> None:

@@ -49,17 +49,20 @@ class _InProcessClient(Client):
         if (error := self._cluster._jobtracker_node.error) is not None:
             raise ended_by(f"the JobTracker at {self.jobtracker}", error, "mend the cause, and start a new cluster", ClusterError)
 
+    def _ask(self, question: str, *values: Any) -> Any:
+        try:
+            return super()._ask(question, *values)
+        except CallTimeout:
+            self.check_running()  # The JobTracker may have ended while the request was in flight.
+            raise
+
     def status(self, jobid: int) -> JobStatus:
         """Return the state of a job, as `Client.status` does.
 
         Raises:
             ClusterError: the job can never finish, because the cluster has lost its TaskTrackers and cannot start new ones.
         """
-        try:
-            status = super().status(jobid)
-        except CallTimeout:
-            self.check_running()  # The JobTracker may have ended while the request was in flight.
-            raise
+        status = super().status(jobid)
         # Both `wait` and executors poll this method, so neither waits for ever.
         if not status.over:
             self._cluster._check_can_run_jobs()

@@ -191,7 +191,10 @@ def test_a_tracker_that_stops_amid_events_inserts_none_into_its_stopped_node(mon
 
 
 @pytest.mark.slow
-def test_a_request_in_flight_learns_why_the_jobtracker_has_ended(monkeypatch):
+@pytest.mark.parametrize("method", ["submit", "status", "jobs"])
+def test_a_request_in_flight_learns_why_the_jobtracker_has_ended(method, text, tmp_path, monkeypatch):
+    arguments = {"submit": (Job(map=lambda key, line: ()), str(text), str(tmp_path / "out")), "status": (1,), "jobs": ()}
+
     def die(*request):
         cluster._jobtracker_node.abort(Planted())
         until(lambda: cluster._jobtracker_node.error)
@@ -199,6 +202,6 @@ def test_a_request_in_flight_learns_why_the_jobtracker_has_ended(monkeypatch):
 
     with pytest.raises(Planted), LocalCluster(0) as cluster:  # noqa: PT012 - the end of the block raises the cause again
         monkeypatch.setattr(cluster.client._connection, "ask", die)
-        asked = in_thread(lambda: cluster.client.status(1))
+        asked = in_thread(lambda: getattr(cluster.client, method)(*arguments[method]))
         asked.exception(HANG_S)
     assert_clear(asked, ClusterError, cause=Planted)
