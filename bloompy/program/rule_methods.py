@@ -58,7 +58,7 @@ def compile_rule_methods(cls: type[ProgramClass], collections: Mapping[str, node
 
 def _is_outdated(owner: type[ProgramClass], name: str, scope: ClassScope) -> bool:
     """Return whether a subclass with this scope needs other rules for the method `name` than its `owner` has."""
-    method = owner._own_rules[name]
+    method = compiled_method(owner, name)
     for member_name in method.members:
         member = scope.members.get(member_name)
         if member_name in method.inlined:
@@ -79,7 +79,11 @@ def _is_outdated(owner: type[ProgramClass], name: str, scope: ClassScope) -> boo
 def compiled_method(cls: type[ProgramClass], name: str) -> CompiledMethod:
     """Return the rules that a class has for a method: its own, or those of the base class that defines the method."""
     owner: type[ProgramClass] = cls if name in cls._own_rules else cls._owners[name]
-    return owner._own_rules[name]
+    method: CompiledMethod | tuple[list[nodes.Rule], list[nodes.Collection]] = owner._own_rules[name]
+    if isinstance(method, tuple):
+        # A client of an earlier release has pickled this class for a job. Its methods had only rules and temporaries.
+        return CompiledMethod(*method, borrowed={}, members=(), inlined=(), block_loops=(), flag_tests={})
+    return method
 
 
 def _class_scope(cls: type[ProgramClass], collections: Mapping[str, nodes.Collection], root: type) -> ClassScope:
