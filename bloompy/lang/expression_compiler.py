@@ -349,8 +349,6 @@ class ExpressionCompiler(QueryBindings):
             return nodes.Python(template, parts, self.span(node), self._growth(function))
         if isinstance(function, ast.Name) and function.id not in self.rows and function.id not in self.values:
             return self._call_of_name(node, function)
-        if isinstance(function, ast.Lambda):
-            raise UnsupportedStatement("this lambda is called at once", self.span(function), hint="write the expression itself")
         return self.python(node)
 
     def _call_of_name(self, node: ast.Call, function: ast.Name) -> nodes.Expression:

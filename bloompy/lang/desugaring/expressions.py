@@ -88,7 +88,7 @@ class Rewriter:
                 return self._noted(call, self._idiom(changed(call, func=name, args=[row])))
             case ast.Call():
                 call = self._children(node, local)
-                if isinstance(call.func, ast.Lambda) and isinstance(node.func, ast.Name) and not call.keywords:
+                if isinstance(call.func, ast.Lambda) and not call.keywords:
                     return self._noted(node, self._applied(call.func, *call.args))
                 if node.args and isinstance(node.args[0], ast.Name) and calls(self.names, call, *FOLDS):
                     call.args[0] = self.items(node.args[0], local)
@@ -295,10 +295,9 @@ class Rewriter:
 
     def _applied(self, function: ast.expr, *arguments: ast.expr) -> ast.expr:
         """Return the expression for a call. The function and its arguments are rewritten already."""
+        argument_count = None if has_star(arguments) else len(arguments)
         match function:
-            case ast.Lambda(ast.arguments([], parameters, None, [], [], None), body) if len(parameters) == len(arguments) and not has_star(
-                arguments
-            ):
+            case ast.Lambda(ast.arguments([], parameters, None, [], [], None), body) if len(parameters) == argument_count:
                 local = LocalNames(self.names, {})
                 for parameter, argument in zip(parameters, arguments, strict=True):
                     local.define(parameter.arg, argument)
