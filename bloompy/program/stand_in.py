@@ -27,6 +27,11 @@ def stand_in(cls: type[ProgramClass], params: Mapping[str, Any]) -> Any:
     return instance
 
 
+def params_of(instance: Any) -> dict[str, Any]:
+    """Return the attributes of a stand-in, without those that only take the place of the state."""
+    return {name: value for name, value in vars(instance).items() if type(value) not in (_HiddenState, _HiddenMachine)}
+
+
 def _hidden_read_error(name: str) -> UsageError:
     hint = f"write self.{name} in the `def` of a method that the rule calls by its name, or pass the value as an argument"
     return UsageError(f"a helper method reads self.{name} in a way that its rule cannot follow", hint=hint)

@@ -25,6 +25,8 @@ import cloudpickle  # type: ignore[import-untyped]
 
 from bloompy.ir.nodes import Collection, Rule
 from bloompy.program import Bloom
+from bloompy.program.stand_in import params_of
+from bloompy.schema import Schema
 from bloompy.user_code.bytecode import behaviour_of, names_in
 from bloompy.user_code.impure_functions import ENVIRONMENT, look_up
 from bloompy.user_code.names import Names, Use
@@ -143,6 +145,8 @@ class _DigestPickler(pickle.Pickler):
                 return "rule", obj.operator, obj.by_key, obj.query
             case Collection():
                 return "collection", obj.name, obj.schema, obj.default
+            case Schema() if is_users(obj.row, self._homes):
+                return "schema", obj.columns, obj.row  # Rules can call the methods of the row class.
             case CodeType():
                 return "code", *behaviour_of(obj)
             case MethodType():
@@ -180,7 +184,7 @@ class _DigestPickler(pickle.Pickler):
         classes = [base for base in type(flow).__mro__ if is_users(base, self._homes)]
         members: list[tuple[Any, str, Any]]
         members = [(owner, name, value) for owner in classes for name, value in _written_members(owner).items()]
-        members += [(vars(flow), name, value) for name, value in vars(flow).items()]
+        members += [(vars(flow), name, value) for name, value in params_of(flow).items()]
         # A function that gets the whole flow may use any of it.
         uses_all = any(reached.value is flow or reached.value is type(flow) for reached in walk.reached)
         used = [(name, value) for owner, name, value in members if uses_all or (id(owner), name) in walk.paths.lookups]

@@ -149,7 +149,8 @@ def a_step_runs_again_after_an_edit(ways: Sequence[Way], folder: Path) -> None:
     def run(offset: int) -> tuple[list[int], bool]:
         flow = loaded(ways, f"x + {offset}", FLOW.replace("TYPE", "int")).Program(given=folder / "given.csv")
         report = flow.run(small=0, work=folder / "work", on=Committing(folder / os.urandom(4).hex()))
-        return [row.value for row in flow.result], report.steps[0].reused
+        (step,) = (step for step in report.steps if "result" in step.fills)
+        return [row.value for row in flow.result], step.reused
 
     assert [run(10), run(20), run(10)] == [([11], False), ([21], False), ([11], not has_tag(ways, "blind"))]
 

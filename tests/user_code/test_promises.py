@@ -23,7 +23,7 @@ def test_the_promises_hold_on_a_way(way, tmp_path):
             promise([WAYS[way]], tmp_path)
 
 
-@pytest.mark.campaign(size=14)
+@pytest.mark.campaign(size=20)
 @pytest.mark.parametrize("promise", EXPENSIVE)
 def test_an_expensive_promise_holds_on_each_way(promise, seeds, tmp_path_factory):
     for way in seeds.cases(list(reversed(WAYS.values()))):

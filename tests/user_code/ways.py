@@ -12,7 +12,7 @@ IMPORTS = """
 import abc, collections, contextlib, dataclasses, enum, functools, importlib, json, operator, random, string, sys, time, types, typing
 import weakref
 import attrs, msgspec
-from bloompy import Bloom, agg, interface, invariant, param, rule, scratch, table
+from bloompy import Bloom, KeylessRow, agg, interface, invariant, param, rule, scratch, table
 """
 
 

@@ -16,7 +16,7 @@ from bloompy.checker.description.stimuli import ExternalInput
 from bloompy.checker.reductions.node_permutations import NodePermutation
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
 from bloompy.checker.semantics.state_space import StateSpace
-from bloompy.engine.names.references import add_rule, named_by_query
+from bloompy.engine.names.references import add_rule, classes_in_columns, named_by_query
 from bloompy.ir.nodes import Const, Rule
 from bloompy.user_code.objects import CONTAINERS, is_plain_data
 from bloompy.user_code.ownership import home_of, is_core_file, module_of
@@ -75,6 +75,8 @@ def _values_in(rule: Rule, automaton: NodeAutomaton) -> Iterator[Any]:
         return id(reached.value) in params and not names.isdisjoint(reached.name.split("."))
 
     walk = Walk(stop=is_param)
+    for column_class in classes_in_columns(automaton.program):
+        walk.add_instances(column_class)
     add_rule(walk, rule.scope, named_by_query(rule.query), environment)
     yield from _values_of(walk, is_param)
 

@@ -100,6 +100,10 @@ class SharedState:
         for start in starts:
             walk.add(start)
         walk.run()
+        # The walk stops at schemas, but rules can call the methods of their row classes.
+        for row_class in dict.fromkeys(reached.value.row for reached in walk.reached if type(reached.value) is Schema):
+            walk.add(row_class)
+        walk.run()
         if walk.blind_spots:
             raise CannotWatch(f"the test can reach {walk.blind_spots[0]}")
         watched: list[Any] = [function.value.__globals__ for function, _ in walk.code]
