@@ -15,6 +15,8 @@ if TYPE_CHECKING:
 class KeylessRow(Row):
     """A `Row` class without a key, like the schema `"-> ballot, leader"`. A collection with such rows holds at most one.
 
+        from bloompy import Bloom, KeylessRow, table
+
         class Promise(KeylessRow):
             ballot: int = 0
             leader: str = ""
