@@ -310,7 +310,7 @@ class Machine:
     def deliver(self, collection: str, row: PlainRow) -> None:
         """Add a message or a line from stdin to the input of the next tick. The caller must already have checked the row."""
         with self.lock:
-            self._add_events(collection, (row,))
+            self._events.setdefault(collection, []).append(row)
 
     def _add_events(self, collection: str, rows: Iterable[PlainRow]) -> None:
         """Stage rows that last for one tick. The caller must hold the lock."""

@@ -68,6 +68,11 @@ class OneInputMachine(Machine):
 
     # -- filling the queue
 
+    def deliver(self, collection: str, row: PlainRow) -> None:
+        """Add a message or a line from stdin to the end of the queue. The caller must already have checked the row."""
+        with self.lock:
+            self._enqueue("row", collection, row)
+
     def _add_events(self, collection: str, rows: Iterable[PlainRow]) -> None:
         for row in rows:
             self._enqueue("row", collection, row)

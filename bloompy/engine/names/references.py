@@ -28,11 +28,14 @@ from bloompy.ir.nodes import (
     Select,
 )
 from bloompy.ir.walk import parts
+from bloompy.schema import Row
 from bloompy.user_code.names import Names, Use
 from bloompy.user_code.objects import SCALARS
 from bloompy.user_code.ownership import Owner, owner_of
 from bloompy.user_code.walk import Walk
 
+_COMMON_MODULES = ("builtins", "typing", Row.__module__)
+"""Most classes of columns and rows come from these modules, so we need not ask who owns them."""
 _NO_NAMES = Scope({}, {})
 _PLAIN_USE = Use("global", ())
 
@@ -65,7 +68,7 @@ def classes_in_columns(program: Program) -> list[type]:
         annotation = waiting.pop()
         if not isinstance(annotation, type):
             waiting += typing.get_args(annotation)
-        elif annotation.__module__ not in ("builtins", "typing") and annotation not in classes and owner_of(annotation) is Owner.USER:
+        elif annotation.__module__ not in _COMMON_MODULES and annotation not in classes and owner_of(annotation) is Owner.USER:
             classes[annotation] = None
             waiting += type.__subclasses__(annotation)
     return list(classes)

@@ -186,7 +186,7 @@ class Relation:
         """
         rows_by_key = self.rows
         key_of = self.key
-        new_rows = list[PlainRow]()
+        new_rows: list[PlainRow] = []
         try:
             for row in rows:
                 key = key_of(row)
@@ -236,8 +236,10 @@ class Relation:
                 inserted.append(row)
         if old_lengths is not None:
             # The indexes only need the rows that this call has appended to the two lists.
-            self._unindex(deleted[old_lengths[0] :])
-            self._index(inserted[old_lengths[1] :])
+            if lost := deleted[old_lengths[0] :]:
+                self._unindex(lost)
+            if gained := inserted[old_lengths[1] :]:
+                self._index(gained)
 
     def merge(self, rows: Iterable[PlainRow], touch: Callable[[Relation], None]) -> list[PlainRow]:
         """Merge rows into the existing rows with the same keys. The relation must have lattice columns.
@@ -257,7 +259,7 @@ class Relation:
         schema = self.lattice_schema
         rows_by_key = self.rows
         # Each merge copies the value, so we group the rows by key, and merge each group in one step.
-        groups = dict[Key, list[PlainRow]]()
+        groups: dict[Key, list[PlainRow]] = {}
         name = self.name.rstrip("!")  # for error messages; `name!` holds the standing rows of the scratch `name`
         for row in rows:
             row = schema.lifted(name, row)

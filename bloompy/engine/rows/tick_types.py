@@ -142,7 +142,7 @@ class Expiry(KeyChange):
 class TickBatch:
     """The input of one tick.
 
-    Treat a batch as immutable. This class and `Tick` would be frozen, but freezing costs a microsecond in every tick.
+    Treat a batch as immutable. This class, `DurableChanges` and `Tick` would be frozen, but freezing costs a microsecond in every tick.
 
     Attributes:
         step: the number of the tick, starting at 1.
@@ -164,7 +164,7 @@ class TickBatch:
         return not self.changes and not self.events
 
 
-@frozen
+@define
 class DurableChanges:
     """The changes of durable tables that one tick commits. They include the tick's pending `<+`, `<-` and `<+-`.
 

@@ -55,7 +55,7 @@ def indexed(rows: Mapping[Any, PlainRow], columns: tuple[int, ...]) -> dict[Any,
     If `rows` is an `InvariantRows`, the index is cached there.
     """
     pick = itemgetter(*columns)
-    index = dict[Any, list[PlainRow]]()
+    index: dict[Any, list[PlainRow]] = {}
     if type(rows) is InvariantRows:
         if columns in rows.indexes:
             return rows.indexes[columns]

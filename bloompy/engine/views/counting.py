@@ -135,8 +135,8 @@ class CountedView:
                 self._put(runner, position, relation.inserted)
         else:
             # A row appears in these lists once for each derivation.
-            lost = list[PlainRow]()
-            gained = list[PlainRow]()
+            lost: list[PlainRow] = []
+            gained: list[PlainRow] = []
             for runner, changes in changed:
                 start = len(gained)
                 self._collect_changes(runner, changes, lost, gained)

@@ -189,8 +189,8 @@ class LazyRankDelta:
     @cached_property
     def rows(self) -> tuple[list[PlainRow], list[PlainRow]]:
         """A pair of lists: the inserted rows, and the deleted rows."""
-        before = dict[PlainRow, None]()
-        after = dict[PlainRow, None]()
+        before: dict[PlainRow, None] = {}
+        after: dict[PlainRow, None] = {}
         for partition, rankings in self._rankings.items():
             for rows, ranking in zip((before, after), rankings, strict=True):
                 if ranking is not None:
