@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from bloompy import declarations
+from bloompy.lang.class_scope import TICK_VALUES
 from bloompy.lang.desugaring.local_names import assigned_names
-from bloompy.lang.desugaring.paths import Path, Test, clauses_of, conjuncts
+from bloompy.lang.desugaring.paths import Path, Test, clauses_of
 from bloompy.lang.desugaring.shapes import reads_collections
 from bloompy.lang.desugaring.templates import built, placed, query_of
 from bloompy.lang.symbol_table import AsVariable, MethodNames
+from bloompy.lang.syntax_trees import all_nodes
 
 
 def violations(names: MethodNames, statement: ast.Assert | ast.Raise, message: ast.expr | None, path: Path) -> Iterator[ast.expr]:
@@ -33,12 +35,25 @@ def _query(names: MethodNames, at: ast.stmt, message: ast.expr, path: Path) -> a
     return query_of(placed(ast.Call(function, [], keywords), at), clauses_of(path), at)
 
 
-def rows_asserted(names: MethodNames, test: ast.expr) -> Iterator[Test]:
-    """Yield each `key in self.table` of an assertion. With these on their path, the lines below get no warning of a missing row.
+def leaves_only_by_raise(statement: ast.If | ast.Match) -> bool:
+    """Return whether no branch skips the lines below with `continue` or `return`. Such a statement is at most an assertion for them."""
+    return not any(isinstance(node, ast.Continue | ast.Return) for node in all_nodes(statement))
 
-    Other conditions stay out, because they could make a rule depend on itself through a negation, or make its rows transient.
+
+def asserted_tests(names: MethodNames, conditions: Iterable[ast.expr]) -> Iterator[Test]:
+    """Yield those conditions of an assertion that the lines below get on their path.
+
+    The tick fails if a condition is false, so these lines need none of them. But with them, the tick fails with the author's own error,
+    and a lookup gets no warning of a missing row. We stop at the first one that reads the state, other than `key in self.table`.
+    It could drop a binding for a missing row, make a rule depend on itself through a negation, or make its rows transient.
     """
-    for part in conjuncts(test):
-        match part:
-            case ast.Compare(_, [ast.In()], [source]) if (table := names.collection(source)) is not None and table.kind == "table":
-                yield Test(part)
+    for condition in conditions:
+        match condition:
+            case ast.Compare(key, [ast.In()], [source]) if (table := names.collection(source)) is not None and table.kind == "table":
+                operand = key
+            case _:
+                operand = condition
+        reads_tick = any(isinstance(node, ast.Attribute) and names.path(node) in TICK_VALUES for node in all_nodes(operand))
+        if reads_tick or reads_collections(names, operand):
+            return
+        yield Test(condition)

@@ -9,13 +9,15 @@ from tests.lang.judge.drawing import random_program
 from tests.lang.judge.shrinking import report
 from tests.lang.judge.verdicts import Verdict, judge
 
+REGRESSIONS = [4327, 6023, 6736, 8062, 8129, 203490, 405829, 406536, 406830]
+
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "is_flat",
     [
         pytest.param(True, id="flat", marks=pytest.mark.campaign(size=100)),
-        pytest.param(False, id="blocks and helpers", marks=pytest.mark.campaign(size=400, regressions=[4327, 6023, 6736, 8062, 8129, 203490])),
+        pytest.param(False, id="blocks and helpers", marks=pytest.mark.campaign(size=400, regressions=REGRESSIONS)),
     ],
 )
 def test_random_methods_mean_what_they_mean_in_python(is_flat: bool, seeds: Seeds) -> None:
