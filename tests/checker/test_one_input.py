@@ -1,5 +1,5 @@
 """A model gives each input its own tick if the class has `__batch__ = "message"`. `judge/` compares that with simulations."""
-# ruff: noqa: B015
+# ruff: noqa: B015 - Bloom statements look like unused comparisons.
 # mypy: disable-error-code="operator"
 # fmt: off
 

@@ -1,5 +1,5 @@
 """Simulated nodes and groups obey `__batch__ = "message"`, and give the same results."""
-# ruff: noqa: B015
+# ruff: noqa: B015 - Bloom statements look like unused comparisons.
 # mypy: disable-error-code="operator"
 # fmt: off
 

@@ -1,5 +1,5 @@
 """`Row` classes with defaults or without a key, in rules and outside."""
-# ruff: noqa: B015
+# ruff: noqa: B015 - Bloom statements look like unused comparisons.
 # fmt: off
 
 import dataclasses

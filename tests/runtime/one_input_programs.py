@@ -1,5 +1,5 @@
 """Programs that lose updates unless each tick takes one input. The tests of nodes, groups and models share them."""
-# ruff: noqa: B015
+# ruff: noqa: B015 - Bloom statements look like unused comparisons.
 # mypy: disable-error-code="operator"
 # fmt: off
 

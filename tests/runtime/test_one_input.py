@@ -1,5 +1,5 @@
 """With `__batch__ = "message"`, each tick takes one input: in a class, with `tick()`, and on real nodes."""
-# ruff: noqa: B015
+# ruff: noqa: B015 - Bloom statements look like unused comparisons.
 # mypy: disable-error-code="operator"
 # fmt: off
 

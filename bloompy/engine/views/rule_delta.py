@@ -87,7 +87,7 @@ def difference(runner: RuleRunner, changes: RuleInputChanges, lost: Any, gained:
         # The old state did not have the inserted rows, and the new state does not have the deleted rows.
         try:
             runner.contribute(_without(runner, affected, changes, inserted=True), lost, True)
-        except Exception as error:
+        except Exception as error:  # The rule can call any function.
             raise OldStateError from error
         runner.contribute(_without(runner, affected, changes, inserted=False), gained, False)
 
