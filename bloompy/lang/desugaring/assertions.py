@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator
 from bloompy import declarations
 from bloompy.lang.class_scope import TICK_VALUES
 from bloompy.lang.desugaring.local_names import assigned_names
-from bloompy.lang.desugaring.paths import Path, Test, clauses_of
+from bloompy.lang.desugaring.paths import Path, Test, clauses_of, conjuncts
 from bloompy.lang.desugaring.shapes import reads_collections
 from bloompy.lang.desugaring.templates import built, placed, query_of
 from bloompy.lang.symbol_table import AsVariable, MethodNames
@@ -57,3 +57,8 @@ def asserted_tests(names: MethodNames, conditions: Iterable[ast.expr]) -> Iterat
         if reads_tick or reads_collections(names, operand):
             return
         yield Test(condition)
+
+
+def rows_asserted(names: MethodNames, test: ast.expr) -> list[Test]:
+    """Return the `key in self.table` tests of an `assert`. Unlike a `raise`, it has no error of its own that must come first."""
+    return [step for step in asserted_tests(names, conjuncts(test)) if reads_collections(names, step.condition)]

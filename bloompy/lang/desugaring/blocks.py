@@ -11,14 +11,14 @@ from bloompy import declarations
 from bloompy.errors import RuleError, UnsupportedStatement
 from bloompy.ir import nodes
 from bloompy.lang import statement_operators
-from bloompy.lang.desugaring.assertions import asserted_tests, leaves_only_by_raise, violations
+from bloompy.lang.desugaring.assertions import asserted_tests, leaves_only_by_raise, rows_asserted, violations
 from bloompy.lang.desugaring.branches import Branch, branches_of
 from bloompy.lang.desugaring.expressions import Rewriter
 from bloompy.lang.desugaring.flat_statements import flat_queries, parts_of, under
 from bloompy.lang.desugaring.in_place_changes import taking_in_two_steps
 from bloompy.lang.desugaring.local_names import AFTER_LOOP, FAILED, FollowUpError, LocalNames, assigned_names, unpack
 from bloompy.lang.desugaring.missing_rows import MissingRows
-from bloompy.lang.desugaring.paths import Assignment, Path, Test, clauses_of, conditions_of, conjuncts
+from bloompy.lang.desugaring.paths import Assignment, Path, Test, clauses_of, conditions_of
 from bloompy.lang.desugaring.row_idioms import as_bool, as_row
 from bloompy.lang.desugaring.shapes import aggregate_in, calls, has_star, holds_queries, is_choice, is_query, is_row
 from bloompy.lang.desugaring.stale_reads import Change, kept_columns, warn_of_stale_reads
@@ -145,7 +145,7 @@ class BlockFlattener:
             case ast.Assert(test, message) if kind in ("rule", "invariant"):
                 holds = self._rewriter.condition(test, local)
                 self._fail(statement, message and self._rewriter.value(message, local), (*path, Test(negated(holds))))
-                return (*path, *asserted_tests(self._names, conjuncts(holds))) if self._is_in_block else path
+                return (*path, *rows_asserted(self._names, holds)) if self._is_in_block else path
             case ast.Raise(ast.expr() as error, None) if kind in ("rule", "invariant"):
                 self._fail(statement, built(self._names, "raised(_0)", statement, self._rewriter.value(error, local)), path)
                 return None
