@@ -153,6 +153,7 @@ def _configure(context: click.Context, option: click.Parameter, value: str | Non
         from bloompy.tools.commands import main
 
         configuration.check(main, path)
+        configuration.warn_of_ignored_entries(path, context.command)
     entries = configuration.entries(path, context.command)
     context.default_map = {
         str(option.name): entries[str(option.name)].for_option(option) for option in options_of(context.command) if option.name in entries

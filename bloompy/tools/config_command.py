@@ -71,6 +71,7 @@ def config(context: click.Context, command: tuple[str, ...], as_json: bool) -> N
     A flag is true or false, an option that you can repeat is a list, and --set NAME=VALUE is a section such as [fs.datanode.set].
     Paths are relative to the file, and ~ is your home directory. Addresses such as `namenode` belong at the top, because [fs.namenode]
     is the section of the server. Prefer `secret_file` to `secret`: bloompy warns if others can read a file with a secret.
+    A server reads `program` only from its own section, or from its own variable, such as BLOOMPY_NAMENODE_PROGRAM.
     The file may be in UTF-8 or UTF-16, with a byte-order mark or Windows line ends.
 
     The servers that `demo`, `paxos serve --local` and LocalCluster start ignore the file and the environment, except BLOOMPY_LOG_FORMAT,

@@ -18,7 +18,8 @@ import click
 from attrs import field, frozen
 
 from bloompy.base.human_readable_text import closest, printable
-from bloompy.tools.options import FlagOrChoice
+from bloompy.tools.options import FlagOrChoice, ServerOption
+from bloompy.tools.program_name_completion import ProgramTargetParam
 from bloompy.tools.text_file_decoding import read_text, warn_if_others_read
 
 NAME = "bloompy.toml"
@@ -156,7 +157,17 @@ class ConfigEntry:
             raise ConfigurationError(f"{self.place}: {self.name} must be {wanted}{actual}", f"for example {self.name} = {example}")
         if isinstance(option.type, click.Path):
             return str(self.file.path.parent / Path(str(value)).expanduser())
+        if isinstance(option.type, ProgramTargetParam):
+            return self._resolved_target(option, str(value))
         return value
+
+    def _resolved_target(self, option: click.Option, target: str) -> str:
+        """Resolve the file in "file.py:Class" against the directory of the configuration."""
+        place, _, name = target.rpartition(":")
+        # Options such as --policy look in the working directory first, because existing configurations rely on that.
+        if not place.endswith(".py") or not isinstance(option, ServerOption) and os.path.exists(place):
+            return target
+        return f"{self.file.path.parent / os.path.expanduser(place)}:{name}"
 
 
 def _expected_type(option: click.Option) -> tuple[tuple[type, ...], str, str]:
@@ -227,12 +238,12 @@ class Configuration:
         """Return the entry that sets `option` for the command at `path`, or None if no file sets the option."""
         name = name_of(option)
         for file in self.files:
-            for depth in range(len(path), -1, -1):
-                value = file.section(path[:depth]).get(name)
+            for section in _sections_of(tuple(path), option):
+                value = file.section(section).get(name)
                 # A dict is a section, such as [fs.namenode], and not a value of the option. Only a repeatable option can have a dict as its
                 # value.
                 if value is not None and (option.multiple or not isinstance(value, dict)):
-                    return ConfigEntry(file, tuple(path[:depth]), name, value)
+                    return ConfigEntry(file, section, name, value)
         return None
 
     def entries(self, path: Sequence[str], command: click.Command) -> dict[str, ConfigEntry]:
@@ -246,12 +257,31 @@ class Configuration:
                 del entries[weaker.name]
         return entries
 
+    def warn_of_ignored_entries(self, path: Sequence[str], command: click.Command) -> None:
+        """Warn if a server's option is only at the top of a file. That is not an error, because `bloompy ui` has a `program`, too."""
+        for option in options_of(command):
+            name = name_of(option)
+            if not isinstance(option, ServerOption) or self.entry(path, option):
+                continue
+            for file in self.files:
+                if name in file.content:
+                    place = ConfigEntry(file, (), name, file.content[name]).place
+                    heading = ".".join(option.section or path)
+                    click.echo(f"warning: {place}: this command ignores {name} at the top of the file; write it in [{heading}]", err=True)
+
     def check(self, root: click.Command, path: Sequence[str]) -> None:
         """Check the sections that apply to the command at `path`. Raise ConfigurationError for the first unknown name."""
         for file in self.files:
             for depth in range(len(path) + 1):
                 for fault in faults(file, root, tuple(path[:depth]), first=path):
                     raise fault
+
+
+def _sections_of(path: tuple[str, ...], option: click.Option) -> list[tuple[str, ...]]:
+    """Return the sections that can set an option of the command at `path`, highest precedence first."""
+    if isinstance(option, ServerOption):
+        return [path, option.section or path]
+    return [path[:depth] for depth in range(len(path), -1, -1)]
 
 
 def faults(file: ConfigFile, root: click.Command, section: tuple[str, ...], first: Sequence[str] = ()) -> Iterator[ConfigurationError]:
@@ -270,8 +300,24 @@ def faults(file: ConfigFile, root: click.Command, section: tuple[str, ...], firs
     for name, value in file.section(section).items():
         if name in subcommands and isinstance(value, dict):
             continue
-        if not any(name == name_of(option) for _, candidate in walk_commands(command, first=first) for option in options_of(candidate)):
-            yield _unknown_name_error(ConfigEntry(file, section, name, value), command, subcommands)
+        if error := _name_error(ConfigEntry(file, section, name, value), command, subcommands, first):
+            yield error
+
+
+def _name_error(entry: ConfigEntry, command: click.Command, subcommands: Iterable[str], first: Sequence[str]) -> ConfigurationError | None:
+    """Return the error for an entry that no command reads, or None if one does. `command` is that of the entry's section."""
+    right_headings = set()
+    for path, candidate in walk_commands(command, entry.section, first):
+        for option in options_of(candidate):
+            if name_of(option) == entry.name:
+                sections = _sections_of(path, option)
+                if entry.section in sections:
+                    return None
+                right_headings.add(f"[{'.'.join(sections[-1])}]")
+    if not right_headings:
+        return _unknown_name_error(entry, command, subcommands)
+    hint = f"move it to {' or '.join(sorted(right_headings))}"
+    return ConfigurationError(f"{entry.place}: {entry.name} belongs in the section of one server", hint)
 
 
 def _unknown_name_error(entry: ConfigEntry, command: click.Command, subcommands: Iterable[str]) -> ConfigurationError:

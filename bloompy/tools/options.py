@@ -64,6 +64,19 @@ class FlagOrChoice(click.Option):
         return f"{self.opts[0]} [{'|'.join(self.choices)}]", f"{self.help}  [default: {self.type_cast_value(context, self.default)}]"
 
 
+class ServerOption(click.Option):
+    """An option whose value fits only one kind of server. In `bloompy.toml`, the enclosing sections do not set it.
+
+    Args:
+        names: the names of the option, as for any click option.
+        section: a further section that sets the option, such as "fs.namenode". The command's own section wins.
+    """
+
+    def __init__(self, names: Sequence[str], section: str = "", **settings: Any) -> None:
+        super().__init__(names, **settings)
+        self.section = tuple(section.split(".")) if section else ()
+
+
 def shared_option(*names: str, **settings: Any) -> Decorator:
     """Return an option that works both on a group and on its subcommands. If the user gives both, the subcommand's value wins."""
     return click.option(*names, callback=_inherit_from_group, **settings)
@@ -107,6 +120,7 @@ def typed(*names: str) -> bool:
 SWITCHES = ("profile", "provenance", "record")
 """The on/off settings that every program has."""
 
+_SETTING_TEXTS = "bloompy.setting_texts"
 _SWITCH_VALUES = {"1": True, "true": True, "on": True, "yes": True, "0": False, "false": False, "off": False, "no": False}
 
 
@@ -128,14 +142,20 @@ def settings_option(about: str, *, as_text: bool = False, runs_nodes: bool = Tru
             _export_recorded_bytes(context, size)
         if "recorded_share" in settings:
             _export_recorded_share(context, settings.pop("recorded_share"))
+        texts = dict(assignment.split("=", 1) for assignment in assignments)
+        context.meta[_SETTING_TEXTS] = texts
         if as_text:
-            texts = dict(assignment.split("=", 1) for assignment in assignments)
             return {name: value if name in SWITCHES else texts[name] for name, value in settings.items()}
         return settings
 
     if runs_nodes:
         about += " record=0 switches the recording off."
     return click.option("--set", "settings", multiple=True, metavar="NAME=VALUE", callback=parse, help=about)
+
+
+def setting_texts() -> dict[str, str]:
+    """Return the values of the current command's --set by name, as the user wrote them."""
+    return dict(click.get_current_context().meta.get(_SETTING_TEXTS, {}))
 
 
 def _export_recorded_bytes(context: click.Context, size: Any) -> None:

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import ast
 import time
-from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -17,6 +15,7 @@ from bloompy.tools.options import settings_option, typed
 from bloompy.tools.program_name_completion import ProgramTargetParam
 from bloompy.tools.serving.options import ServerOptions, notify_systemd, serving_options
 from bloompy.tools.serving.stop_signals import StopSignal
+from bloompy.tools.setting_values import converted_setting
 
 if TYPE_CHECKING:  # Slow imports are deferred, so that --help is fast.
     from bloompy.program import Bloom
@@ -136,25 +135,7 @@ def parameters_of(program_class: type[Bloom], settings: dict[str, Any]) -> dict[
     if "me" in settings:
         raise ParameterError("--set cannot change `me`, which is the address of the program", hint="give --listen, --address or --group")
     defaults = param_defaults(program_class)
-    return {name: _converted(name, text, defaults.get(name)) if isinstance(text, str) else text for name, text in settings.items()}
-
-
-def _converted(name: str, text: str, default: Any) -> Any:
-    if isinstance(default, str):
-        return text
-    if isinstance(default, bytes):
-        return text.encode()
-    if isinstance(default, bool):
-        if text.lower() not in ("1", "true", "0", "false"):
-            raise ParameterError(f"--set {name}={text} does not fit the default, {default}", hint=f"write {name}=1 or {name}=0")
-        return text.lower() in ("1", "true")
-    if isinstance(default, tuple | frozenset) and not text.startswith("("):
-        item = next(iter(default), None)
-        return type(default)(_converted(name, part.strip(), item) for part in text.split(",") if part.strip())
-    for convert in (int, float, ast.literal_eval):
-        with suppress(ValueError, SyntaxError, TypeError, MemoryError, RecursionError):
-            return convert(text)
-    return text
+    return {name: converted_setting(name, text, defaults.get(name)) if isinstance(text, str) else text for name, text in settings.items()}
 
 
 # --- a whole group ----------------------------------------------------------------------------------------------
