@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from bloompy_fs.files import Chunk, Holder, Status
     from bloompy_fs.rules.datanode import DataNode
     from bloompy_fs.rules.namenode import NameNode
+    from bloompy_fs.rules.zones import ZonedNameNode
     from bloompy_fs.servers import DataNodeServer, namenode_server
 else:
     from bloompy.base.lazy_imports import lazy_exports
@@ -42,6 +43,7 @@ else:
             "bloompy_fs.files": ["Chunk", "Holder", "Status"],
             "bloompy_fs.rules.datanode": ["DataNode"],
             "bloompy_fs.rules.namenode": ["NameNode"],
+            "bloompy_fs.rules.zones": ["ZonedNameNode"],
             "bloompy_fs.servers": ["DataNodeServer", "namenode_server"],
         },
     )
@@ -58,6 +60,7 @@ __all__ = [
     "Holder",
     "NameNode",
     "Status",
+    "ZonedNameNode",
     "namenode_server",
 ]
 

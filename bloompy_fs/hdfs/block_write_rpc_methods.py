@@ -25,7 +25,7 @@ from bloompy_fs.hdfs import response_builders
 from bloompy_fs.hdfs.lease_numbers import lease_of
 from bloompy_fs.hdfs.lease_recovery_methods import wait_for_recovery
 from bloompy_fs.hdfs.rpc_handler_runner import Answer, MessageFields, RpcCall
-from bloompy_fs.hdfs.table_lookups import block_id, path_to
+from bloompy_fs.hdfs.table_lookups import block_id, path_to, zones_allow
 
 _TRUE = {"result": True}
 _FALSE = {"result": False}
@@ -248,7 +248,7 @@ async def additional_datanode(call: RpcCall, request: MessageFields) -> Answer:
     await _check_writer(call, request, block["stamp"])
     taken = {node["address"]["node"] for name in ("nodes", "excluded") for node in request[name]}
     free = [(node.node, node.data) for node in program.datanode if node.node not in taken and node.node not in program.draining]
-    replacements = free[: request["count"]]
+    replacements = [(node, data) for node, data in free if zones_allow(program, block["stamp"], node)][: request["count"]]
     if len(replacements) < request["count"]:
         raise RemoteException("IOException", f"No further DataNode is there for {request['src']}.")
     # If an append has not written anything yet, the surviving DataNodes still have the block under its old chunk number.

@@ -18,6 +18,14 @@ def path_to(program: Any, fid: int) -> str:
     return path
 
 
+def zones_allow(program: Any, chunk: int, node: str) -> bool:
+    """Return whether a DataNode belongs to all zones of a chunk's file. Only a `ZonedNameNode` has zones."""
+    owner = program.owner.get(chunk)
+    if owner is None or not hasattr(program, "effective_zone"):
+        return True
+    return all((confinement.zone, node) in program.zone for confinement in program.effective_zone if confinement.fid == owner.fid)
+
+
 def block_id(program: Any, fid: int, seq: int, chunk: int) -> int:
     """Return the HDFS block id for the position `seq` of a file.
 

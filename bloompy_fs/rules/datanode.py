@@ -44,6 +44,9 @@ class DataNode(Reporting, PipelineMessages):
     `to_measure` with `measured`, and `to_recover` with `recovered`.
     """
 
+    # `bloompy ui` lists a subclass among the DataNodes, too.
+    __kind__ = "DataNode"
+
     # The docstring explains these params.
     namenodes: tuple[tuple[str, ...], ...] = param(())
     node = param("")

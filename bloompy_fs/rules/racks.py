@@ -27,6 +27,8 @@ class Racks(Namespace, Decommissioning):
     grows = scratch("path -> fid")
     # How many DataNodes the chain of a request needs.
     room = scratch("session, reqid -> replicas", default=REPLICATION_LIMIT)
+    # This DataNode must not be in the chain of a request. `ZonedNameNode` fills this scratch.
+    barred_from_chain = scratch("session, reqid, node")
     # A DataNode that is eligible for a request. `order` is a pseudo-random value that breaks ties.
     fit = scratch("session, reqid, node -> data, host, rack, writer, order")
     # The DataNode for the first replica.
@@ -72,7 +74,7 @@ class Racks(Namespace, Decommissioning):
     def spread_copies(self) -> None:
         # `spread` orders the DataNodes differently for each request, which evens out the load.
         self.fit <= (row(w, d, order=(spread((w.session, w.reqid), d.node), d.node)) for w in self.growth for d in self.located
-                     if d.node not in w.excluded and d in self.roomy)
+                     if d.node not in w.excluded and d in self.roomy and (w.session, w.reqid, d.node) not in self.barred_from_chain)
         # In each `argmin` the smallest tuple wins, and False is smaller than True. The first replica prefers the writer's machine.
         self.first <= (row(f, node=agg.argmin(f.node, (f.host != f.writer, f.order))) for f in self.fit)
         # The second replica prefers a different rack from the first, or at least a different machine.

@@ -83,7 +83,7 @@ class Replication(Chunks):
     wanted = scratch("chunk -> replication")
     # A chunk has this many good replicas.
     copies = scratch("chunk -> n", default=0)
-    # A good replica on a DataNode in `draining`.
+    # A good replica on a DataNode in `draining`, or outside the zone of its file (`zones.py`).
     leaving_replica = scratch("chunk, node")
     # A chunk has this many replicas in `leaving_replica`.
     leaving_replicas = scratch("chunk -> n", default=0)
@@ -102,6 +102,8 @@ class Replication(Chunks):
     inflight = table("chunk: int, node: str -> since: float")
     # This many copies of a chunk are on their way.
     inflight_count = scratch("chunk -> n", default=0)
+    # No DataNode may take a further replica of this chunk in this round. `ZonedNameNode` fills this scratch.
+    without_target = scratch("chunk")
     # A chunk that should be copied now. It has `n` replicas, and needs `missing` more orders.
     due = scratch("chunk -> n, missing")
     # The DataNode that will send the copies of a due chunk.
@@ -114,6 +116,8 @@ class Replication(Chunks):
     weighed = scratch("chunk")
     # A chunk in `weighed` has `n` replicas in this `place`, which is a rack or a machine.
     beside = scratch("chunk, place -> n", default=0)
+    # A chunk in `weighed` must not be copied to this DataNode. `ZonedNameNode` fills this scratch.
+    barred_from_copy = scratch("chunk, node")
     # A DataNode that could receive a copy. `turn` is its rank; 0 is the best.
     candidate = scratch("chunk, node -> data, turn")
     # In this tick, `source` is ordered to copy a chunk to `node`, whose data port is `data`.
@@ -217,7 +221,7 @@ class Replication(Chunks):
         self.due <= (row(s, missing=s.replication - s.n - self.inflight_count[s].n)
                      for t in self.acting for x in self.short_since for s in self.short(x)
                      if s in self.copies and t.time - x.since >= self.propagation_s
-                     and s.n + self.inflight_count[s].n < s.replication and s not in self.being_written)
+                     and s.n + self.inflight_count[s].n < s.replication and s not in self.being_written and s not in self.without_target)
         # Choose one holder as the source, if possible with a good disk. `spread` picks different holders for different chunks.
         self.source <= (row(d, node=agg.argmin(h.node, (h in self.failing, spread(d.chunk, h.node))))
                         for d in self.due for h in self.hold(chunk=d.chunk))
@@ -232,7 +236,7 @@ class Replication(Chunks):
                                                     spread(d.chunk, n.node), n.node), per=(d.chunk,)))
                            for d in self.at_hand for n in self.located
                            if n in self.roomy and (n.node, d.chunk) not in self.hb_chunk and (n.node, d.chunk) not in self.claim
-                           and (d.chunk, n.node) not in self.inflight)
+                           and (d.chunk, n.node) not in self.inflight and (d.chunk, n.node) not in self.barred_from_copy)
         # Order one copy for each missing replica.
         self.copy_order <= (row(c, source=self.source[d].node) for d in self.at_hand for c in self.candidate(chunk=d.chunk)
                             if c.turn < d.missing)

@@ -13,9 +13,6 @@ class PartitionedNameNode(Lending):
         transaction_timeout_s: abort a change to several partitions if one of them has not voted after this time.
     """
 
-    # `bloompy ui` lists this node among the NameNodes.
-    __kind__ = "NameNode"
-
 
 class ReplicatedPartition(
     ReplicatedNameNode, Lending, state=("transaction", "share", "decision", "prepared", "horizon", "lent", "returning")

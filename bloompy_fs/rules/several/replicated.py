@@ -48,7 +48,6 @@ class ReplicatedNameNode(
     """
 
     # These attributes tell `bloompy ui` how to show a replica. The docstring of `Bloom` explains each of them.
-    __kind__ = "NameNode"
     __leader__ = "log.leader"
     __leading__ = "log.leading"
     __requests__ = {"request": ("response", "{op} {path}"), "passed": ("response", "{op} {path}")}

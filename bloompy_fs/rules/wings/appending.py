@@ -65,9 +65,12 @@ class Appending(Chunks):
         # A DataNode on the writer's own machine comes first.
         self.holders_left <= (row(r, nodes=agg.collect((h.host != r.writer, spread((r.session, r.reqid), h.node), h.node, h.data)))
                               for r in self.resumed for b in self.base(r) for h in self.hold(chunk=b.chunk)
-                              if h.node not in r.excluded and h not in self.draining and h not in self.estranged)
+                              if h.node not in r.excluded and h not in self.draining and h not in self.estranged
+                              and (r.session, r.reqid, h.node) not in self.barred_from_chain)
         self.heirs <= (row(r, chain=heirs_of(self.holders_left[r].nodes, r.replication,
-                                             len([d for d in self.roomy if d.node not in r.excluded]))) for r in self.resumed)
+                                             len([d for d in self.roomy if d.node not in r.excluded
+                                                  and (r.session, r.reqid, d.node) not in self.barred_from_chain])))
+                       for r in self.resumed)
         # Only the leader knows whether the present writer is silent, so that fact goes into the log entry, too.
         self.replaced <= (row(r, self.holding[r]) for r in self.resumed if r in self.recoverable)
         self.proposal <= (row(f, args=with_added(f.op, f.args, self.base[f].chunk, self.heirs[f].chain, self.replaced[f].number))

@@ -17,9 +17,6 @@ class KeyMessages(Bloom):
 class DataNodeWithKey(DataNode, KeyMessages):
     """The rules of a DataNode that uses TLS."""
 
-    # `bloompy ui` lists this node among the DataNodes.
-    __kind__ = "DataNode"
-
     # The key that this DataNode chose when it started.
     own_key = table("-> key: bytes")
 

@@ -91,7 +91,7 @@ class Patrol(Replication):
         # Choose one suggestion for each chunk, pseudo-randomly.
         self.best <= (row(b, way=agg.argmin((b.node, b.target, b.bytes, b.gives, b.takes),
                                             (spread(b.chunk, b.target), spread(b.chunk, b.node), b.target, b.node, b.bytes)))
-                      for b in self.better)
+                      for b in self.better if (b.chunk, b.target) not in self.barred_from_copy)
         self.trip <= ((b.chunk, node, target, size, gives, takes) for b in self.best for node, target, size, gives, takes in [b.way])
         self.load <= (row(t, out=agg.rank(t.chunk, per=(t.node,)), into=agg.rank(t.chunk, per=(t.target,))) for t in self.trip)
         # Limit the number of moves and the bytes, for each source and each target.

@@ -1,0 +1,119 @@
+"""A subclass of `ZonedNameNode` steers where chunks go: at the first write, in appends, in repairs and in the balancer."""
+
+from __future__ import annotations
+
+import pytest
+
+from bloompy import rule
+from bloompy.sim import Simulation
+from bloompy_fs import ZonedNameNode
+from tests.fs.rules.disks import Disks
+from tests.fs.rules.simulated_cluster import SECONDS, Client
+
+pytestmark = pytest.mark.slow
+
+RACKS = {"eu0": "/eu", "eu1": "/eu", "eu2": "/eu", "us0": "/us", "us1": "/us"}
+CHUNK_RECORDS = 20
+
+
+class Regions(ZonedNameNode):
+    """Keeps the files below /eu and /us in those racks, and files whose names end with ".fast" on the first DataNode of a rack."""
+
+    @rule
+    def by_rack(self):
+        self.zone <= ((d.rack, d.node) for d in self.located)
+        self.confined <= ((p.fid, p.path) for p in self.fqpath if p.path in ("/eu", "/us", "/moon"))
+
+    @rule
+    def by_datanode(self):
+        self.zone <= [("fast", "eu0"), ("fast", "us0")]
+        self.confined <= ((i.fid, "fast") for i in self.inode if i.name.endswith(".fast"))
+
+
+class Cluster:
+    """A simulated NameNode with two DataNodes in each region."""
+
+    def __init__(self):
+        self.sim = Simulation()
+        self.sim.add(Regions, "nn", **SECONDS, reserve_bytes=0, streams_per_source=1)
+        self.disks = Disks(self.sim, ("eu0", "eu1", "us0", "us1"), (("nn",),), RACKS)
+        self.client = Client(self.sim, (("nn",),))
+        self.sim.run(for_s=1)
+        for path in ("/eu", "/eu/deep", "/us", "/moon"):
+            self.ask("mkdir", path)
+
+    def ask(self, *request, expected=""):
+        task = self.sim.spawn(self.client.ask_once(*request))
+        self.sim.run_until(task.done)
+        code, result = task.result()
+        assert code == expected
+        return result
+
+    def write(self, path, replication):
+        """Write a file from the machine us1, and return its only chunk."""
+        self.ask("create", path, replication)
+        chunk, chain = self.ask("addchunk", path, "us1", ())
+        stored = self.disks.store([node for node, _ in chain], chunk, list(range(CHUNK_RECORDS)))
+        self.ask("commit", path, chunk, CHUNK_RECORDS, stored)
+        return chunk
+
+    def holders(self, *chunks):
+        return {node for node, replicas in self.disks.replicas.items() if self.sim[node].up and replicas.keys() & chunks}
+
+
+@pytest.fixture
+def cluster():
+    return Cluster()
+
+
+def test_a_writer_gets_only_datanodes_of_all_zones_of_its_file(cluster):
+    assert cluster.holders(cluster.write("/eu/deep/a", 3)) == {"eu0", "eu1"}
+    assert cluster.holders(cluster.write("/eu/a.fast", 3)) == {"eu0"}
+    assert cluster.holders(cluster.write("/free", 4)) == {"eu0", "eu1", "us0", "us1"}
+    cluster.ask("create", "/moon/a", 1)
+    cluster.ask("addchunk", "/moon/a", "us1", (), expected="EAGAIN")
+
+
+def test_a_repair_waits_for_a_datanode_of_the_zone(cluster):
+    chunk = cluster.write("/eu/a", 2)
+    cluster.sim.always(lambda: cluster.holders(chunk) & {"us0", "us1"})
+    cluster.sim["eu0"].crash()
+    cluster.sim.run(for_s=4)
+    cluster.disks.come("eu2")
+    cluster.sim.run(for_s=3)
+    assert cluster.holders(chunk) == {"eu1", "eu2"}
+
+
+def test_the_balancer_moves_chunks_only_within_their_zone(cluster):
+    chunks = [cluster.write(f"/eu/{number}", 2) for number in range(10)]
+    cluster.sim.always(lambda: cluster.holders(*chunks) & {"us0", "us1"})
+    cluster.disks.come("eu2")
+    cluster.sim.run(for_s=1)
+    cluster.ask("balance", "/", 0.01)
+    cluster.sim.run(for_s=5)
+    assert cluster.holders(*chunks) == {"eu0", "eu1", "eu2"}
+
+
+def test_replicas_follow_a_renamed_file_and_are_never_too_few(cluster):
+    chunk = cluster.write("/us/a", 2)
+    cluster.sim.always(lambda: ["too few replicas"] if len(cluster.holders(chunk)) < 2 else [])
+    for origin, target, holders in [("/us/a", "/moon/a", {"us0", "us1"}), ("/moon/a", "/eu/a", {"eu0", "eu1"})]:
+        cluster.ask("rename", origin, target, False, False)
+        cluster.sim.run(for_s=3)
+        assert cluster.holders(chunk) == holders
+
+
+def test_an_append_does_not_continue_a_chunk_outside_the_zone(cluster):
+    cluster.write("/us/a", 2)
+    cluster.ask("rename", "/us/a", "/us/a.fast", False, False)
+    _, _, chain, *_ = cluster.ask("append", "/us/a.fast", "us1", ())
+    assert [node for node, _ in chain] == ["us0"]
+
+
+def test_a_zone_that_is_too_small_does_not_hold_up_other_repairs(cluster):
+    cluster.write("/eu/never-enough.fast", 2)
+    chunk = cluster.write("/eu/a.fast", 1)
+    cluster.ask("rename", "/eu/a.fast", "/eu/a", False, False)
+    cluster.ask("setrep", "/eu/a", 2)
+    cluster.sim.run(for_s=3)
+    assert cluster.holders(chunk) == {"eu0", "eu1"}
