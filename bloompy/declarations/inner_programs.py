@@ -40,6 +40,8 @@ def module(program: type[T], *, was: Was = (), **parameters: Any) -> T:
 
     After `kvs = module(Store)`, rules refer to the inner program's inputs and outputs with names such as `self.kvs.put`.
 
+    A subclass can declare `kvs` again, with a subclass of `Store`. The module keeps its stored rows, and the params that you leave out.
+
     Args:
         program: a Bloom class. Each module has its own copy of that program's collections.
         was: the former name of the module, or a tuple of former names with the latest first. The module takes over the durable rows that

@@ -56,7 +56,7 @@ def temporary_for(query: QueryBindings, display_name: str, form: str, columns: S
         if existing.query == select and existing.collection.schema.columns == tuple(columns):
             return existing.collection
     name = display_name
-    method = names.function.__name__
+    method = names.temporary_prefix
     while f"{method}:{name}" in names.collections:
         name += "'"
     temporary = nodes.Collection(f"{method}:{name}", "temporary", schema_of([*columns]), owner=names.owner, span=select.span, form=form)

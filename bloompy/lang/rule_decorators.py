@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Callable
+from copy import copy
 from types import FunctionType
 from typing import Any, Literal, NoReturn, TypeAlias, overload
 
@@ -24,7 +25,14 @@ class RuleMethod:
         function: the undecorated function.
         kind: the kind of its statements: "rule", "bootstrap", "migration" or "invariant".
         scope: "node" if the statements see the rows of their own node. "cluster" for an invariant over all nodes of a simulation.
+        overrides: whether the author has said that the method replaces an inherited one.
+        calls_super: whether the method keeps the rules of the method that it overrides, by `super().name()`.
+        depth: tells apart the methods of one name in one program. It counts the methods that this one reaches by `super()`.
     """
+
+    overrides = False
+    calls_super = False
+    depth = 0
 
     def __init__(self, function: FunctionType, kind: MethodKind, scope: InvariantScope = "node") -> None:
         self.function = function
@@ -32,6 +40,23 @@ class RuleMethod:
         self.scope = scope
         self.__doc__ = function.__doc__
         self.__name__ = function.__name__
+        if {"super", function.__name__} <= {*function.__code__.co_names}:
+            # Few methods get here. The others may come from the disk cache, and then nobody must read their source.
+            from bloompy.lang.super_calls import calls_super
+
+            self.calls_super = calls_super(function)
+
+    def at_depth(self, depth: int) -> RuleMethod:
+        """Return this method with the given `depth`."""
+        if depth == self.depth:
+            return self
+        method = copy(self)
+        method.depth = depth
+        return method
+
+    def numbered(self, name: str) -> str:
+        """Return a name with the method's depth, so that its temporaries and its scope differ from those of the inherited method."""
+        return f"{name}+{self.depth}" if self.depth else name
 
     def __set_name__(self, owner: type, name: str) -> None:
         # Only Bloom classes have `_declared`. We warn rather than raise, because Python 3.11 would wrap our error in a RuntimeError.
@@ -49,13 +74,29 @@ class RuleMethod:
         return f"<{self.kind} {self.function.__qualname__}>"
 
 
-def rule(function: Any) -> RuleMethod:
+@overload
+def rule(function: Any) -> RuleMethod: ...
+
+
+@overload
+def rule(*, override: bool) -> Callable[[Any], RuleMethod]: ...
+
+
+def rule(function: Any = None, *, override: bool = False) -> RuleMethod | Callable[[Any], RuleMethod]:
     """Mark a method whose statements are rules. Every tick evaluates them.
 
+    The method replaces an inherited method of the same name. With the statement `super().name()`, it keeps the inherited rules, too.
+
+    Args:
+        override: you replace an inherited method on purpose. Without it, you get a warning if you replace a method of one of bloompy's
+            classes, but fill none of the collections that it fills.
+
     Raises:
-        DeclarationError: this is not a plain method.
+        DeclarationError: this is not a plain method, or it has `override=True` and overrides nothing.
     """
-    return _decorated(function, "rule")
+    if function is None:
+        return lambda method: _decorated(method, "rule", overrides=override)
+    return _decorated(function, "rule", overrides=override)
 
 
 @overload
@@ -122,7 +163,7 @@ def invariant(function: Any = None, /, *, scope: InvariantScope = "node") -> Rul
     return _decorated(function, "invariant", scope)
 
 
-def _decorated(function: Any, kind: MethodKind, scope: InvariantScope = "node") -> RuleMethod:
+def _decorated(function: Any, kind: MethodKind, scope: InvariantScope = "node", overrides: bool = False) -> RuleMethod:
     """Check that `function` is a plain method that takes only `self`, and wrap it in a RuleMethod."""
     if not isinstance(function, FunctionType) or function.__name__ == "<lambda>":
         description = "a lambda" if isinstance(function, FunctionType) else f"a {type(function).__name__}"
@@ -138,4 +179,6 @@ def _decorated(function: Any, kind: MethodKind, scope: InvariantScope = "node") 
             Span.of_code(function.__code__),
             hint=f"write `def {function.__name__}(self):`, and declare constants as `param(…)`",
         )
-    return RuleMethod(function, kind, scope)
+    method = RuleMethod(function, kind, scope)
+    method.overrides = overrides
+    return method

@@ -35,6 +35,7 @@ from bloompy.lang.local_variable_type_inference import NameKind, kind_of
 from bloompy.lang.mistakes.statement_errors import assigned_twice_error, statement_error
 from bloompy.lang.rule_decorators import RuleMethod
 from bloompy.lang.source_lookup import function_syntax
+from bloompy.lang.super_calls import without_super_calls
 from bloompy.lang.symbol_table import MethodNames
 from bloompy.lang.syntax_trees import copied, without_docstring
 from bloompy.lang.value_or_rows_disambiguation import resolved
@@ -55,7 +56,7 @@ class StatementCompiler:
 
     Attributes:
         method: the decorated method.
-        body: the statements of the method, without its docstring.
+        body: the statements of the method, without its docstring and `super().name()`.
         names: the names that the method can use. Each assignment adds one.
         label: "Class.method", the name that users see for these rules.
         scope: "python.module:Class", which tells the engine where to look up the global names in these rules.
@@ -68,7 +69,7 @@ class StatementCompiler:
     def __init__(self, method: RuleMethod, scope: ClassScope) -> None:
         self.method = method
         syntax = function_syntax(method.function)
-        self.body = without_docstring(syntax.body)
+        self.body = without_super_calls(without_docstring(syntax.body), method.function)
         self.names = MethodNames(method, scope, self.body)
         if isinstance(syntax, ast.AsyncFunctionDef):
             hint = "leave out the async: rules cannot wait"
@@ -314,7 +315,7 @@ class StatementCompiler:
         If the query is wrong, raise a RuleError and add neither the temporary nor its rules.
         """
         names = self.names
-        full_name = f"{self.method.function.__name__}:{name}"
+        full_name = f"{names.temporary_prefix}:{name}"
         selects = [select for select, _ in queries(names, query, None, "=")]
         schema = schema_of([Column(column_name) for column_name in head_names(selects[0])])
         temporary = nodes.Collection(full_name, "temporary", schema, owner=names.owner, span=names.span(at))

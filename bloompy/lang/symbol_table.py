@@ -98,12 +98,14 @@ class MethodNames:
         else_conditions: for each statement number, the places of the conditions that lead to an `else` or past a `continue`.
         certain_lookups: the collection and place of each generated lookup, which always finds its row.
         followed_changes: the calls such as `xs.pop()` after which the name stands for the changed value.
+        temporary_prefix: the part before the colon in the full names of the method's temporaries.
         is_rewritten: whether the current statement comes from `desugaring`.
         borrowed, members, inlined, block_loops, flag_tests: as in `CompiledMethod`.
     """
 
     def __init__(self, method: RuleMethod, scope: ClassScope, body: list[ast.stmt]) -> None:
         self.function = method.function
+        self.temporary_prefix = method.numbered(method.function.__name__)
         self.scope = scope
         code = method.function.__code__
         self.files = [code.co_filename]

@@ -33,7 +33,7 @@ class ProgramClass(Protocol):
     """The collections and functions that stages add to each instance, or None if no stage has run."""
 
     _declared: ClassVar[dict[str, Declaration]]
-    """All collections, params, modules and rule methods by name, including the inherited ones."""
+    """All collections, params, modules and rule methods by name, including the inherited ones and those that `super()` keeps."""
 
     _owners: ClassVar[dict[str, type[Any]]]
     """For each name in `_declared`, the class whose body declares it."""

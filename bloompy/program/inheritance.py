@@ -4,8 +4,11 @@ Ordinary Python inheritance silently hides one attribute behind another. In a pr
 So stricter rules apply:
 
 - A subclass may override a rule method or a param, but only with a declaration of the same kind.
-- Several classes may declare the same collection or module, but the declarations must be equal.
-- If two unrelated base classes have different rule methods or params with the same name, the subclass must override that name.
+- A rule method that calls `super().name()` keeps the method of the next class in the MRO.
+- A subclass may replace a module by a subclass of that module. The new declaration inherits the params of the old one.
+- Several classes may declare the same collection, but the declarations must be equal.
+- If two unrelated base classes have different rule methods, params or modules with the same name, the subclass must override that name.
+  It need not if `super()` leads from one of the methods to the other.
 
 In this module, `root` is always the class `Bloom`. It is an argument because `bloompy.program` imports this module.
 """
@@ -14,8 +17,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from importlib import import_module
+from itertools import takewhile
 from types import FunctionType
-from typing import Any, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
 
 from bloompy.base.source_span import Span
 from bloompy.declarations import Collection, ModuleDeclaration, Param
@@ -33,6 +37,18 @@ MIRROR = "mirror"
 """The name of the inner module that copies rows to other nodes. A class needs it if a table, scratch or output has an `@` column."""
 
 
+class Definition(NamedTuple):
+    """A declaration, and the class whose body has it."""
+
+    owner: type
+    declaration: Declaration
+
+
+def written_name(key: str) -> str:
+    """Return the attribute's name for a key of the merged declarations. A method that `super()` keeps has a key such as "hear:0"."""
+    return key.partition(":")[0]
+
+
 def span_of(declaration: Declaration) -> Span:
     """Return the source location of a declaration."""
     return Span.of_code(declaration.function.__code__) if isinstance(declaration, RuleMethod) else declaration.span
@@ -43,41 +59,108 @@ def merge_declarations(cls: type, body: Mapping[str, Declaration], root: type) -
 
     Returns:
         two dictionaries, both keyed by name. The first has all declarations, beginning with the inherited ones.
-        The second has the class that each declaration comes from.
+        The second has the class that each declaration comes from. For the keys of methods that `super()` keeps, see `written_name`.
 
     Raises:
         InheritanceConflict: two classes have conflicting declarations of the same name.
     """
+    definitions: dict[str, list[Definition]] = {}
+    for base in reversed(cls.__mro__):
+        if base is not root and issubclass(base, root):
+            for name, declaration in (body if base is cls else vars(base)).items():
+                if isinstance(declaration, DECLARATIONS):
+                    definitions.setdefault(name, []).append(Definition(base, declaration))
     declarations: dict[str, Declaration] = {}
     owners: dict[str, type] = {}
-    for base in reversed(cls.__mro__[1:]):
-        if base is root or not issubclass(base, root):
+    for name, rivals in definitions.items():
+        if len(rivals) == 1 and rivals[0].owner is not cls:
+            owners[name], declarations[name] = rivals[0]
             continue
-        for name, declaration in base.__dict__.items():
-            if isinstance(declaration, DECLARATIONS):
-                earlier = declarations.get(name)
-                # Two bases may disagree if one overrides the other. They may also disagree if `cls` declares the name itself.
-                # In that case, the next loop checks the declaration of `cls`.
-                if earlier is not None and not _may_override(base, owners[name], declaration) and name not in body:
-                    _check_equal(name, base, declaration, owners[name], earlier)
-                if earlier is None or not _are_equal(earlier, declaration):
-                    declarations[name] = declaration
-                    owners[name] = base
-    for name, declaration in body.items():
-        earlier = declarations.get(name)
-        if earlier is not None and type(earlier) is not type(declaration):
-            raise _conflict_error(name, owners[name], cls, declaration)
-        if isinstance(declaration, Collection | ModuleDeclaration) and earlier is not None:
-            _check_equal(name, owners[name], earlier, cls, declaration)
-        declarations[name] = declaration
-        # If a subclass declares a collection again, the collection still counts as coming from the class that first declared it.
-        if earlier is None or not isinstance(declaration, Collection):
-            owners[name] = cls
+        *kept, winner = _resolved(cls, name, rivals)
+        for depth, definition in enumerate(kept):
+            key = f"{name}:{depth}"
+            owners[key], declarations[key] = definition
+        owners[name], declarations[name] = winner
     mirror = _implicit_mirror(cls, body, declarations.get(MIRROR))
     if mirror is not None:
         declarations[MIRROR] = mirror
         owners[MIRROR] = cls
     return declarations, owners
+
+
+def _resolved(cls: type, name: str, rivals: list[Definition]) -> list[Definition]:
+    """Return the definitions of a name that are part of the program. Both lists begin with the most basic class."""
+    last = rivals[-1]
+    reached = _reached_by_super(name, rivals)
+    for rival in rivals[: -len(reached)]:
+        _check_may_lose(cls, name, rival, reached[0], rivals)
+    if len(reached) > 1:
+        return reached
+    # An equal declaration counts as coming from the class that first made it. But `cls` compiles all methods in its body itself.
+    if last.owner is not cls or isinstance(last.declaration, Collection):
+        equal = takewhile(lambda rival: _are_equal(rival.declaration, last.declaration), reversed(rivals))
+        *_, first = last, *equal
+        last = Definition(first.owner, last.declaration) if last.owner is cls else first
+    if isinstance(last.declaration, ModuleDeclaration):
+        return [Definition(last.owner, _with_inherited_params(last.declaration, rivals))]
+    return [last]
+
+
+def _reached_by_super(name: str, rivals: list[Definition]) -> list[Definition]:
+    """Return the last definition, preceded by the rule methods that it reaches by `super()`. Each method gets its depth."""
+    *inherited, (owner, method) = rivals
+    if not isinstance(method, RuleMethod):
+        return rivals[-1:]
+    if not inherited and (method.calls_super or method.overrides):
+        mark = f"super().{name}()" if method.calls_super else "override=True"
+        message = f"{owner.__qualname__}.{name} has {mark}, but no base class has a rule method of this name"
+        raise DeclarationError(message, span_of(method), hint=f"correct the name, inherit from the class that has it, or leave {mark} out")
+    if not method.calls_super:
+        return rivals[-1:]
+    base, kept = inherited[-1]
+    if not isinstance(kept, RuleMethod) or (kept.kind, kept.scope) != (method.kind, method.scope):
+        message = f"{owner.__qualname__}.{name} calls super(), but {base.__qualname__}.{name} is not a method of the same kind"
+        raise InheritanceConflict(message, span_of(method), hint="give both methods the same decorator, or rename this one")
+    reached = _reached_by_super(name, inherited)
+    return [*reached, Definition(owner, method.at_depth(len(reached)))]
+
+
+def _check_may_lose(cls: type, name: str, loser: Definition, winner: Definition, rivals: list[Definition]) -> None:
+    """Raise InheritanceConflict unless `winner` equals `loser`, or some subclass has overridden `loser` on purpose."""
+    old = loser.declaration
+    new = winner.declaration
+    if _are_equal(old, new):
+        return
+    is_overridden = any(rival is not loser and issubclass(rival.owner, loser.owner) for rival in rivals)
+    if isinstance(old, ModuleDeclaration) and isinstance(new, ModuleDeclaration):
+        if is_overridden and issubclass(new.program, old.program):
+            return
+        hint = f"in {cls.__name__}, write {name} = module(…) with a subclass of {old.program.__name__}, or rename one of them"
+    elif is_overridden and type(old) is type(new) and not isinstance(new, Collection):
+        return
+    elif isinstance(old, RuleMethod) and old.calls_super:
+        hint = f"list {loser.owner.__name__} before {winner.owner.__name__} among the base classes, or call super() in both methods"
+    elif isinstance(new, RuleMethod):
+        hint = "rename one, or override the method in a common subclass"
+    else:
+        hint = "rename one of them"
+    # The error points to the body of `cls` if that has the name.
+    first, second = (loser, winner) if winner.owner is cls else (winner, loser)
+    kinds = "rule methods" if isinstance(second.declaration, RuleMethod) else "declarations"
+    message = f"{first.owner.__qualname__} and {second.owner.__qualname__} have different {kinds} named {name!r}"
+    raise InheritanceConflict(message, span_of(second.declaration), hint=hint)
+
+
+def _with_inherited_params(module: ModuleDeclaration, rivals: list[Definition]) -> ModuleDeclaration:
+    """Return a module's declaration with the params and former names of the declarations that it replaces."""
+    modules = [rival.declaration for rival in rivals if isinstance(rival.declaration, ModuleDeclaration)]
+    parameters = {name: value for replaced in modules for name, value in replaced.parameters.items()}
+    was = tuple(dict.fromkeys(name for replaced in reversed(modules) for name in replaced.was))
+    if parameters.keys() == module.parameters.keys() and was == module.was:
+        return module
+    merged = ModuleDeclaration(module.program, parameters, module.span, was)
+    merged.name = module.name
+    return merged
 
 
 def _implicit_mirror(cls: type, body: Mapping[str, Declaration], explicit: Declaration | None) -> ModuleDeclaration | None:
@@ -147,17 +230,6 @@ def _hiding_error(name: str, declaration: Declaration, base: type, subclass: typ
     return InheritanceConflict(f"{subclass.__qualname__}.{name} would hide the {kind} {base.__qualname__}.{name}", span, hint=hint)
 
 
-def _may_override(cls: type, earlier_owner: type, declaration: Declaration) -> bool:
-    """Return whether a declaration of `cls` may replace a different declaration of the same name in the class `earlier_owner`."""
-    return issubclass(cls, earlier_owner) and isinstance(declaration, RuleMethod | Param)
-
-
-def _check_equal(name: str, first_owner: type, first: Declaration, second_owner: type, second: Declaration) -> None:
-    """Raise InheritanceConflict if two declarations of one name differ. The error points to the second declaration."""
-    if not _are_equal(first, second):
-        raise _conflict_error(name, first_owner, second_owner, second)
-
-
 def _are_equal(first: Declaration, second: Declaration) -> bool:
     """Return whether two declarations are equivalent. Rule methods are equal only if they are the same object."""
     match first, second:
@@ -168,15 +240,3 @@ def _are_equal(first: Declaration, second: Declaration) -> bool:
         case ModuleDeclaration(), ModuleDeclaration():
             return first.program is second.program and first.parameters == second.parameters and first.was == second.was
     return first is second
-
-
-def _conflict_error(name: str, first_owner: type, second_owner: type, declaration: Declaration) -> InheritanceConflict:
-    """Return the error for two classes that declare one name differently. The error points to `declaration`."""
-    if isinstance(declaration, RuleMethod):
-        kinds = "rule methods"
-        hint = "rename one, or override the method in a common subclass"
-    else:
-        kinds = "declarations"
-        hint = "rename one of them"
-    message = f"{first_owner.__qualname__} and {second_owner.__qualname__} have different {kinds} named {name!r}"
-    return InheritanceConflict(message, span_of(declaration), hint=hint)

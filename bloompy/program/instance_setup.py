@@ -79,7 +79,9 @@ def _new_scopes(cls: type[ProgramClass]) -> _ClassScopes:
             closure = closure_of(function)
             closure |= {alias: value for alias, source in borrowed.items() if (value := current_value(source, cls)) is not MISSING}
             scopes[method_scope_name(name, declaration)] = Scope(function.__globals__, closure)
-            scopes.has_closures |= function.__closure__ is not None or any(isinstance(source, NameOf) for source in borrowed.values())
+            # `super()` makes a closure variable of the class, which never changes.
+            scopes.has_closures |= function.__code__.co_freevars not in ((), ("__class__",))
+            scopes.has_closures |= any(isinstance(source, NameOf) for source in borrowed.values())
         elif isinstance(declaration, ModuleDeclaration):
             inner_scopes = _new_scopes(declaration.program)
             scopes.update({f"{name}.{scope_name}": scope for scope_name, scope in inner_scopes.items()})

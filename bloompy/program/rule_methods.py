@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from types import FunctionType
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 import attrs
 
+from bloompy.base.source_span import Span
 from bloompy.declarations import ModuleDeclaration
 from bloompy.errors import RuleError
 from bloompy.errors.base import all_at_once
@@ -24,7 +25,9 @@ from bloompy.lang.mistakes.suspicious_code import issue_warning
 from bloompy.lang.rule_decorators import RuleMethod
 from bloompy.program.batching import takes_one_input
 from bloompy.program.class_body import is_helper, members_of
+from bloompy.program.inheritance import span_of, written_name
 from bloompy.program.param_values import param_defaults
+from bloompy.user_code.ownership import is_our_file
 
 if TYPE_CHECKING:
     from bloompy.program.class_protocol import ProgramClass
@@ -37,11 +40,12 @@ def compile_rule_methods(cls: type[ProgramClass], collections: Mapping[str, node
         RuleError: a method has a mistake. The error also carries the mistakes of all other methods.
     """
     scope = _class_scope(cls, collections, root)
-    inherited = {name: method for name, method in cls._declared.items() if isinstance(method, RuleMethod) and name not in vars(cls)}
-    outdated = {name: method for name, method in inherited.items() if _is_outdated(cls._owners[name], name, scope)}
+    body = {name: cls._declared.get(name, member) for name, member in vars(cls).items()}
+    inherited = {name: method for name, method in cls._declared.items() if isinstance(method, RuleMethod) and name not in body}
+    outdated = {name: method for name, method in inherited.items() if _is_outdated(cls._owners[name], written_name(name), method, scope)}
     compiled: dict[str, CompiledMethod] = {}
     errors: list[RuleError] = []
-    for name, member in (*vars(cls).items(), *outdated.items()):
+    for name, member in (*body.items(), *outdated.items()):
         try:
             if isinstance(member, RuleMethod):
                 result = compile_method(member, _cluster_scope(scope) if member.scope == "cluster" else scope)
@@ -56,8 +60,10 @@ def compile_rule_methods(cls: type[ProgramClass], collections: Mapping[str, node
     return compiled
 
 
-def _is_outdated(owner: type[ProgramClass], name: str, scope: ClassScope) -> bool:
+def _is_outdated(owner: type[ProgramClass], name: str, declaration: RuleMethod, scope: ClassScope) -> bool:
     """Return whether a subclass with this scope needs other rules for the method `name` than its `owner` has."""
+    if declaration.calls_super and declaration.depth != cast(RuleMethod, owner._declared[name]).depth:
+        return True  # A mixin has put its own method between this one and the inherited one.
     method = compiled_method(owner, name)
     for member_name in method.members:
         member = scope.members.get(member_name)
@@ -79,7 +85,9 @@ def _is_outdated(owner: type[ProgramClass], name: str, scope: ClassScope) -> boo
 def compiled_method(cls: type[ProgramClass], name: str) -> CompiledMethod:
     """Return the rules that a class has for a method: its own, or those of the base class that defines the method."""
     owner: type[ProgramClass] = cls if name in cls._own_rules else cls._owners[name]
-    method: CompiledMethod | tuple[list[nodes.Rule], list[nodes.Collection]] = owner._own_rules[name]
+    method: CompiledMethod | tuple[list[nodes.Rule], list[nodes.Collection]] = owner._own_rules[
+        name if owner is cls else written_name(name)
+    ]
     if isinstance(method, tuple):
         # A client of an earlier release has pickled this class for a job. Its methods had only rules and temporaries.
         return CompiledMethod(*method, borrowed={}, members=(), inlined=(), block_loops=(), flag_tests={})
@@ -116,11 +124,11 @@ def method_scope_name(name: str, method: RuleMethod) -> str:
     function defines a class and is called twice.
     """
     class_name = method.function.__qualname__.rpartition(".")[0]
-    return f"{name}@{method.function.__module__}:{class_name}"
+    return f"{method.numbered(written_name(name))}@{method.function.__module__}:{class_name}"
 
 
 def warn_of_surprises(cls: type[ProgramClass], program: nodes.Program) -> None:
-    """Warn of lost updates and misread flags in a program before its stages. Do not repeat the warnings that a base class has got."""
+    """Warn of lost updates, misread flags and accidental overrides, before the stages run. Do not repeat the warnings of a base class."""
     own_rules = [rule for method in cls._own_rules.values() for rule in method.rules]
     shares_ticks = not takes_one_input(cls)
     for name, declaration in cls._declared.items():
@@ -131,5 +139,29 @@ def warn_of_surprises(cls: type[ProgramClass], program: nodes.Program) -> None:
         findings = [*flags_tested_for_rows(program, method, program.rules if is_own else own_rules, checks_defaults=is_own)]
         if method.block_loops and shares_ticks and (is_own or ("__batch__" in vars(cls) and takes_one_input(cls._owners[name]))):
             findings += lost_updates(program, method)
+        if is_own:
+            findings += _accidental_overrides(cls, name, declaration)
         for span, text in dict.fromkeys(findings):
             issue_warning(declaration.function, span, text)
+
+
+def _accidental_overrides(cls: type[ProgramClass], name: str, method: RuleMethod) -> Iterator[tuple[Span, str]]:
+    """Yield a warning if a user's method replaces one of bloompy's, and the two seem to have nothing in common but their name."""
+    if method.overrides or method.calls_super or is_our_file(method.function.__code__.co_filename):
+        return
+    base = next((base for base in cls.__mro__[1:] if isinstance(vars(base).get(name), RuleMethod)), None)
+    if base is None or not is_our_file(vars(base)[name].function.__code__.co_filename):
+        return
+    filled = _filled_by(cls, name)
+    lost = _filled_by(base, name)
+    if filled and lost and filled.isdisjoint(lost):
+        loss = ", ".join(sorted(collection or "an invariant" for collection in lost))
+        mark = " To replace them on purpose, write @rule(override=True)." if method.kind == "rule" else ""
+        text = f"{cls.__name__}.{name} replaces {base.__name__}.{name}, so the class loses its rules for {loss}. "
+        yield span_of(method), f"{text}Give your method another name.{mark}"
+
+
+def _filled_by(cls: type[ProgramClass], name: str) -> set[str]:
+    """Return the collections that a method fills, also through `super()`, without its temporaries. An invariant fills ""."""
+    rules = (rule for key in cls._declared if written_name(key) == name for rule in compiled_method(cls, key).rules)
+    return {rule.head for rule in rules if rule.operator != "=" or not rule.head}

@@ -184,8 +184,10 @@ def _call(names: MethodNames, node: ast.Call) -> UnsupportedStatement:
         return UnsupportedStatement("rules cannot call print", names.span(node), hint="declare out = stdio(), and write self.out <~ query")
     hint = "rules have no side effects: fill an interface.output(…) here, and give the function to its .on_insert(…) outside the rules"
     match function:
-        case ast.Attribute(ast.Call(ast.Name("super"))):
-            hint = "to keep the inherited rules, leave this line out, and give this method another name"
+        case ast.Attribute(_, names.function.__name__ as name):
+            hint = f"to keep the inherited rules, write super().{name}() as the first statement, outside all blocks; they always apply"
+        case ast.Attribute(ast.Call(ast.Name("super")), name):
+            hint = f"leave this line out: the class inherits {name}, and only a method that overrides {name} can call it"
         case ast.Attribute(ast.Name(names.self_name)):
             hint = "a helper method only returns a value; to share statements, fill a scratch here, and loop over it in a @rule method"
         case ast.Attribute(ast.Name(name), "append" | "add" | "extend" | "update"):
