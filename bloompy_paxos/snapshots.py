@@ -16,15 +16,12 @@ The rules are generated because a program could not always write them itself: th
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
-from typing import Any, ClassVar
+from collections.abc import Iterator, Sequence
+from typing import Any
 
 import attrs
 
-from bloompy import Bloom
-from bloompy.base.human_readable_text import did_you_mean
 from bloompy.base.source_span import UNKNOWN, Span
-from bloompy.errors import DeclarationError
 from bloompy.ir.equality_condition_classes import equal
 from bloompy.ir.nodes import (
     Aggregate,
@@ -43,6 +40,7 @@ from bloompy.ir.nodes import (
     Select,
     Variable,
 )
+from bloompy_paxos.state_tables import StateTables, tables_named, warn_of_unreplicated_tables
 
 LABEL = "snapshots"
 """Error messages show the generated rules as if they belonged to a rule method with this name."""
@@ -60,7 +58,7 @@ def with_snapshots(program: Program, state: Sequence[str], log: str = "log", spa
     Raises:
         DeclarationError: if a name in `state` is neither a durable table nor a module with durable tables.
     """
-    tables = dict.fromkeys(table for name in state for table in _tables(program, name, log, span))
+    tables = dict.fromkeys(table for name in state for table in tables_named(program, name, log, span))
     collections = tuple(
         attrs.evolve(collection, delayed=True) if collection.name in tables else collection for collection in program.collections
     )
@@ -71,40 +69,6 @@ def with_snapshots(program: Program, state: Sequence[str], log: str = "log", spa
             for head, operator, query in _queries(program.by_name[table], log, span):
                 rules.append(Rule(label, len(rules), "rule", head, operator, query, span=span))
     return attrs.evolve(program, collections=collections, rules=(*program.rules, *rules))
-
-
-def _tables(program: Program, name: str, log: str, span: Span) -> list[str]:
-    """Return the names of the durable tables that one name in `state=` stands for. Raise DeclarationError if the name is invalid."""
-    if name == log:
-        hint = "name the tables that the log's commands change"
-        raise DeclarationError(f"{program.name}: the log {name!r} cannot be part of the state", span, hint=hint)
-    matching = [collection for collection in program.collections if collection.name == name or collection.name.startswith(f"{name}.")]
-    durable_names = [collection.name for collection in matching if collection.durable]
-    expiring = next((collection for collection in matching if collection.durable and collection.ttl_s is not None), None)
-    if expiring is not None:
-        message = f"{program.name}: rows of {expiring.name} expire by the clock of each replica, so the replicas would differ"
-        raise DeclarationError(message, span, hint="delete them by a command")
-    if durable_names:
-        return durable_names
-    if not matching:
-        valid_names = _valid_state_names(program, log)
-        fallback_hint = f"it has {', '.join(valid_names)}" if valid_names else "it has none: declare a table with durable=True"
-        hint = did_you_mean(name, valid_names, fallback_hint)
-        raise DeclarationError(f"state= names {name!r}, but {program.name} has no durable table or module of this name", span, hint=hint)
-    if matching[0].name == name:
-        hint = "declare it with durable=True" if matching[0].kind == "table" else "only tables with durable=True can be state"
-        raise DeclarationError(f"{program.name}: the {matching[0].kind} {name!r} is not durable, so it cannot be state", span, hint=hint)
-    message = f"{program.name}: the module {name!r} has no durable tables, so it cannot be state"
-    raise DeclarationError(message, span, hint="remove it from state=")
-
-
-def _valid_state_names(program: Program, log: str) -> list[str]:
-    """Return the names that `state=` accepts: the program's own durable tables, and its modules with durable tables."""
-    return list(
-        dict.fromkeys(
-            first for collection in program.collections if collection.durable and (first := collection.name.partition(".")[0]) != log
-        )
-    )
 
 
 # --- the rules of one table --------------------------------------------------------------------------------------
@@ -139,7 +103,7 @@ def _columns(table: Collection, span: Span) -> tuple[Expression, ...]:
     return tuple(Field(row, name, i, span) for i, name in enumerate(table.schema.names))
 
 
-# --- the class keyword -------------------------------------------------------------------------------------------
+# --- the base class ----------------------------------------------------------------------------------------------
 
 
 def _snapshots(cls: type[Snapshots], program: Program) -> Program:
@@ -147,25 +111,12 @@ def _snapshots(cls: type[Snapshots], program: Program) -> Program:
     return with_snapshots(program, cls._state_names, cls.LOG, cls._state_span)
 
 
-class Snapshots(Bloom, stages=[classmethod(_snapshots)]):
-    """The base of programs whose state goes into the snapshots of a log. It adds the class keyword `state`.
+class Snapshots(StateTables, stages=[classmethod(_snapshots)]):
+    """The base of programs whose state goes into the snapshots of a log. `StateTables` describes the class keywords `state` and `local`.
 
-    Args (of the class):
-        state: names of durable tables, or of inner modules with durable tables. They are added to the names given by base classes.
-
-    Defining the class raises DeclarationError if a name does not exist or is not durable.
+    Defining a subclass gives a SyntaxWarning if the log changes one of its durable tables that neither keyword names.
     """
 
-    LOG: ClassVar[str] = "log"
-    """The name of the program's log module."""
-
-    _state_names: ClassVar[tuple[str, ...]] = ()
-    _state_span: ClassVar[Span] = UNKNOWN
-
-    def __init_subclass__(cls, *, state: Iterable[str] = (), **options: Any) -> None:
-        cls._state_span = Span.of_caller()
-        named = [state] if isinstance(state, str) else list(state)
-        for base in cls.__mro__[1:]:
-            named += vars(base).get("_state_names", ())
-        cls._state_names = tuple(dict.fromkeys(named))
+    def __init_subclass__(cls, **options: Any) -> None:
         super().__init_subclass__(**options)
+        warn_of_unreplicated_tables(cls)

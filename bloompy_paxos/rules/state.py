@@ -51,7 +51,8 @@ class ReplicatedState(Snapshots, Service, state=("answered", "session", "adoptio
     `self.now`, `self.rand` or `self.me`.
 
     `state=` names the tables that make up the state, or modules that contain such tables. Replicas that are far behind get these tables
-    in snapshots. The tables need no fsync of their own, since the log restores them after a crash.
+    in snapshots. The tables need no fsync of their own, since the log restores them after a crash. `local=` names durable tables of
+    which each replica has its own rows. If commands change a durable table that neither names, you get a warning.
 
     Collections for subclasses:
         command: the decided commands, each once. Several can come in one tick; `request` numbers them all in order.
@@ -121,7 +122,7 @@ class ReplicatedState(Snapshots, Service, state=("answered", "session", "adoptio
     # A linearizable read that waits until the log allows the answer. `request` is its (session, number).
     asking = table("request: tuple -> client: str, command")
 
-    # A request of this tick that is malformed or too large, and the name of the error.
+    # A request of this tick that is malformed or too large, and the name of the error. With "", it gets no reply, and the client retries.
     refused = scratch("client, session, number -> code")
     # At the leader, a valid request of this tick that has no stored answer yet.
     led = scratch("session, number, client, acked, kind, command")
@@ -190,7 +191,7 @@ class ReplicatedState(Snapshots, Service, state=("answered", "session", "adoptio
         # Every replica rejects bad requests at once, before they can reach the log.
         judged = (row(r, code=self.refusal(r.kind, r.command, r.session)) for r in self.request)
         self.refused <= (row(r) for r in judged if r.code)
-        self.reply <~ (row(r, replica=self.me, result=None) for r in self.refused)
+        self.reply <~ (row(r, replica=self.me, result=None) for r in self.refused if r.code)
         # The leader handles the valid requests, and a follower forwards them to the leader. Stale reads are not forwarded, because any
         # replica may answer them.
         self.led <= (row(r) for r in self.request if self.log.leading and r not in self.refused and r not in self.answered)

@@ -12,8 +12,9 @@ Each of the following files has one class, which inherits from the class in the 
 - `membership`: adds and removes members.
 - `reads`: answers linearizable reads without a log entry.
 
-Two more files add to the state machine instead of the log:
+More files add to the state machine instead of the log:
 
 - `adoption`: decides when replicas of different versions begin to use a new feature.
+- `rollout`: holds back the requests that need a user's class, until all replicas have it.
 - `listing`: lists the keys of the key-value store, page by page.
 """

@@ -1,0 +1,58 @@
+"""Holds back the requests that need a class of the user's, until the group has adopted that class. `deployed` adds these rules."""
+
+from typing import Any
+
+from bloompy import agg, row, rule, scratch
+from bloompy_paxos.extensions import CLASS, class_feature, users_classes
+from bloompy_paxos.rules.state import ReplicatedState
+
+
+class Rollout(ReplicatedState):
+    """Comes first among the bases of a deployed class, so `super()` leads to the user's methods."""
+
+    # A request that this replica would serve in this tick, and a class that the group has not adopted yet.
+    before_class = scratch("client, session, number, kind, command, feature")
+    # Such a request that the replica does not serve, and the name of the error. With "", the client gets no reply.
+    held_for_class = scratch("client, session, number, code")
+
+    def fits(self, kind: str, command: Any) -> bool:
+        """Return whether the class or one of its bases accepts a request.
+
+        A replica stops at a decided command that does not fit. But a leader without the user's class may have proposed a command that
+        only this class rejects, and the rules of its bases then apply it.
+        """
+        return super().fits(kind, command) or any(_fits_below(self, cls, kind, command) for cls in users_classes(type(self)))
+
+    def refusal(self, kind: str, command: Any, session: str) -> str:
+        """Return the name of the error for a new request, or "". New requests must fit the whole class."""
+        return super().refusal(kind, command, session) or ("" if super().fits(kind, command) else "EINVAL")
+
+    def needs_class(self, feature: str, kind: str, command: Any) -> bool:
+        """Return whether a feature stands for the class that introduces this request."""
+        classes = (cls for cls in users_classes(type(self)) if class_feature(cls) == feature and "fits" in vars(cls))
+        return any(vars(cls)["fits"](self, kind, command) and not _fits_below(self, cls, kind, command) for cls in classes)
+
+    @rule
+    def waiting_for_classes(self) -> None:
+        # A follower only forwards requests, but it answers stale reads itself. A change of members may be what the adoption waits for.
+        for p in self.adoption.pending:
+            for r in self.request:
+                is_served_here = r.kind == "stale" or (r.kind != "member" and self.log.leading)
+                if p.feature.startswith(CLASS) and is_served_here and r not in self.answered:
+                    self.before_class <= row(r, p)
+        for b in self.before_class:
+            if self.refusal(b.kind, b.command, b.session):
+                continue
+            if self.adoption.awaited(feature=b.feature):
+                # Some member lacks the class. The group serves all requests that it knew before.
+                if self.needs_class(b.feature, b.kind, b.command):
+                    self.held_for_class <= row(b, code="ENOTSUP")
+            elif b.kind == "write" or self.needs_class(b.feature, b.kind, b.command):
+                # The adoption is in flight, so the client's next try succeeds. A new group thus applies no write without the class.
+                self.held_for_class <= row(b, code="")
+        self.refused <= (row(h, code=agg.max(h.code)) for h in self.held_for_class)
+
+
+def _fits_below(program: Any, cls: Any, kind: str, command: Any) -> bool:
+    """Return whether the classes after `cls` in the MRO accept a request."""
+    return bool(super(cls, program).fits(kind, command))

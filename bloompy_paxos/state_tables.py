@@ -1,0 +1,183 @@
+"""Says which tables of a class are replicated, by the class keywords `state=` and `local=`. It warns of a table that was forgotten."""
+
+from __future__ import annotations
+
+import sys
+import warnings
+from collections import defaultdict
+from collections.abc import Iterable
+from typing import Any, ClassVar
+
+from bloompy import Bloom
+from bloompy.analysis.dependencies import references
+from bloompy.base.human_readable_text import did_you_mean
+from bloompy.base.notebook_cells import file_for_warnings
+from bloompy.base.source_span import UNKNOWN, Span
+from bloompy.errors import DeclarationError
+from bloompy.ir.migration_rules import MIGRATED
+from bloompy.ir.nodes import Program, Scan
+from bloompy.user_code.ownership import Owner, is_our_file, owner_of
+
+
+class StateTables(Bloom):
+    """The base of programs that may run as replicas. It has no rules, and only adds two class keywords.
+
+    Args (of the class):
+        state: names of durable tables that all replicas share, or of inner modules with such tables. Snapshots and backups hold them.
+        local: names of tables or inner modules of which each replica has its own rows.
+
+    Both add to the names given by base classes. Defining the class raises DeclarationError if a name does not exist, if both keywords
+    have it, or if a table of the state is not durable.
+    """
+
+    LOG: ClassVar[str] = "log"
+    """The name of the program's log module."""
+
+    _state_names: ClassVar[tuple[str, ...]] = ()
+    _local_names: ClassVar[tuple[str, ...]] = ()
+    _state_span: ClassVar[Span] = UNKNOWN
+
+    def __init_subclass__(cls, *, state: Iterable[str] = (), local: Iterable[str] = (), **options: Any) -> None:
+        cls._state_span = _class_statement()
+        cls._state_names = _with_inherited(cls, "state", state)
+        cls._local_names = _with_inherited(cls, "local", local)
+        super().__init_subclass__(**options)
+        # Our own classes assemble their programs only on first use, and this check would use them.
+        if owner_of(cls) is not Owner.BLOOMPY:
+            _check_local_names(cls)
+
+
+def _class_statement() -> Span:
+    """Return the place of the class statement that is running. Several `__init_subclass__` may lie between it and our caller."""
+    depth = 1
+    while sys._getframe(depth).f_code.co_name == "__init_subclass__":
+        depth += 1
+    return Span.of_frame(sys._getframe(depth))
+
+
+def _with_inherited(cls: type[StateTables], keyword: str, names: Any) -> tuple[str, ...]:
+    """Return the names that a class keyword has in a class and in its bases."""
+    own = [*names] if isinstance(names, Iterable) and not isinstance(names, str) else [names]
+    if not all(isinstance(name, str) for name in own):
+        message = f"{cls.__qualname__}: {keyword}={names!r:.200} is not a list of names"
+        raise DeclarationError(message, cls._state_span, hint=f'write {keyword}=("first_table", "second_table")')
+    inherited = [name for base in cls.__mro__[1:] for name in vars(base).get(f"_{keyword}_names", ())]
+    return tuple(dict.fromkeys(own + inherited))
+
+
+def _check_local_names(cls: type[StateTables]) -> None:
+    tables = [collection.name for collection in cls.program_ir.collections if collection.kind == "table"]
+    replicated = state_tables(cls)
+    for name in cls._local_names:
+        if not any(_is_within(table, name) for table in tables):
+            message = f"local= names {name!r}, but {cls.__qualname__} has no table or module of this name"
+            raise DeclarationError(message, cls._state_span, hint=did_you_mean(name, tables, "remove it from local="))
+        if any(_is_within(table, name) for table in replicated):
+            message = f"local= names {name!r}, but that is replicated state of {cls.__qualname__}"
+            raise DeclarationError(message, cls._state_span, hint="remove it from local=")
+
+
+def _is_within(table: str, name: str) -> bool:
+    """Return whether `name` is that of the table, or of a module around it."""
+    return table == name or table.startswith(f"{name}.")
+
+
+def state_tables(cls: type[StateTables]) -> tuple[str, ...]:
+    """Return the full names of the replicated tables of a class."""
+    named = (tables_named(cls.program_ir, name, cls.LOG, cls._state_span) for name in cls._state_names)
+    return tuple(dict.fromkeys(table for tables in named for table in tables))
+
+
+def unnamed_tables(cls: type[StateTables]) -> list[str]:
+    """Return the durable tables that neither keyword names. Those of the log and the list of migrations are always local."""
+    names = (*cls._state_names, *cls._local_names, cls.LOG)
+    durable = (collection.name for collection in cls.program_ir.collections if collection.durable)
+    return [table for table in durable if table.rpartition(".")[2] != MIGRATED and not any(_is_within(table, name) for name in names)]
+
+
+def tables_named(program: Program, name: str, log: str, span: Span) -> list[str]:
+    """Return the names of the durable tables that one name in `state=` stands for. Raise DeclarationError if the name is invalid."""
+    if name == log:
+        hint = "name the tables that the log's commands change"
+        raise DeclarationError(f"{program.name}: the log {name!r} cannot be part of the state", span, hint=hint)
+    matching = [collection for collection in program.collections if collection.name == name or collection.name.startswith(f"{name}.")]
+    durable_names = [collection.name for collection in matching if collection.durable]
+    expiring = next((collection for collection in matching if collection.durable and collection.ttl_s is not None), None)
+    if expiring is not None:
+        message = f"{program.name}: rows of {expiring.name} expire by the clock of each replica, so the replicas would differ"
+        raise DeclarationError(message, span, hint="delete them by a command, or name the table in local=")
+    if durable_names:
+        return durable_names
+    if not matching:
+        valid_names = _valid_state_names(program, log)
+        fallback_hint = f"it has {', '.join(valid_names)}" if valid_names else "it has none: declare a table with durable=True"
+        hint = did_you_mean(name, valid_names, fallback_hint)
+        raise DeclarationError(f"state= names {name!r}, but {program.name} has no durable table or module of this name", span, hint=hint)
+    if matching[0].name == name:
+        hint = "declare it with durable=True" if matching[0].kind == "table" else "only tables with durable=True can be state"
+        raise DeclarationError(f"{program.name}: the {matching[0].kind} {name!r} is not durable, so it cannot be state", span, hint=hint)
+    message = f"{program.name}: the module {name!r} has no durable tables, so it cannot be state"
+    raise DeclarationError(message, span, hint="remove it from state=")
+
+
+def _valid_state_names(program: Program, log: str) -> list[str]:
+    """Return the names that `state=` accepts: the program's own durable tables, and its modules with durable tables."""
+    return list(
+        dict.fromkeys(
+            first for collection in program.collections if collection.durable and (first := collection.name.partition(".")[0]) != log
+        )
+    )
+
+
+# --- the warning -------------------------------------------------------------------------------------------------
+
+
+def warn_of_unreplicated_tables(cls: type[StateTables]) -> None:
+    """Warn of each durable table that the log changes, but that snapshots leave out. Do not repeat the warnings of a base class."""
+    forgotten = _forgotten_tables(cls)
+    if not forgotten:
+        return
+    reported = {table for base in cls.__bases__ if issubclass(base, StateTables) for table in _forgotten_tables(base)}
+    span = cls._state_span
+    for table in sorted(forgotten - reported):
+        text = (
+            f"rules of {cls.__name__} fill the table {table} from the log or from replicated state, but the table is not replicated. "
+            f'A replica that gets a snapshot will lack rows. Add state=("{table}",) to the class statement, '
+            f'or local=("{table}",) if each replica may have its own rows.'
+        )
+        warnings.warn_explicit(text, SyntaxWarning, file_for_warnings(span.file), span.line)
+
+
+def _forgotten_tables(cls: type[StateTables]) -> set[str]:
+    """Return the user's unnamed tables whose rows come from the log or from the state."""
+    decree = f"{cls.LOG}.decree"
+    if owner_of(cls) is Owner.BLOOMPY or decree not in cls.program_ir.by_name:
+        return set()
+    ours = {name for name, owner in cls._owners.items() if owner_of(owner) is Owner.BLOOMPY}
+    unnamed = {table for table in unnamed_tables(cls) if table.partition(".")[0] not in ours}
+    return unnamed and unnamed & _filled_from(cls.program_ir, {decree, *state_tables(cls)}, ours)
+
+
+def _filled_from(program: Program, sources: set[str], ours: set[str]) -> set[str]:
+    """Return the collections that get rows from the `sources`, directly or not. `ours` has the names that bloompy's classes declare."""
+    heads: defaultdict[str, set[str]] = defaultdict(set)
+    for rule in program.rules:
+        if not rule.head or rule.operator == "<~":
+            continue
+        if not is_our_file(rule.span.file) or rule.module.partition(".")[0] not in (*ours, ""):
+            read = [reference.collection for reference in references(rule, {})]
+        elif program.by_name[rule.head].kind != "table":
+            # Our rules check almost every message against the state. That does not make a heartbeat a part of the log.
+            # So only the first loop counts, from which a rule takes its rows.
+            read = [clause.collection for clause in rule.query.body if isinstance(clause, Scan) and clause.collection != rule.head][:1]
+        else:
+            continue
+        for name in read:
+            heads[name].add(rule.head)
+    filled = set(sources)
+    unvisited = list(sources)
+    while unvisited:
+        new = heads[unvisited.pop()] - filled
+        filled |= new
+        unvisited += new
+    return filled
