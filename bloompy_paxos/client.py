@@ -7,16 +7,17 @@ from collections.abc import AsyncGenerator, Sequence
 from types import TracebackType
 from typing import Any, Self
 
-from bloompy.errors import CertificateError, IncompatibleVersion, UsageError
+from bloompy.errors import CertificateError, IncompatibleVersion, UsageError, WireError
 from bloompy.runtime.clients.blocking_client import BlockingClient
 from bloompy.runtime.clients.blocking_wrappers import blocking_iterator, blocking_method
 from bloompy.transports.credentials import GivenTLS, Secret, credentials_of
-from bloompy_paxos.client_session import ReplicaSession
+from bloompy_paxos.client_session import Kind, ReplicaSession, describe_request
 from bloompy_paxos.entry_sizes import request_fault
-from bloompy_paxos.errors import RequestRefused
+from bloompy_paxos.errors import CommandNotSendable, RequestRefused
 from bloompy_paxos.key_listing_pagination import PAGE_KEYS, PageRequest
 from bloompy_paxos.member_changes import CANDIDATE_S, STATUS_S, MemberChange
 from bloompy_paxos.status import Status, status_of
+from bloompy_paxos.value_boxes import Boxes, checked_classes
 
 _AT_ONCE = 100
 """A blocking client's background thread passes this many keys to the caller at once.
@@ -26,20 +27,25 @@ The number is small because each value may be a megabyte.
 
 
 class AsyncClient:
-    """A client of a replicated key-value store. Use it in an `async with` statement. Many operations can run at once.
+    """A client of a replicated key-value store, or of your `ReplicatedState`. Use it with `async with`. Many operations can run at once.
 
     Args:
         replicas: addresses of replicas, "host:port". It is enough if one of them answers, but list all that you know.
         secret: the secret of the cluster.
         timeout_s: the time limit for each operation, with all its retries.
         tls: a directory with the certificate of a user or a server, if the replicas use TLS.
+        classes: the frozen data classes, enums and the like that your values, commands, queries and results contain. Keys cannot.
 
     Every operation raises NoAnswer after `timeout_s`, and RequestRefused if the replicas reject it. Keys and values can be None, numbers,
     str, bytes, and tuples of these.
     """
 
-    def __init__(self, replicas: Sequence[str], secret: Secret = None, *, timeout_s: float = 30.0, tls: GivenTLS = None) -> None:
+    def __init__(
+        self, replicas: Sequence[str], secret: Secret = None, *, timeout_s: float = 30.0, tls: GivenTLS = None, classes: Sequence[type] = ()
+    ) -> None:
         self._credentials = credentials_of(secret, tls)
+        self._classes = checked_classes(classes)
+        self._boxes = Boxes(self._classes)
         self._requests = ReplicaSession(replicas, self._credentials, timeout_s)
         self._change = MemberChange(
             self._statuses, lambda kind, address: self._requests.ask("member", (f"{kind}-member", address)), timeout_s
@@ -59,7 +65,7 @@ class AsyncClient:
 
     async def put(self, key: Any, value: Any) -> None:
         """Store a value under a key. When this method returns, a majority of the replicas has the value on disk."""
-        await self._requests.ask("write", ("put", key, value))
+        await self._requests.ask("write", ("put", key, self._boxed("put", value) if self._classes else value))
 
     async def delete(self, key: Any) -> None:
         """Delete a key and its value."""
@@ -74,7 +80,56 @@ class AsyncClient:
                 With True, a single replica answers from its own state. That works without a majority, but the value may be old, even older
                 than a value that you have already read.
         """
-        return await self._requests.ask("stale" if stale else "read", ("get", key))
+        value = await self._requests.ask("stale" if stale else "read", ("get", key))
+        return self._boxes.unbox(value) if self._classes else value
+
+    async def command(self, command: Any) -> Any:
+        """Send a command of your program through the log, and return its result. It takes effect once, however often it is resent.
+
+            from bloompy_paxos import LocalCluster
+
+            with LocalCluster(1) as cluster, cluster.client() as store:
+                store.command(("put", "x", 1))
+                assert store.query(("get", "x")) == 1
+
+        Args:
+            command: any value that the program's `fits` accepts as a "write". It may contain instances of the client's `classes`.
+
+        Raises:
+            RequestRefused: if the program does not accept the command, or rejects it. Its `reason` says why.
+            CommandNotSendable: if the command contains a list, a dict, or an instance of a class that is not in `classes`.
+            WireError: if the result has an instance of such a class. The command has then taken effect.
+        """
+        return await self._ask_program("write", command)
+
+    async def query(self, query: Any, *, stale: bool = False) -> Any:
+        """Return the result of a query of your program. A query does not go through the log. It raises the errors of `command`.
+
+        Args:
+            query: any value that the program's `fits` accepts as a "read", or with `stale` as a "stale" read.
+            stale: as for `get`.
+        """
+        return await self._ask_program("stale" if stale else "read", query)
+
+    async def _ask_program(self, kind: Kind, command: Any) -> Any:
+        """Send a request that may contain instances of the user's classes, and return its result."""
+        try:
+            result = await self._requests.ask(kind, self._boxed(kind, command))
+        except RequestRefused as error:
+            # The session's message shows the boxes, and not the instances.
+            raise RequestRefused(error.reason, describe_request(kind, command)) from None
+        try:
+            return self._boxes.unbox(result)
+        except WireError as error:
+            message = f"{describe_request(kind, command)} has succeeded, but the client cannot read its result: {error.message}"
+            raise WireError(message, hint=error.hint) from None
+
+    def _boxed(self, action: str, value: Any) -> Any:
+        """Return a value in the form in which it travels. Raise CommandNotSendable if it has none."""
+        try:
+            return self._boxes.box(value)
+        except WireError as error:
+            raise CommandNotSendable(f"{describe_request(action, value)}: {error.message}", hint=error.hint) from None
 
     async def keys(self, prefix: str | bytes | tuple[Any, ...] = "") -> AsyncGenerator[Any, None]:
         """Yield the keys in order: first strings, then bytes, numbers, None, tuples and sets. The client fetches them page by page.
@@ -102,7 +157,7 @@ class AsyncClient:
         With a `Client`, `dict(store.items("settings/"))` collects the pairs in a dictionary.
         """
         async for keys, values in self._pages(prefix, with_values=True):
-            for item in zip(keys, values, strict=True):
+            for item in zip(keys, map(self._boxes.unbox, values) if self._classes else values, strict=True):
                 yield item
 
     async def _pages(self, prefix: Any, with_values: bool) -> AsyncGenerator[tuple[tuple[Any, ...], tuple[Any, ...]], None]:
@@ -116,7 +171,7 @@ class AsyncClient:
             except RequestRefused as error:
                 if error.reason != "EINVAL":
                     raise
-                hint = "upgrade all replicas; `bloompy paxos status` shows their versions"
+                hint = "upgrade all replicas, and check that their program is a key-value store; `bloompy paxos status` shows both"
                 raise IncompatibleVersion("a replica cannot list keys: that needs bloompy 0.2.0 or later", hint=hint) from None
             yield keys, values
             if not after:
@@ -205,8 +260,10 @@ class Client(BlockingClient[AsyncClient]):
             print(store.get("x"))
     """
 
-    def __init__(self, replicas: Sequence[str], secret: Secret = None, *, timeout_s: float = 30.0, tls: GivenTLS = None) -> None:
-        super().__init__(AsyncClient(replicas, secret, timeout_s=timeout_s, tls=tls))
+    def __init__(
+        self, replicas: Sequence[str], secret: Secret = None, *, timeout_s: float = 30.0, tls: GivenTLS = None, classes: Sequence[type] = ()
+    ) -> None:
+        super().__init__(AsyncClient(replicas, secret, timeout_s=timeout_s, tls=tls, classes=classes))
 
     @property
     def replicas(self) -> tuple[str, ...]:
@@ -216,6 +273,8 @@ class Client(BlockingClient[AsyncClient]):
     put = blocking_method(AsyncClient.put)
     delete = blocking_method(AsyncClient.delete)
     get = blocking_method(AsyncClient.get)
+    command = blocking_method(AsyncClient.command)
+    query = blocking_method(AsyncClient.query)
     keys = blocking_iterator(AsyncClient.keys, at_once=_AT_ONCE)
     items = blocking_iterator(AsyncClient.items, at_once=_AT_ONCE)
     add_member = blocking_method(AsyncClient.add_member)

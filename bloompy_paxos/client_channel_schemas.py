@@ -14,3 +14,6 @@ MESSAGES = {
         "members: tuple, peers: tuple"
     ),
 }
+
+EMPTY_READ = "\0empty read"
+"""A query that a user's program answers with None, without seeing it. A backup needs some linearizable read, but knows no query."""

@@ -65,7 +65,7 @@ class ReplicaSession(ClientSession):
         """
         row = await self.converse((kind, command), led=kind != "stale")
         if row.code:
-            raise RequestRefused(row.code, _describe_request(kind, command))
+            raise RequestRefused(row.code, describe_request(kind, command))
         return row.result
 
     async def statuses(self, replicas: Sequence[str], timeout_s: float) -> dict[str, Any]:
@@ -113,11 +113,11 @@ class ReplicaSession(ClientSession):
         write_warning = "" if kind in ("read", "stale") else "; it may or may not have been applied"
         hint = "check that a majority of the replicas runs at these addresses, with the same secret"
         silent = f"none of {self._named()} answered in {self.timeout_s:g} s{self.troubles()}"
-        return NoAnswer(f"{_describe_request(kind, command)}: {silent}{write_warning}", hint=hint)
+        return NoAnswer(f"{describe_request(kind, command)}: {silent}{write_warning}", hint=hint)
 
     def unsendable(self, request: SessionRequest, error: str) -> Exception:
         """Return the error for a request that cannot be encoded. No replica has received the request."""
-        return CommandNotSendable(f"{_describe_request(*request.content)}: {error}")
+        return CommandNotSendable(f"{describe_request(*request.content)}: {error}")
 
     def without_secret(self, request: SessionRequest) -> Exception:
         """Return the error for replicas whose secret differs from this client's. Retrying would not help."""
@@ -128,7 +128,7 @@ class ReplicaSession(ClientSession):
         return ", ".join(self.replicas)
 
 
-def _describe_request(kind: str, command: Any) -> str:
+def describe_request(kind: str, command: Any) -> str:
     """Return a short description of a request for error messages."""
     try:
         return f"{kind} {command!r:.200}"

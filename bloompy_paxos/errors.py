@@ -21,7 +21,7 @@ class RequestRefused(BloomError):
     The message names the reason, and the hint says what to do.
 
     Attributes:
-        reason: the name of the error in the reply.
+        reason: the name of the error in the reply, or the text with which your program has rejected the request.
     """
 
     code = "BLM602"
@@ -60,7 +60,7 @@ class WrongSecret(BloomError):
 
 
 _REASONS: dict[str, tuple[str, str | None]] = {
-    "EINVAL": ("the replicas do not know this request", "the docstring of the replicated program lists its commands"),
+    "EINVAL": ("the replicas do not know this request", "check that all run the right --program, and that its `fits` accepts the request"),
     "E2BIG": ("it is larger than command_bytes allows", "split it, or store large values elsewhere and only their names here"),
     "EAGAIN": (
         "the membership change did not start: the new replica has not caught up, or a majority of the new members is not running",

@@ -21,6 +21,8 @@ class ReplicatedKeyValueStore(ReplicatedState, state=("kvs",)):
 
     The writes are ("put", key, value) and ("delete", key). The read ("get", key) returns the value, or None.
     `Client.keys` and `Client.items` use one more read, "list", which returns a page of keys.
+
+    To read or change the keys in rules of your own, inherit from its subclass `ExtensibleStore`.
     """
 
     __kind__ = "Replica"
@@ -50,7 +52,7 @@ class ReplicatedKeyValueStore(ReplicatedState, state=("kvs",)):
 
     def needs_room(self, command: Any) -> bool:
         """Return whether a command needs free disk space. All commands need it, except deletions."""
-        return bool(command[0] != "delete")
+        return not (isinstance(command, tuple) and command[:1] == ("delete",))
 
     def refusal(self, kind: str, command: Any, session: str) -> str:
         """Return the name of the error if a request is rejected, otherwise "".

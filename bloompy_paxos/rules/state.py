@@ -18,6 +18,7 @@ which requests are duplicates.
 from typing import Any, NoReturn
 
 from bloompy import agg, module, param, periodic, row, rule, scratch, table
+from bloompy_paxos.command_classes import CommandClasses
 from bloompy_paxos.entry_sizes import request_fault
 from bloompy_paxos.protocol import Service
 from bloompy_paxos.rules.multipaxos import MultiPaxos
@@ -34,7 +35,7 @@ def stop_at_command(command: Any) -> NoReturn:
     stop_at(f"the command {command!r:.200}")
 
 
-class ReplicatedState(Snapshots, Service, state=("answered", "session", "adoption")):
+class ReplicatedState(Snapshots, CommandClasses, Service, state=("answered", "session", "adoption")):
     """Replicates a program: a subclass says what its commands change, and what its queries return.
 
         class ReplicatedCounter(ReplicatedState, state=("total",)):
@@ -53,6 +54,8 @@ class ReplicatedState(Snapshots, Service, state=("answered", "session", "adoptio
     `state=` names the tables that make up the state, or modules that contain such tables. Replicas that are far behind get these tables
     in snapshots. The tables need no fsync of their own, since the log restores them after a crash. `local=` names durable tables of
     which each replica has its own rows. If commands change a durable table that neither names, you get a warning.
+
+    `classes=` names the frozen data classes, enums and the like that commands, queries and results contain. Clients need the same list.
 
     Collections for subclasses:
         command: the decided commands, each once. Several can come in one tick; `request` numbers them all in order.
