@@ -21,12 +21,10 @@ from bloompy.lang.rule_decorators import RuleMethod
 from bloompy.program.inheritance import written_name
 from bloompy.program.rule_methods import method_scope_name
 from bloompy.user_code.ownership import Owner, owner_of
+from bloompy_paxos.rules.wings.adoption import CLASS
 from bloompy_paxos.state_tables import StateTables, unnamed_tables
 
 P = TypeVar("P", bound=Bloom)
-
-CLASS = "class:"
-"""The name of a feature that stands for a class has this prefix."""
 
 _ADOPTED = "adoption.adopted"
 

@@ -15,7 +15,7 @@ from bloompy.transports.greeting import FIRST_VERSION, Greeting
 from bloompy.transports.tcp import TcpTransport
 from bloompy_paxos.restore_fencing import is_from_replica
 from bloompy_paxos.rules.multipaxos import MultiPaxos
-from bloompy_paxos.rules.wings.adoption import Adoption
+from bloompy_paxos.rules.wings.adoption import CLASS, Adoption
 
 
 class FeatureHandshake:
@@ -66,6 +66,9 @@ class FeatureHandshake:
     def _check_features(self, address: str, greeting: Greeting) -> None:
         """Raise IncompatibleVersion if the greeting lacks a feature that the group has adopted."""
         if lacking := sorted({row.feature for row in self._adoption.adopted} - set(greeting.features)):
+            if classes := [feature.removeprefix(CLASS) for feature in lacking if feature.startswith(CLASS)]:
+                message = f"the replica at {address} lacks the class {', '.join(classes)}, which its group uses"
+                raise IncompatibleVersion(message, hint=f"start {address} with the same --program or program= as the other members")
             message = (
                 f"the replica at {address} has bloompy {greeting.version}, and does not understand {', '.join(lacking)}, "
                 f"which its group uses with bloompy {self._transport.greeting.version}"

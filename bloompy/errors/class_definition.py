@@ -35,6 +35,7 @@ class InheritanceConflict(RuleError):
     """Two base classes have different declarations, or different rule methods, with the same name.
 
     Rename one of them. A subclass can also override both rule methods with one of its own.
+    If both rule methods extend one that they inherit, let each call `super()`. Only a subclass of a module can replace that module.
 
     Example:
         class Shop(Bloom):

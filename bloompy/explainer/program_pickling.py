@@ -108,6 +108,9 @@ class _ProgramPickler(pickle.Pickler):
             raise NotPortable(f"{value.__name__} is defined in a script or notebook", of_script=True)
         if is_importable(value):
             return NotImplemented
+        if "__generated__" in vars(value):
+            function, *arguments = vars(value)["__generated__"]
+            return function, tuple(arguments)
         if "__group__" in vars(value):
             # `Locks = replicated(…)` does not tell the class its name, so we look for the variable that holds it.
             for name, held in vars(sys.modules[value.__module__]).items():

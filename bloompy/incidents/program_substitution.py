@@ -20,6 +20,7 @@ from bloompy.program import Bloom
 from bloompy.recording.header import RecordingHeader
 from bloompy.recording.incident import Incident
 from bloompy.recording.program_lookup import class_of
+from bloompy.recording.program_origin import generated_again
 from bloompy.recording.window import Window
 
 Programs: TypeAlias = type[Bloom] | Iterable[type[Bloom]] | Mapping[str, type[Bloom]]
@@ -59,7 +60,7 @@ class SubstitutedIncident:
         classes = []
         for header in headers:
             replacement = next((replacements[name] for name in self._names_for(header) if name in replacements), None)
-            classes.append(replacement or class_of(header, recorded.programs))
+            classes.append(generated_again(replacement, header.origin) if replacement else class_of(header, recorded.programs))
         # A name with a dot refers to a param of an inner module.
         _check_known("params", params, {name for cls in classes for name in cls.program_ir.parameters if "." not in name})
         edits.check(headers, [cls.program_ir for cls in classes])

@@ -69,8 +69,8 @@ class RecordingHeader:
         shapes: the collections, by name.
         rules: the text of the program's rules. A reader shows and compares this text, and never runs it.
         version: the version of bloompy, or "".
-        origin: the parts from which to rebuild the class (see `origin_of`). It is empty unless the class was created at run time from
-            bloompy's own classes.
+        origin: the parts from which to rebuild the class (see `own_origin`). It is empty unless the class was created at run time from
+            bloompy's own classes, or a server has generated it from the user's class.
         declared: the class attributes `__kind__`, `__leader__`, `__leading__` and `__requests__`, by their names without underscores.
             The value for "requests" is JSON.
         offset_s: the time of day minus the monotonic clock, when the file began. Add it to a recorded time to get a time of day.

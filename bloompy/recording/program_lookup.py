@@ -16,7 +16,7 @@ from attrs import frozen
 from bloompy.errors import UsageError
 from bloompy.program import Bloom
 from bloompy.recording.header import RecordingHeader
-from bloompy.recording.program_origin import OWN_PACKAGES, class_from, is_composed, is_own
+from bloompy.recording.program_origin import OWN_PACKAGES, class_from, generated_again, is_composed, is_own
 from bloompy.recording.rule_sources import RecordedRuleText, only_in, sources_of
 from bloompy.recording.values import class_named
 
@@ -49,8 +49,7 @@ def class_of(header: RecordingHeader, user_classes: Sequence[type[Bloom]] = ()) 
     candidate = next(same_name, None) or class_named(header.module, header.program) or _composed_class(header)
     if candidate is None or not issubclass(candidate, Bloom):
         raise _class_not_found(header)
-    cls: type[Bloom] = candidate
-    return cls
+    return generated_again(candidate, header.origin)
 
 
 def _composed_class(header: RecordingHeader) -> type[Bloom] | None:

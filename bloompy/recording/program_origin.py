@@ -2,6 +2,9 @@
 
 Most classes can be imported by name. Others are *composed*: a function created them at run time from base classes, params and stages.
 An example is a JobTracker with a scheduling policy. The origin of a composed class lists these parts.
+
+A server may run a class that it has *generated* from the user's class, and that has the same name. Its attribute `__generated__` holds the
+function that made it, the class that this function got, and any further classes among the arguments.
 """
 
 from __future__ import annotations
@@ -25,6 +28,9 @@ OWN_PACKAGES = ("bloompy", "bloompy_fs", "bloompy_mr", "bloompy_paxos")
 """The packages that a reader may import when a recording file names them. A file cannot make the reader import any others."""
 _OWN_STAGES = (("bloompy.stages.tracing", "traced"), ("bloompy_paxos.replication.classes", "_replicated"))
 """The stages that a reader may call when a recording file names them. A file cannot make the reader call any others."""
+_OWN_GENERATORS = (("bloompy_paxos.extensions", "combined"), ("bloompy_paxos.extensions", "deployed"))
+"""The functions that a reader may call to generate a class again."""
+_GENERATED = "generated"
 _COMMON_ATTRIBUTES = frozenset({*vars(Bloom), *Bloom.__annotations__})
 """The attributes that every program class has."""
 
@@ -48,9 +54,29 @@ def origin_of(cls: type[Bloom]) -> Origin | None:
 
 
 def own_origin(cls: type[Bloom]) -> Origin:
-    """Return the origin of a class that was composed from bloompy's own classes. For any other class, return an empty tuple."""
+    """Return the origin of a class that was composed from bloompy's own classes. For any other class, return an empty tuple.
+
+    For a generated class, return ("generated", steps). Each step has the origins of a function and of its further arguments.
+    """
+    steps: list[Origin] = []
+    while "__generated__" in vars(cls):
+        function, cls, *arguments = vars(cls)["__generated__"]
+        steps.insert(0, tuple((part.__module__, part.__qualname__) for part in (function, *arguments)))
+    if steps:
+        return _GENERATED, tuple(steps)
     origin = origin_of(cls)
     return origin if origin is not None and is_composed(origin) and is_own(origin) else ()
+
+
+def generated_again(cls: type[Bloom], origin: Origin) -> type[Bloom]:
+    """Return the class that the server with this origin would run for the user's class `cls`."""
+    match origin:
+        case (mark, tuple(steps)) if mark == _GENERATED:
+            for step in steps:
+                match step:
+                    case (function, *arguments) if function in _OWN_GENERATORS and all(map(is_own, arguments)):
+                        cls = class_from(function)(cls, *map(class_from, arguments))
+    return cls
 
 
 def is_composed(origin: Origin) -> bool:

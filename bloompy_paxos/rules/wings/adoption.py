@@ -20,6 +20,9 @@ from bloompy.errors import IncompatibleVersion
 ADOPTION = "adopt:"
 """The entry that adopts a feature has this prefix as its session, followed by the name of the feature."""
 
+CLASS = "class:"
+"""A feature that stands for a class of the user's has this prefix, followed by the name of the class."""
+
 
 def stop_at(what: str) -> NoReturn:
     """Stop this replica by raising IncompatibleVersion. `what` describes the part of the log that the replica does not understand.
@@ -75,6 +78,9 @@ class Adoption(Bloom):
 
     def is_understood(self, feature: str) -> bool:
         """Return True if this replica understands the feature. Otherwise, stop the replica by raising IncompatibleVersion."""
+        if feature.startswith(CLASS) and feature not in self.features:
+            message = f"the group uses the class {feature.removeprefix(CLASS):.80}, which this replica lacks"
+            raise IncompatibleVersion(message, hint="start it with the same --program or program= as the other members")
         return feature in self.features or stop_at(f"the adoption of the feature {feature!r:.80}")
 
     @rule

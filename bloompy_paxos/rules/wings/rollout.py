@@ -3,8 +3,9 @@
 from typing import Any
 
 from bloompy import agg, row, rule, scratch
-from bloompy_paxos.extensions import CLASS, class_feature, users_classes
+from bloompy_paxos.extensions import class_feature, users_classes
 from bloompy_paxos.rules.state import ReplicatedState
+from bloompy_paxos.rules.wings.adoption import CLASS
 
 
 class Rollout(ReplicatedState):
