@@ -25,6 +25,7 @@ NAMES = [
     "silent_links",
     "call_costs",
     "own_classes",
+    "instructions",
     "slow_links",
     "servers",
     "files", "hdfs_file", "hdfs_names", "hdfs_fixture", "appended_lines", "formats", "tls", "backups",

@@ -7,6 +7,7 @@ It is the median of some commits. The mean is about 5 % higher, and varies with 
 from __future__ import annotations
 
 import asyncio
+import os
 import selectors
 import statistics
 import subprocess
@@ -64,9 +65,10 @@ async def _count(directory: Path) -> float:
     return statistics.median(counts[-_COMMITS:])
 
 
-def measured() -> float:
-    """Return the bytecodes of a commit."""
-    return float(subprocess.check_output([sys.executable, "-m", "benchmarks.commit_bytecodes"], cwd=Path(__file__).parents[1]))
+def measured(sources: Path = Path(__file__).parents[1]) -> float:
+    """Return the bytecodes of a commit, with the packages in the directory `sources`."""
+    # With -P, Python does not put the script's folder on the path. That folder has modules with names such as `requests`.
+    return float(subprocess.check_output([sys.executable, "-P", __file__], env={**os.environ, "PYTHONPATH": str(sources)}))
 
 
 def _main() -> None:
@@ -74,6 +76,9 @@ def _main() -> None:
     offset_s = round(time.time()) - selector.now
     time.monotonic = lambda: selector.now
     time.time = lambda: selector.now + offset_s
+    # A store checks its files more closely while its directory is new. Count as for a server that has run for a minute.
+    real_time_ns = time.time_ns
+    time.time_ns = lambda: real_time_ns() + 60 * 10**9
     with tempfile.TemporaryDirectory() as directory, asyncio.Runner(loop_factory=lambda: asyncio.SelectorEventLoop(selector)) as runner:
         print(runner.run(_count(Path(directory))))
 

@@ -1,6 +1,6 @@
-"""The process that `own_classes.py` starts for each version. For each line of input with the name of a trial, it prints one number.
+"""The process that `own_classes.py` and `instructions.py` start for each version. It reads names of trials, and prints a number for each.
 
-The first trial must be "define". The other trials import their programs late, because an import defines the classes.
+The trial "define" works only as the first. The other trials import their programs late, because an import defines the classes.
 """
 
 from __future__ import annotations
@@ -83,7 +83,32 @@ def jobtracker_s() -> float:
     return timed(lambda: simulate(program, [job], cluster, seed=0))
 
 
-TRIALS = {"define": define_s, "rules": rule_count, "namenode": namenode_s, "leader": leader_s, "jobtracker": jobtracker_s}
+@cache
+def operation_counts() -> dict[str, Any]:
+    """Count the instructions of Python in a NameNode's tick for a `stat`, and in its tick for a `mkdir`."""
+    from benchmarks.operations import Files
+
+    return Files(50).counts()
+
+
+def leader_instructions() -> int:
+    """Return the instructions of Python in a leader's ticks for one commit."""
+    from benchmarks.replayed_leader import counted, recorded
+
+    leader, batches, _ = recorded(outstanding=1, rounds=100)
+    return counted(leader, batches).bytecodes
+
+
+TRIALS = {
+    "define": define_s,
+    "rules": rule_count,
+    "namenode": namenode_s,
+    "leader": leader_s,
+    "jobtracker": jobtracker_s,
+    "stat": lambda: operation_counts()["stat"].bytecodes,
+    "mkdir": lambda: operation_counts()["mkdir"].bytecodes,
+    "commit at the leader": leader_instructions,
+}
 
 if __name__ == "__main__":
     for line in sys.stdin:

@@ -53,6 +53,7 @@ DEAR = [
     "silent_links",
     "call_costs",
     "own_classes",
+    "instructions",
     "servers",
     "tls",
     "explaining",
@@ -81,7 +82,7 @@ def skip_if_something_is_missing(name: str) -> None:
     """Skip the test if this machine lacks what a benchmark needs."""
     for package in PEERS.get(name, []):
         pytest.importorskip(package)
-    if name in ("campaign_speed", "deploys", "own_classes", "servers") and not has_earlier_commit():
+    if name in ("campaign_speed", "deploys", "instructions", "own_classes", "servers") and not has_earlier_commit():
         pytest.skip("it takes the history of the project")
     if name == "playground" and not has_node():
         pytest.skip("it takes Node.js")
