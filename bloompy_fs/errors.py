@@ -63,6 +63,10 @@ _MESSAGES = {
     "ESTALE": "the request is older than the last one that this client acknowledged",
     "ENOSYS": "the NameNode does not know this operation",
     "ENOTSUP": "members can only change where several NameNodes form one partition",
+    "EDOM": (
+        "the NameNodes can change only if the log's write_quorum is a majority, both before and after the change; "
+        "make a backup, and restore it with the NameNodes that you want"
+    ),
     "EROFS": "the file system is read-only, because somebody switched on safe mode; `bloompy fs safemode leave` ends it",
     "ENOSPC": NAMES_FULL,
     "ETXTBSY": "another client is writing to it; if that client is gone, `bloompy fs recover` closes the file",

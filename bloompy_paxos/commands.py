@@ -146,11 +146,11 @@ def _exit_unless_leader(leader: str | None) -> None:
 def leader_of(statuses: Sequence[Status]) -> str | None:
     """Return the address of the leader, or None.
 
-    A replica counts as the leader only if it claims that role and a majority of the members follows it.
+    A replica counts as the leader only if it claims that role and a write quorum of the members follows it.
     """
     for replica in statuses:
         followers = sum(other.leader == replica.address and other.address in replica.members for other in statuses)
-        if replica.role == "leader" and 2 * followers > len(replica.members):
+        if replica.role == "leader" and followers >= replica.quorums.write:
             return replica.address
     return None
 

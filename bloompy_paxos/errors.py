@@ -66,6 +66,10 @@ _REASONS: dict[str, tuple[str, str | None]] = {
         "the membership change did not start: the new replica has not caught up, or a majority of the new members is not running",
         "check with `bloompy paxos status` that they run, with the same `window`, then try again",
     ),
+    "EDOM": (
+        "the members can change only if the log's write_quorum is a majority, both before and after the change",
+        "make a backup, and restore it as a new group with the members that you want",
+    ),
     "EMSGSIZE": (
         "it has taken effect, but its reply is too large for a frame",
         "use smaller keys and values; the log of the replica has the size of the reply",

@@ -11,6 +11,7 @@ from bloompy.runtime.node import Node
 from bloompy.transports.certificate_subjects import Subject
 from bloompy.transports.tcp import TcpTransport
 from bloompy_paxos.feature_handshake import FeatureHandshake
+from bloompy_paxos.quorum_handshake import QuorumHandshake
 from bloompy_paxos.replica_health_check import ReplicaHealth
 from bloompy_paxos.restore_fencing import GroupFence
 from bloompy_paxos.rules.state import ReplicatedState
@@ -43,6 +44,7 @@ def replica_node(program: P, **options: Any) -> Node[P]:
         if hasattr(program, "adoption"):  # a program may have a log and nothing else
             FeatureHandshake(program.log, program.adoption, node.transport, lambda: node.state == "running")
         GroupFence(program.log, node.transport)
+        QuorumHandshake(program, node.transport)
     node.on_hang_up(lambda address: program.log.hung_up.insert((address,)))
     health = ReplicaHealth(program, node.trouble)
     health.listen(node.about)

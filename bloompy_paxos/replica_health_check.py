@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.runtime.observing.health import HEALTHY, Health, cannot_reach, listed
 from bloompy.runtime.observing.server_info import ServerInfo
-from bloompy_paxos.rules.multipaxos import MultiPaxos
+from bloompy_paxos.quorum_checks import quorum_text
+from bloompy_paxos.quorums import Quorums, size_in, window_in
 from bloompy_paxos.rules.state import ReplicatedState
 from bloompy_paxos.timeouts_and_size_limits import LEARNED
 
@@ -28,14 +29,21 @@ class _LastHeartbeat(NamedTuple):
     """The last heartbeat or request for votes that a node sent.
 
     Attributes:
-        group: the identity of the sender's group: (the time of the group's first command, the group's param `window`).
+        group: the identity of the sender's group, from `Messages.group`.
         slot: the last decided slot in the sender's log, or None for a request for votes.
         time: when the message arrived, on the monotonic clock.
     """
 
-    group: tuple[float, int]
+    group: tuple[Any, ...]
     slot: int | None
     time: float
+
+
+class _Settings(NamedTuple):
+    """What all members must agree on: the param `window`, and the size of a write quorum, which is 0 for a majority."""
+
+    window: int
+    custom_quorum: int
 
 
 class ReplicaHealth:
@@ -104,19 +112,20 @@ class ReplicaHealth:
         """Return the slot in the leader's last heartbeat. Return None if this replica follows no leader, or only a candidate."""
         return next((self._heard[leader.address].slot for leader in self._log.leader if leader.address in self._heard), None)
 
-    def _windows_of_other_groups(self) -> dict[str, int]:
-        """Find the nodes of other groups that have sent a message recently.
+    def _own_settings(self) -> _Settings:
+        return _Settings(self._log.window, self._log.custom_quorum[()].size)
 
-        Return a dict from each node's address to its param `window`.
-        """
+    def _settings_of_other_groups(self) -> dict[str, _Settings]:
+        """Find the nodes of other groups that have sent a message recently. Return the settings of each, by its address."""
         now = time.monotonic()
         founded = self._log.founded[()].time
-        return {
-            sender: heard.group[1]
-            for sender, heard in list(self._heard.items())
-            # `is_own` is called through the class, because a module inside a program exposes its params, but not its methods.
-            if now - heard.time < _REMEMBERED_S and not MultiPaxos.is_own(self._log, heard.group, founded)
-        }
+        strangers = {}
+        for sender, heard in list(self._heard.items()):
+            settings = _Settings(window_in(heard.group), size_in(heard.group))
+            began_apart = founded and heard.group[0] not in (0, founded)
+            if now - heard.time < _REMEMBERED_S and (began_apart or settings != self._own_settings()):
+                strangers[sender] = settings
+        return strangers
 
     # -- explanations
 
@@ -148,15 +157,17 @@ class ReplicaHealth:
         """Yield the reasons why this member has no leader."""
         log = self._log
         config = self._log.config[()]
-        strangers = self._windows_of_other_groups()
+        strangers = self._settings_of_other_groups()
         others = sorted({*config.members, *config.coming} - {self._me, *strangers})
         troubles = {address: trouble for address in others if (trouble := self._trouble(address))}
         yield from self._describe_other_groups()
         if troubles:
             yield cannot_reach(troubles)
         reachable = [address for address in others if address not in troubles]
-        if 2 * (len(reachable) + 1) <= len(config.coming):
-            yield f"so it has no majority of the {len(config.coming)} members"
+        quorums = Quorums(len(config.coming), self._own_settings().custom_quorum)
+        if len(reachable) + 1 < quorums.needed:
+            enough = "majority" if quorums.are_majorities else f"quorum, which is {quorums.needed}"
+            yield f"so it has no {enough} of the {quorums.members} members"
             return
         ballot = log.candidacy[()].ballot
         supporters = {supporter.member for supporter in log.supporter if supporter.ballot == ballot}
@@ -167,16 +178,18 @@ class ReplicaHealth:
             yield "an election is running"
 
     def _describe_other_groups(self) -> Iterator[str]:
-        """Yield a sentence for each set of nodes that belong to another group or have another `window`."""
-        own_window = self._log.window
-        windows = self._windows_of_other_groups()
-        for window in sorted(set(windows.values())):
-            addresses = sorted(address for address in windows if windows[address] == window)
-            if window == own_window:
-                yield f"it belongs to another group than {listed(addresses)}: their logs did not begin together"
+        """Yield a sentence for each set of nodes that belong to another group or have other settings."""
+        own = self._own_settings()
+        strangers = self._settings_of_other_groups()
+        for settings in sorted(set(strangers.values())):
+            addresses = sorted(address for address in strangers if strangers[address] == settings)
+            they_have = f"{listed(addresses)} {'has' if len(addresses) == 1 else 'have'}"
+            if settings.window != own.window:
+                yield f"it has window={own.window}, but {they_have} window={settings.window}; all need the same"
+            elif settings.custom_quorum != own.custom_quorum:
+                yield f"it has {quorum_text(own.custom_quorum)}, but {they_have} {quorum_text(settings.custom_quorum)}; all need the same"
             else:
-                verb = "has" if len(addresses) == 1 else "have"
-                yield f"it has window={own_window}, but {listed(addresses)} {verb} window={window}; all need the same"
+                yield f"it belongs to another group than {listed(addresses)}: their logs did not begin together"
 
     def _leader_health(self) -> Health:
         """Return the health of a leader.
@@ -184,7 +197,7 @@ class ReplicaHealth:
         A leader is always healthy. But the result mentions unreachable members, nodes of other groups, and an unfinished upgrade.
         """
         log = self._log
-        strangers = self._windows_of_other_groups()
+        strangers = self._settings_of_other_groups()
         last_heard = {peer.node: peer.heard for peer in log.peer}
         latest = max(last_heard.values(), default=0.0)
         troubles: dict[str, str] = {}

@@ -23,6 +23,8 @@ from msgspec.msgpack import Decoder
 
 from bloompy.errors import IncompatibleVersion
 from bloompy.transports.greeting import FIRST_VERSION, Greeting
+from bloompy_paxos.group_names import founded_at_restore as founded_at_restore
+from bloompy_paxos.group_names import group_name as group_name
 
 if TYPE_CHECKING:
     from bloompy.transports.tcp import TcpTransport
@@ -32,13 +34,6 @@ ANY_GROUP = "*"
 """The group name that a peer sends if it has no state yet, and so accepts any group.
 
 Such a peer is either a backup command, or a replica that is waiting to be added.
-"""
-
-_RESTORED = 2**52
-"""The boundary between moved and restored groups in `log.founded`.
-
-Normally `log.founded` is the time of a group's first command. A moved group has a value from -1 to -2**52, and a restored group
-has a lower value that encodes its name.
 """
 
 
@@ -51,16 +46,6 @@ class OtherGroup(IncompatibleVersion):
     """
 
     code = "BLM614"
-
-
-def founded_at_restore(name: str) -> float:
-    """Return the `log.founded` of the restored group with this name."""
-    return -float(_RESTORED + 1 + int(name, 16))
-
-
-def group_name(founded: float) -> str:
-    """Return the name that a group uses in the handshake, given its `log.founded`. The name is "" unless the group was restored."""
-    return f"{int(-founded) - _RESTORED - 1:012x}" if founded < -_RESTORED else ""
 
 
 def check_greeting(own: str, members: Collection[str], address: str, peer: str) -> None:

@@ -9,6 +9,7 @@ from attrs import evolve, field, frozen
 
 from bloompy.base.human_readable_text import printable
 from bloompy.transports.greeting import Greeting
+from bloompy_paxos.quorums import Quorums
 
 
 @frozen
@@ -45,6 +46,7 @@ class Status:
         features: the features that it supports. A feature is something that earlier versions of its program lack.
         group: the name of its group. Only a group that was restored from a backup has a name.
         trouble: why the client could not connect to a silent replica, if the reason is known.
+        custom_quorum: how many members must vote for a log entry, or 0 if a majority must.
     """
 
     address: str
@@ -61,6 +63,12 @@ class Status:
     features: tuple[str, ...] = field(default=(), eq=False)
     group: str = field(default="", eq=False)
     trouble: str = field(default="", eq=False)
+    custom_quorum: int = field(default=0, eq=False)
+
+    @property
+    def quorums(self) -> Quorums:
+        """How many members this replica's group needs: `quorums.write` for a write or read, and `quorums.election` for a new leader."""
+        return Quorums(len(self.members), self.custom_quorum)
 
 
 def has_taken_part(address: str, statuses: Iterable[Status]) -> bool:
@@ -103,4 +111,6 @@ def status_of(address: str, row: Any, greeting: Greeting | None = None, trouble:
         return Status(address, trouble=trouble)
     peers = tuple(sorted((Peer(*peer) for peer in row.peers), key=lambda peer: peer.address))
     status = Status(address, row.role, row.leader, row.ballot, row.decided, row.applied, row.first, row.members, peers)
-    return status if greeting is None else evolve(status, version=greeting.version, features=greeting.features, group=greeting.group)
+    if greeting is None:
+        return status
+    return evolve(status, version=greeting.version, features=greeting.features, group=greeting.group, custom_quorum=greeting.custom_quorum)

@@ -82,6 +82,7 @@ class Hello(msgspec.Struct, frozen=True, array_like=True):
         is_two_way: whether the sender knows frames from the listener to the caller (`return_paths.py`). Earlier releases omit this field.
         return_key: the key of the caller's return address, if it has one.
         knows_link_reports: whether the sender knows the messages of `link_reports.py`. Releases before 0.3.0 omit this field.
+        custom_quorum: a further part of the `Greeting`. Earlier releases omit this field.
     """
 
     protocol: Literal["bloompy"]
@@ -97,10 +98,11 @@ class Hello(msgspec.Struct, frozen=True, array_like=True):
     is_two_way: bool = False
     return_key: bytes = b""
     knows_link_reports: bool = False
+    custom_quorum: Annotated[int, msgspec.Meta(ge=0)] = 0
 
     def greeting(self) -> Greeting:
         """Return the sender's greeting."""
-        return Greeting(self.release, self.oldest, self.features, self.group, self.is_client)
+        return Greeting(self.release, self.oldest, self.features, self.group, self.is_client, self.custom_quorum)
 
 
 class Welcome(msgspec.Struct, frozen=True, array_like=True):
@@ -341,6 +343,7 @@ def _hello(address: str, greeting: Greeting, knows_link_reports: bool, line: byt
         is_two_way=True,
         return_key=return_key,
         knows_link_reports=knows_link_reports,
+        custom_quorum=greeting.custom_quorum,
     )
     return ENCODER.encode(hello)
 

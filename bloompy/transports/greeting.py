@@ -23,6 +23,7 @@ class Greeting:
         group: the name of its group of replicas, if that group was restored from a backup. Otherwise "".
         is_client: whether it only sends requests. A node that is short of connections rejects clients first.
             Version 0.1.0 does not send this field.
+        custom_quorum: at a replica, how many members must vote for a log entry. It is 0 if a majority must.
     """
 
     version: str = version()
@@ -30,6 +31,7 @@ class Greeting:
     features: tuple[str, ...] = ()
     group: str = ""
     is_client: bool = False
+    custom_quorum: int = 0
 
 
 def version_fault(own: Greeting, peer: Greeting) -> str:

@@ -12,6 +12,7 @@ from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
 from bloompy_fs.common.client_namenode_schemas import ALONE, MESSAGES
 from bloompy_fs.common.namenode_addresses import Groups
+from bloompy_paxos.quorums import Quorums
 from bloompy_paxos.status import Status, status_of
 
 SILENT_S = 2.0
@@ -67,13 +68,13 @@ def _mark_removed(statuses: list[Status]) -> list[Status]:
 def leader_among(statuses: Sequence[Status]) -> str | None:
     """Return the address of a partition's leader, or None if it has no leader.
 
-    An unreplicated NameNode is always the leader. A replica counts as the leader if it claims that role and a majority of the members
-    follow it.
+    An unreplicated NameNode is always the leader. A replica counts as the leader if it claims that role and a write quorum of the members
+    follows it.
     """
     for status in statuses:
         members = status.members or [other.address for other in statuses]
         followers = sum(other.leader == status.leader and other.address in members for other in statuses)
-        if status.role == ALONE or (status.role == "leader" and 2 * followers > len(members)):
+        if status.role == ALONE or (status.role == "leader" and followers >= Quorums(len(members), status.custom_quorum).write):
             return status.address
     return None
 

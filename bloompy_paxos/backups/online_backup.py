@@ -104,7 +104,7 @@ async def _confirmed_leader(group: RunningGroup, timeout_s: float) -> Status:
     """Return the status of a leader that has applied every write acknowledged before the call.
 
     A node that answers a linearizable read has applied all those writes. To learn which node that is, this function asks for the leader
-    before and after a read. Suppose that the leader has the same ballot both times, and that a majority still has that ballot.
+    before and after a read. Suppose that the leader has the same ballot both times, and that a write quorum still has that ballot.
     Then no other node can have answered the read. The unchanged ballot also shows that the leader has not restarted and forgotten what it
     had applied.
     """
@@ -128,9 +128,9 @@ async def _read(group: RunningGroup) -> None:
 
 
 def _leader(statuses: Sequence[Status]) -> Status | None:
-    """Return the leader's status if a majority of the members has the leader's ballot. Otherwise return None."""
+    """Return the leader's status if a write quorum of the members has the leader's ballot. Otherwise return None."""
     for status in statuses:
-        if status.role == "leader" and 2 * (1 + len(_followers(status, statuses))) > len(status.members):
+        if status.role == "leader" and 1 + len(_followers(status, statuses)) >= status.quorums.write:
             return status
     return None
 

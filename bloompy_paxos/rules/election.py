@@ -19,7 +19,7 @@ Timeouts have the form `not start <= now < end`. So they also expire when the cl
 from math import inf
 
 from bloompy import agg, interface, row, rule, scratch, table
-from bloompy_paxos.quorums import LOWEST, both_reached, is_majority
+from bloompy_paxos.quorums import LOWEST, both_reached
 from bloompy_paxos.rules.learner import Learner
 from bloompy_paxos.timeouts_and_size_limits import DOUBLINGS, FREE, calm
 
@@ -169,7 +169,7 @@ class Election(Learner):
         # Begin the ballot when a majority supports it. During a membership change, both the current and the coming members must have a
         # majority. The ballot begins only once, because the node then promises it, and `x.ballot` is no longer higher.
         self.begins <= (x.ballot for x in self.candidacy for c in self.config if x.ballot > self.promised.ballot
-                        and is_majority(supporters, c.members) and is_majority(supporters, c.coming))
+                        and self.is_elected_by(supporters, c.members, c.coming))
 
     @rule
     def stepping_down(self) -> None:
@@ -186,4 +186,5 @@ class Election(Learner):
         # the earlier one.
         self.peers <= (agg.collect((x.node, x.heard)) for p in self.pulse for x in self.peer if x.heard <= p.time)
         self.deposed <= (row(b) for p in self.pulse for b in self.ballot for c in self.config for t in [p.time - 2 * self.limit.silence_s]
-                         if not t <= b.since <= p.time and both_reached(self.peers.times, c.members, c.coming) < t)
+                         if not t <= b.since <= p.time
+                         and both_reached(self.peers.times, c.members, c.coming, self.custom_quorum.size) < t)

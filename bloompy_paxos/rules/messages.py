@@ -7,7 +7,10 @@ These terms occur in all files of MultiPaxos:
 - A ballot is one node's attempt to lead, the pair (round, address of the node). Ballots are ordered, and no two nodes share one.
 - A group is the set of replicas that keep the same log.
 - A pulse is a tick in which the timer `pulse` fires.
+- A majority stands for any quorum: a subclass can choose other sizes (see `wings/quorum_size.py`).
 """
+
+from typing import Any
 
 from bloompy import Bloom, channel, param, periodic, scratch, table
 from bloompy_paxos.quorums import LOWEST
@@ -109,15 +112,24 @@ class Messages(Bloom):
     # A sign of life: in this tick, `leader` has shown that it is running, and that it leads or tries to lead in `ballot`.
     # `election.py` fills it.
     sign = scratch("leader, ballot")
+    # How many members must vote for a value, if that is not a majority. `wings/quorum_size.py` fills it.
+    custom_quorum = scratch("-> size", default=0)
 
-    def group(self, founded: float) -> tuple[float, int]:
-        """Return the `group` column for messages of this node: the founding time (0 if this node does not know it yet) and `window`."""
-        return founded, self.window
+    def shared_settings(self) -> int | tuple[int, int]:
+        """Return the settings on which all members must agree: `window`, and the size of a write quorum unless that is a majority.
 
-    def is_own(self, group: tuple[float, int], founded: float) -> bool:
+        `window` determines the slot at which a membership change takes effect.
+        Earlier releases compare the result with their `window`, so they ignore a member that does not count majorities.
+        """
+        return (self.window, self.custom_quorum.size) if self.custom_quorum else self.window
+
+    def group(self, founded: float) -> tuple[Any, ...]:
+        """Return the `group` column for this node's messages: the founding time (0 if it is not known yet) and the shared settings."""
+        return founded, self.shared_settings()
+
+    def is_own(self, group: tuple[Any, ...], founded: float) -> bool:
         """Return whether a message with this `group` column may come from this node's own group, which was founded at `founded`.
 
-        The windows must be equal, because `window` determines the slot at which a membership change takes effect.
-        The founding times must be equal, too, unless one of the two nodes does not know its founding time yet.
+        The shared settings must be equal. So must the founding times, unless one of the two nodes does not know its founding time yet.
         """
-        return group[1] == self.window and (not group[0] or not founded or group[0] == founded)
+        return group[1] == self.shared_settings() and (not group[0] or not founded or group[0] == founded)

@@ -12,12 +12,13 @@ The rules read two tables of `messages.py`. `applied` has the last slot that thi
 `config` has the current `members`, and the `coming` members, which decide slot `since` and all later slots.
 """
 
+from collections.abc import Collection
 from math import inf
 
 from bloompy import agg, invariant, row, rule, scratch, table
 from bloompy.transports.value_codec import encoded
 from bloompy_paxos.batches import NO_OP, batch_of, value_of
-from bloompy_paxos.quorums import is_majority
+from bloompy_paxos.quorums import can_decide, can_elect
 from bloompy_paxos.rules.acceptor import Acceptor
 from bloompy_paxos.rules.log import Log
 
@@ -99,6 +100,10 @@ class Proposer(Acceptor, Log):
     # A majority has voted for this value, so the slot is decided. The row lasts for one tick, and the learner reads it in that tick.
     chosen = scratch("slot -> value")
 
+    def is_elected_by(self, nodes: Collection[str], members: Collection[str], coming: Collection[str]) -> bool:
+        """Return whether `nodes` contains an election quorum of the current members, and one of the coming members."""
+        return can_elect(nodes, members, self.custom_quorum.size) and can_elect(nodes, coming, self.custom_quorum.size)
+
     @rule
     def phase_1a(self) -> None:
         # A node that waits to be added gets all messages, too, so that it can catch up. It does not count toward any majority yet.
@@ -129,7 +134,7 @@ class Proposer(Acceptor, Log):
         self.backers <= (row(w, acceptors=agg.collect_set(w.acceptor)) for w in self.whole)
         # During a membership change, a ballot needs a majority of the current members and a majority of the coming members.
         self.leads <= (row(b) for b in self.ballot for s in self.backers(b) for c in self.config
-                       if is_majority(s.acceptors, c.members) and is_majority(s.acceptors, c.coming))
+                       if self.is_elected_by(s.acceptors, c.members, c.coming))
         self.leading <= self.leads
 
     @rule
@@ -190,7 +195,7 @@ class Proposer(Acceptor, Log):
         self.tally <= (row(v, acceptors=agg.collect_set(v.acceptor)) for v in self.aye)
         # A proposal is chosen by a majority of the members that are responsible for its slot.
         self.chosen <= (row(p) for p in self.proposal for t in self.tally(p) for c in self.config
-                        if is_majority(t.acceptors, c.coming if p.slot >= c.since else c.members))
+                        if can_decide(t.acceptors, c.coming if p.slot >= c.since else c.members, self.custom_quorum.size))
         # Store the new votes while a proposal is undecided. Once it is chosen, forget the proposal and its votes.
         self.voter <+ (row(m) for m in self.p2b if m in self.proposal and m not in self.chosen)
         self.voter <- (v for s in self.chosen for v in self.voter(slot=s.slot))

@@ -11,6 +11,7 @@ Each of the following files has one class, which inherits from the class in the 
 - `catchup`: resends lost messages, and sends missing entries to replicas that lag. Begin with this file.
 - `membership`: adds and removes members.
 - `reads`: answers linearizable reads without a log entry.
+- `quorum_size`: lets a subclass choose other quorums than majorities.
 
 More files add to the state machine instead of the log:
 

@@ -37,7 +37,7 @@ class MemberChanges(CatchUp):
     first = scratch("-> request")
     # While a change waits, the set of nodes that have recently answered a heartbeat.
     there = scratch("-> nodes")
-    # An address that the leader must not add yet. A subclass may fill this collection.
+    # An address that the leader must not add or remove now. A subclass may fill this collection.
     barred = scratch("node")
     # The waiting change, if the leader has not been able to propose it within `UNDERTAKING_S`.
     late = scratch("session, number, change, command, since")

@@ -66,14 +66,15 @@ class Reads(MemberChanges):
         # members need a majority. Answers of this tick (`answer`) count, too. The leader counts as having answered all of its own
         # heartbeats.
         answered = {(p.node, max(p.no, self.answer[p.node].ack[0])) for p in self.peer if self.reading and p.node != self.me}
-        self.confirmed <= (both_reached({*answered, (self.me, inf)}, c.members, c.coming) for c in self.config if self.reading)
+        self.confirmed <= (both_reached({*answered, (self.me, inf)}, c.members, c.coming, self.custom_quorum.size)
+                           for c in self.config if self.reading)
         self.readable <= (row(r) for r in self.reading(ballot=self.serving.ballot) if self.confirmed.no >= r.no)
 
         # Leases: a read needs no new heartbeat if these majorities have answered a recent one, sent at most `lease_counts_s` ago.
         # The lease starts when the heartbeat is sent, because the follower's promise cannot have begun earlier.
         self.sent <= (agg.collect_set((p.node, p.sent)) for p in self.peer if self.lease_s > 0 and self.reading and p.sent <= self.now)
         self.readable <= (row(r) for r in self.reading(ballot=self.serving.ballot) for c in self.config
-                          if self.now < both_reached(self.sent.times, c.members, c.coming) + self.lease_counts_s())
+                          if self.now < both_reached(self.sent.times, c.members, c.coming, self.custom_quorum.size) + self.lease_counts_s())
         # A send time in the future shows that the clock has gone back. Forget such answers, which ends the lease.
         self.peer <- (p for x in self.pulse for p in self.peer if p.sent > self.now)
 
