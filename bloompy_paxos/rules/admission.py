@@ -6,7 +6,6 @@ These rules ensure that a ballot outlives the addition of a member only if its o
 """
 
 from bloompy import interface, row, rule, scratch, table
-from bloompy_paxos.quorums import LOWEST
 from bloompy_paxos.rules.multipaxos import MultiPaxos
 
 
@@ -25,13 +24,9 @@ class Admissions(MultiPaxos):
     # The entry that this node applies in this tick adds `node`, which has not been a member.
     newcomer = scratch("node -> slot, value")
 
-    @rule
-    def begin(self) -> None:
-        # As in `Learner.begin`. But a store that joins waits for a snapshot, even at the address of a founding member.
-        founder = (row(s) for s in self.starting if self.members and not self.joining)
-        self.applied <+ ((0, 0) for s in founder if not self.applied)
-        self.config <+ ((self.members, self.members, 0) for s in founder if not self.config)
-        self.following <+ (("", LOWEST, self.now, self.now + self.election_s * (1 + self.rand)) for s in self.starting if not self.sign)
+    def is_founding_member(self) -> bool:
+        """Return False for a store that joins, even at the address of a founding member."""
+        return bool(self.members) and not self.joining
 
     @rule
     def clearing(self) -> None:

@@ -17,6 +17,7 @@ Timeouts have the form `not start <= now < end`. So they also expire when the cl
 """
 
 from math import inf
+from typing import Any
 
 from bloompy import agg, interface, row, rule, scratch, table
 from bloompy_paxos.quorums import LOWEST, both_reached
@@ -61,6 +62,8 @@ class Election(Learner):
     missed = scratch("time")
     # This node begins a pre-vote for `ballot` in this tick. `tries` counts its pre-votes since the last sign of a leader.
     lonely = scratch("-> ballot, tries")
+    # This node asks for support in this tick, for its pre-vote number `tries`. A subclass may add rows, to ask again.
+    courting = scratch("-> ballot, tries")
     # The newest answer to a heartbeat that has arrived from `node` in this tick. `ack` is (no, applied, sent), as in `peer`.
     answer = scratch("node -> ack", default=(0, 0, 0.0))
     # At each pulse, `times` collects the pair (node, heard) from every row of `peer`.
@@ -130,6 +133,36 @@ class Election(Learner):
         """
         return float(self.election_s * 2 ** min(max(int(calm(level, since_s)) - FREE, 0), DOUBLINGS))
 
+    def candidacy_delay_s(self) -> float:
+        """Return how many seconds this member lets the others go first when the leader is missing. The default is 0.
+
+            class PrefersA(MultiPaxos):
+                def candidacy_delay_s(self):
+                    return 0.0 if self.me == "a" else 1.0
+
+        With `math.inf`, the member never leads, but it still votes. Members may differ in this, and safety does not depend on it.
+        """
+        return 0.0
+
+    def leaderless_s(self) -> float:
+        """Return how long ago the timeout for the leader has ended, or 0 if it has not."""
+        return 0.0 if self.following.heard <= self.now < self.following.until else abs(self.now - self.following.until)
+
+    def group_in_pre_vote(self, tries: int) -> tuple[Any, ...]:
+        """Return the column `group` for this node's pre-vote number `tries`. A subclass may append further values."""
+        return self.group(self.founded.time)
+
+    def is_fit_candidate(self, candidate: str, applied: int) -> bool:
+        """Return whether this member would accept the sender of a `canvass` as its leader.
+
+        A candidate that is more than `window` slots behind would have to catch up first, so this member would rather lead itself.
+        """
+        return self.applied.slot <= applied + self.window or self.candidacy_delay_s() == inf
+
+    def is_leader_silent(self, leader: str, heard: float, now: float) -> bool:
+        """Return whether a leader whose last sign of life came at the time `heard` has been silent for `election_s`."""
+        return not heard <= now < heard + self.election_s
+
     @rule
     def canvassing(self) -> None:
         # If the leader has hung up, suspect it at once. The last follower to notice wins the pre-vote, because all the others already
@@ -142,20 +175,20 @@ class Election(Learner):
         # heartbeats were waiting in its queue.
         self.lonely <= (((self.promised.ballot[0] + 1, self.me), self.candidacy.tries + 1) for m in self.missed
                         if self.me in (*self.config.members, *self.config.coming) and not (self.leads or self.sign
-                        or self.candidacy.since <= m.time < self.candidacy.until))
+                        or self.candidacy.since <= m.time < self.candidacy.until) and self.leaderless_s() >= self.candidacy_delay_s())
         # Each failed pre-vote doubles the random wait before the next one, at most `DOUBLINGS` times.
         self.candidacy <+- (row(x, since=self.now, until=self.now + self.election_s * (1 + self.rand) * 2 ** min(x.tries - 1, DOUBLINGS))
                             for x in self.lonely)
-        self.canvass <~ (row(x, member=n.node, candidate=self.me, applied=self.applied.slot, group=self.group(self.founded.time))
-                         for x in self.lonely for n in self.audience)
+        self.courting <= self.lonely
+        self.canvass <~ (row(x, member=n.node, candidate=self.me, applied=self.applied.slot, group=self.group_in_pre_vote(x.tries))
+                         for x in self.courting for n in self.audience)
 
         # The remaining statements answer the pre-votes of this node's own group.
         own = (row(m) for m in self.canvass if self.is_own(m.group, self.founded.time))
         # Support a higher ballot only if the leader has hung up, or has been silent for `election_s`.
-        # Do not support a candidate that is more than `window` slots behind, because it would have to catch up first.
         self.favour <~ (row(m, member=self.me) for m in own for f in self.following if m.ballot > self.promised.ballot and not self.sign
-                        and self.applied.slot <= m.applied + self.window
-                        and (f.leader in self.gone or not f.heard <= self.now < f.heard + self.election_s))
+                        and self.is_fit_candidate(m.candidate, m.applied)
+                        and (f.leader in self.gone or self.is_leader_silent(f.leader, f.heard, self.now)))
         # If the candidate's ballot is too low, tell it the promised ballot, so that its next pre-vote uses a higher ballot.
         self.nack <~ (row(m, leader=m.candidate, acceptor=self.me, promised=p.ballot)
                       for m in own for p in self.promised if m.ballot <= p.ballot)
@@ -170,6 +203,10 @@ class Election(Learner):
         # majority. The ballot begins only once, because the node then promises it, and `x.ballot` is no longer higher.
         self.begins <= (x.ballot for x in self.candidacy for c in self.config if x.ballot > self.promised.ballot
                         and self.is_elected_by(supporters, c.members, c.coming))
+
+    def is_silence_excused(self) -> bool:
+        """Return whether the leader stays at this pulse although too few members answer. A subclass may know why they are silent."""
+        return False
 
     @rule
     def stepping_down(self) -> None:
@@ -186,5 +223,5 @@ class Election(Learner):
         # the earlier one.
         self.peers <= (agg.collect((x.node, x.heard)) for p in self.pulse for x in self.peer if x.heard <= p.time)
         self.deposed <= (row(b) for p in self.pulse for b in self.ballot for c in self.config for t in [p.time - 2 * self.limit.silence_s]
-                         if not t <= b.since <= p.time
+                         if not t <= b.since <= p.time and not self.is_silence_excused()
                          and both_reached(self.peers.times, c.members, c.coming, self.custom_quorum.size) < t)

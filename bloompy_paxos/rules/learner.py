@@ -30,6 +30,10 @@ class Learner(Proposer):
     # `wings/membership.py` fills this collection.
     forced = scratch("-> members, since")
 
+    def is_founding_member(self) -> bool:
+        """Return whether this node begins with an empty log at its very first start. Any other node waits for a snapshot."""
+        return bool(self.members)
+
     @bootstrap
     def start(self) -> None:
         # A bootstrap rule runs once after each start. The rule `begin` reacts to this row.
@@ -40,7 +44,7 @@ class Learner(Proposer):
         # At its very first start, a founding member has an empty log, and takes the membership from the param `members`.
         # A node that is being added has no `members`. It gets its rows of `applied` and `config` from a snapshot.
         for s in self.starting:
-            if self.members:
+            if self.is_founding_member():
                 if not self.applied:
                     self.applied <+ (0, 0)
                 if not self.config:

@@ -3,16 +3,16 @@
 The user's program is not a module of these rules. It runs beside them, and `bloompy_paxos/replication/replica.py` connects the two.
 At the leader, that code runs the user's ticks, and inserts their effects into `propose`. At each replica, it applies each `decree`.
 
-Four rules replace those of the same name in `MultiPaxos`: `canvassing`, `stepping_down`, `taking` and `truncation`.
+`Sequencer` differs from `MultiPaxos` by further rules, and by the helper methods that it overrides. It replaces only the rule `taking`.
 """
 
 from math import inf
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from bloompy import Bloom, agg, channel, interface, module, param, row, rule, scratch, table
-from bloompy_paxos.quorums import LOWEST, both_reached
+from bloompy_paxos.quorums import LOWEST
 from bloompy_paxos.rules.admission import Admissions
-from bloompy_paxos.timeouts_and_size_limits import DOUBLINGS, RESENT_BYTES, SELDOM, SLOWEST_BYTES_PER_S
+from bloompy_paxos.timeouts_and_size_limits import RESENT_BYTES, SELDOM, SLOWEST_BYTES_PER_S
 
 LOG = "replica_log"
 """The prefix of the log's collections."""
@@ -79,8 +79,6 @@ class Sequencer(Admissions):
     resign = interface.input("why: str")
     # A leader has resigned, so that nobody need wait for a timeout.
     farewell = channel("@node: str, leader: str, ballot: tuple")
-    # This node asks for support in this tick, for its pre-vote number `tries`.
-    courting = scratch("-> ballot, tries")
     # The pre-vote for this ballot has counted only members with this node's signature. So its leader may switch the tables.
     mandate = table("-> ballot: tuple")
     # A pre-vote of this node's own group. The candidate `needs` members with this signature, or any members if that is 0.
@@ -152,31 +150,37 @@ class Sequencer(Admissions):
         self.sign <= (row(f) for x in self.excused for f in self.following(ballot=self.promised.ballot) if x.member in (f.leader, self.me)
                       and f.leader not in ("", self.me) and f.heard > -inf and not (self.heard or self.gone))
 
+    def is_silence_excused(self) -> bool:
+        """Return whether the leader or a follower is excused."""
+        return bool(self.excused)
+
     @rule
     def resigning_at_will(self) -> None:
         self.deposed <= (row(b) for r in self.resign for b in self.ballot)
         self.farewell <~ (row(n, b, leader=self.me) for r in self.resign for b in self.ballot for n in self.audience)
         self.gone <= (m.leader for m in self.farewell(ballot=self.following.ballot))
 
+    def group_in_pre_vote(self, tries: int) -> tuple[Any, ...]:
+        """Append the signature that this node needs its supporters to have (0 for any), the time on its clock, and `tries`."""
+        return *self.group(self.founded.time), self.about.signature if self.about.would_switch else 0, self.now, tries
+
+    def is_fit_candidate(self, candidate: str, applied: int) -> bool:
+        """Return whether the candidate has suitable tables, enough of the log, and a good clock. `favouring` judges the first two."""
+        return candidate not in self.unfit and any(abs(s.time - self.now) <= CLOCKS_APART_S or s.tries >= LAST_RESORT_TRIES
+                                                   for s in self.suitor(candidate=candidate))
+
+    def is_leader_silent(self, leader: str, heard: float, now: float) -> bool:
+        """Also return True if this node has known no leader since its start. A group has no leases that it would have to wait for."""
+        return not leader or super().is_leader_silent(leader, heard, now)
+
     @rule
     def canvassing(self) -> None:
-        # A member begins a pre-vote when `Election.canvassing` does, which explains these four statements.
-        self.missed <= (self.now for f in self.following if f.leader in self.gone)
-        self.missed <= (p.time for p in self.pulse if not self.following.heard <= p.time < self.following.until)
-        self.lonely <= (((self.promised.ballot[0] + 1, self.me), self.candidacy.tries + 1) for m in self.missed
-                        if self.me in (*self.config.members, *self.config.coming) and not (self.leads or self.sign
-                        or self.candidacy.since <= m.time < self.candidacy.until))
-        self.candidacy <+- (row(x, since=self.now, until=self.now + self.election_s * (1 + self.rand) * 2 ** min(x.tries - 1, DOUBLINGS))
-                            for x in self.lonely)
+        super().canvassing()
         # During a deploy, only one member may be fit to lead, and it may have asked before the others missed the leader. So it asks again
         # at each pulse, and when the pre-vote of an unfit member shows that this member is ready now.
         running = (row(x) for x in self.candidacy if x.ballot > self.promised.ballot)
-        self.courting <= self.lonely
         self.courting <= (row(x) for p in self.pulse for x in running if not (self.lonely or self.sign))
         self.courting <= (row(x) for u in self.unfit for x in running if not (self.lonely or self.sign or self.about.would_switch))
-        self.canvass <~ (row(x, member=n.node, candidate=self.me, applied=self.applied.slot,
-                             group=(*self.group(self.founded.time), a.signature if a.would_switch else 0, self.now, x.tries))
-                         for x in self.courting for a in self.about for n in self.audience)
         self.mandate <+- ((x.ballot if self.about.would_switch else LOWEST,) for x in self.lonely)
 
     @rule
@@ -191,35 +195,14 @@ class Sequencer(Admissions):
             # But if it has the group's tables and this node has not, no other may be left.
             self.unfit <= (s.candidate for a in self.about if (s.needs or not a.would_switch)
                            and self.applied.slot > s.applied + (self.window if a.has_snapshots else 0) and s.candidate != self.me)
-            # Support a higher ballot only if the leader has hung up or is silent, or if this node has known no leader since its start.
-            self.favour <~ (row(s, member=self.me) for f in self.following if s.ballot > self.promised.ballot
-                            and not self.sign and s.candidate not in self.unfit
-                            and (abs(s.time - self.now) <= CLOCKS_APART_S or s.tries >= LAST_RESORT_TRIES)
-                            and (f.leader in self.gone or not f.leader or not f.heard <= self.now < f.heard + self.election_s))
-            # If the candidate's ballot is too low, tell it the promised ballot, so that its next pre-vote uses a higher ballot.
-            self.nack <~ (row(s, leader=s.candidate, acceptor=self.me, promised=p.ballot) for p in self.promised if s.ballot <= p.ballot)
         # A new leader can run no tick before it has all decided entries, so it fetches them without waiting for a pulse.
         self.ahead <= ((m.acceptor, m.applied) for m in self.p1b(ballot=self.ballot.ballot))
 
     @rule
-    def stepping_down(self) -> None:
-        # `Election.stepping_down` explains these statements. Here, the leader also stays while it or a follower is excused.
-        self.answer <= (row(m, ack=agg.max((m.no, m.applied, m.sent))) for m in self.alive(ballot=self.leads.ballot))
-        self.peer <+- ((x.node, no, applied, sent, self.now) for x in self.answer for no, applied, sent in [x.ack])
-        self.peer <+- ((self.me, self.step, self.applied.slot, self.now, self.now) for p in self.pulse if self.leads)
-        self.ballot <+- (row(b, since=self.now) for b in self.ballot if any(m.ballot == b.ballot for m in self.p1b)
-                         and not (self.leads or self.begins or self.deposed))
-        self.peers <= (agg.collect((x.node, x.heard)) for p in self.pulse for x in self.peer if x.heard <= p.time)
-        self.deposed <= (row(b) for p in self.pulse for b in self.ballot for c in self.config for t in [p.time - 2 * self.limit.silence_s]
-                         if not t <= b.since <= p.time and both_reached(self.peers.times, c.members, c.coming) < t and not self.excused)
-
-    @rule
     def taking(self) -> None:
         # The user's state is not in this program, so it comes a tick later than in `SnapshotTransfer.taking`.
-        self.outdated <= (m.asker for m in self.fetch if m.first <= self.truncated.slot)
         self.wish <= ("snapshot" for x in self.outdated if self.applied and not (self.kept or self.snapshot))
-        self.kept <+ (row(a, stamp=self.now + self.rand, config=(c.members, c.coming, c.since, self.founded.time), since=self.now,
-                          state=s.state) for s in self.snapshot for a in self.applied(slot=s.slot) for c in self.config if not self.kept)
+        self.kept <+ (self.kept_snapshot(s.state) for s in self.snapshot if self.applied(slot=s.slot) and self.config and not self.kept)
         # A backup needs a snapshot that has at least the slot in `argument`.
         self.kept <- (k for o in self.order(operation="snapshot") for k in self.kept if k.slot < o.argument)
 
@@ -231,15 +214,15 @@ class Sequencer(Admissions):
         self.received <- (r for s in self.stored if s.slot >= self.truncated.slot for r in self.received)
         self.wish <= ("checkpoint" for p in self.pulse if self.stored.slot < self.truncated.slot)
 
+    def last_deletable_slot(self, surplus_slot: int) -> int:
+        """Keep every entry that the checkpoint lacks."""
+        return min(surplus_slot, self.stored.slot)
+
     @rule
     def truncation(self) -> None:
-        # As in `Truncation.truncation`, but the log drops no entry that the checkpoint lacks.
+        super().truncation()
+        # A newer checkpoint lets the log drop the remaining surplus.
         self.wish <= ("checkpoint" for s in self.surplus if s.slot > self.stored.slot)
-        self.cut <= (agg.max(max(min(s.slot, self.stored.slot), self.truncated.slot)) for s in self.surplus if not self.restoring)
-        self.cut <= self.restoring
-        self.truncated <+- self.cut
-        self.decided <- (d for x in self.cut for d in self.decided if d.slot <= x.slot)
-        self.vote <- (v for x in self.cut for v in self.vote if v.slot <= x.slot and v not in self.proposal)
 
     @rule
     def obeying(self) -> None:

@@ -12,6 +12,8 @@ A `stamp` identifies a snapshot. The column `place` holds the position of a row 
 its first row.
 """
 
+from typing import Any
+
 from bloompy import agg, invariant, row, rule, scratch, table
 from bloompy_paxos.rules.wings.slow_links import SlowLinks
 from bloompy_paxos.snapshot_chunks import piece_of, rows_of, state_of
@@ -63,19 +65,22 @@ class SnapshotTransfer(SlowLinks):
         """Return how long a piece may take to arrive, before its snapshot is given up."""
         return PATIENCE_S + (self.piece_bytes / SLOWEST_BYTES_PER_S if is_link_slow else 0.0)
 
+    def kept_snapshot(self, state: tuple[Any, ...]) -> tuple[Any, ...]:
+        """Return the row of `kept` for the state after the last applied slot."""
+        config = (self.config.members, self.config.coming, self.config.since, self.founded.time)
+        return self.now + self.rand, self.applied.slot, self.applied.index, config, state, self.now
+
     @rule
     def taking(self) -> None:
         # Take a snapshot when a replica needs one, unless `kept` already holds one. All receivers share that snapshot.
-        self.outdated <= (m.asker for m in self.fetch if m.first <= self.truncated.slot)
         self.wanted <= (self.step for x in self.outdated if self.applied and not self.kept)
         # The program answers `wanted` in the same tick, by putting its tables into `image`. So the state matches `applied` exactly.
-        self.kept <+ (row(a, stamp=self.now + self.rand, config=(c.members, c.coming, c.since, self.founded.time), since=self.now,
-                          state=state_of({(i.table, i.rows) for i in self.image}))
-                      for a in self.applied for c in self.config if self.wanted)
+        self.kept <+ (self.kept_snapshot(state_of({(i.table, i.rows) for i in self.image})) for c in self.config if self.wanted)
 
     @rule
     def sending(self) -> None:
         # A fetch of a deleted slot asks for the first piece. A `more` message counts only if it names the snapshot in `kept`.
+        self.outdated <= (m.asker for m in self.fetch if m.first <= self.truncated.slot)
         self.asked_for <= (row(x, place=0) for x in self.outdated)
         self.asked_for <= (row(m) for m in self.more(stamp=self.kept.stamp))
         self.demand <= (row(x, place=agg.max(x.place)) for x in self.asked_for)

@@ -79,12 +79,16 @@ class Truncation(Room):
         self.surplus <= (agg.max(d.slot) for x in self.overdue for d in self.decided
                          if d.slot <= self.applied.slot and self.is_older(d.value[0], x.time, self.keep_s))
 
+    def last_deletable_slot(self, surplus_slot: int) -> int:
+        """Return up to which slot the log may be deleted, if its limits ask for `surplus_slot`. A subclass may need to keep more."""
+        return surplus_slot
+
     @rule
     def truncation(self) -> None:
         # The strictest limit wins. But `truncated` must never decrease.
         # A slot in `surplus` can be below `truncated`. That happens if the node learned an old entry and restored a snapshot in the same
         # tick.
-        self.cut <= (agg.max(max(s.slot, self.truncated.slot)) for s in self.surplus if not self.restoring)
+        self.cut <= (agg.max(max(self.last_deletable_slot(s.slot), self.truncated.slot)) for s in self.surplus if not self.restoring)
         # A restored snapshot replaces all entries up to its slot.
         self.cut <= self.restoring
         self.truncated <+- self.cut
