@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from bloompy_paxos.kvs import ReplicatedKeyValueStore
     from bloompy_paxos.multipaxos import MultiPaxos
     from bloompy_paxos.replication.classes import replicated
+    from bloompy_paxos.rules.extensible_store import ExtensibleStore
     from bloompy_paxos.rules.log import LocalLog, Log
     from bloompy_paxos.server import replica_server
     from bloompy_paxos.simulation import SimulatedGroup
@@ -49,6 +50,7 @@ else:
             "bloompy_paxos.kvs": ["ReplicatedKeyValueStore"],
             "bloompy_paxos.multipaxos": ["MultiPaxos"],
             "bloompy_paxos.replication.classes": ["replicated"],
+            "bloompy_paxos.rules.extensible_store": ["ExtensibleStore"],
             "bloompy_paxos.rules.log": ["LocalLog", "Log"],
             "bloompy_paxos.server": ["replica_server"],
             "bloompy_paxos.simulation": ["SimulatedGroup"],
@@ -59,6 +61,7 @@ else:
 __all__ = [
     "AsyncClient",
     "Client",
+    "ExtensibleStore",
     "LocalCluster",
     "LocalLog",
     "Log",

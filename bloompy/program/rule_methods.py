@@ -138,7 +138,7 @@ def warn_of_surprises(cls: type[ProgramClass], program: nodes.Program) -> None:
         is_own = cls._owners[name] is cls
         findings = [*flags_tested_for_rows(program, method, program.rules if is_own else own_rules, checks_defaults=is_own)]
         if method.block_loops and shares_ticks and (is_own or ("__batch__" in vars(cls) and takes_one_input(cls._owners[name]))):
-            findings += lost_updates(program, method)
+            findings += lost_updates(program, method, getattr(cls, "__single_rows__", tuple)())
         if is_own:
             findings += _accidental_overrides(cls, name, declaration)
         for span, text in dict.fromkeys(findings):

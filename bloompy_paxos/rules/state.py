@@ -59,6 +59,7 @@ class ReplicatedState(Snapshots, CommandClasses, Service, state=("answered", "se
 
     Collections for subclasses:
         command: the decided commands, each once. Several can come in one tick; `request` numbers them all in order.
+            With `batch_commands = param(1)` in your class, each has a tick of its own.
         query: the reads to answer from the current state.
         result: your answer to a command or query, by its `request`, in the same tick. If you give no result, a command returns None.
 
@@ -139,6 +140,11 @@ class ReplicatedState(Snapshots, CommandClasses, Service, state=("answered", "se
     expired = scratch("session")
     # A read that this replica answers in this tick.
     asked = scratch("request, client, session, number, command")
+
+    @classmethod
+    def __single_rows__(cls) -> tuple[str, ...]:
+        """Return the collections with at most one row in a tick. The compiler warns of no lost update in a loop over them."""
+        return ("command",) if getattr(cls._declared["batch_commands"], "default", None) == 1 else ()
 
     def fits(self, kind: str, command: Any) -> bool:
         """Return whether the program can serve a request.

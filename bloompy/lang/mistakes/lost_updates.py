@@ -23,12 +23,13 @@ _INPUT_KINDS = ("channel", "loopback", "stdio", "input")
 _VIEW_KINDS = ("scratch", "output", "temporary")
 
 
-def lost_updates(program: nodes.Program, method: CompiledMethod) -> Iterator[tuple[Span, str]]:
-    """Yield the place and the text of each warning for one method of a program."""
+def lost_updates(program: nodes.Program, method: CompiledMethod, single_rows: tuple[str, ...] = ()) -> Iterator[tuple[Span, str]]:
+    """Yield the place and the text of each warning for one method. The collections in `single_rows` have one row in a tick."""
     for rule in method.rules:
         if rule.operator not in ("<+", "<+-") or (table := program.by_name[rule.head]).kind != "table" or table.schema.lattices:
             continue
         loops = [clause for clause in rule.query.body if isinstance(clause, nodes.Scan) and clause.span in method.block_loops]
+        loops = [loop for loop in loops if loop.collection not in single_rows]
         if loops and _reads(program, rule, table.name):
             key = [rule.query.head[i] for i in table.schema.key_indexes]
             free_loops = Determined(program.by_name, rule.query.body, key, program.rules).free_loops

@@ -1,0 +1,166 @@
+"""`ExtensibleStore`, the replicated key-value store with collections through which a subclass reads, changes and watches the keys.
+
+The plain store applies many commands in one tick. That is easy only because a put reads nothing. Here the leader gives each command a log
+entry of its own, and a replica applies one entry in each tick. So every command sees all effects of the commands before it.
+
+The log can still hold entries with many puts and deletes, from the time when the group ran the plain store. These rules apply such an
+entry exactly as the plain store does, so both kinds of replica can be in one group during a rolling restart.
+"""
+
+from typing import Any
+
+from bloompy import agg, interface, invariant, module, param, row, rule, scratch
+from bloompy.errors import ParameterError, WireError
+from bloompy.transports.value_codec import encoded
+from bloompy_paxos.entry_sizes import request_fault
+from bloompy_paxos.rules.kvs import ReplicatedKeyValueStore
+from bloompy_paxos.rules.wings.listing import ListingStore
+
+OWN_SESSION = "own commands"
+"""The session of the log entries that come from `to_propose`."""
+
+
+def is_operation(command: Any, name: str, length: int) -> bool:
+    """Return whether a command is a plain tuple of this length that begins with this name."""
+    return type(command) is tuple and len(command) == length and command[0] == name
+
+
+class ReadableStore(ListingStore):
+    """A `ListingStore` that shows its rows to the program around it."""
+
+    # A key and its value, as in the private table `store`.
+    content = interface.output("key -> value")
+
+    @rule
+    def showing(self) -> None:
+        self.content <= self.store
+
+
+class ExtensibleStore(ReplicatedKeyValueStore):
+    """The replicated key-value store, as a base for your own commands, queries, indexes and checks.
+
+        from bloompy_paxos import ExtensibleStore, SimulatedGroup
+
+        class Copying(ExtensibleStore):
+            def fits(self, kind, command):
+                match kind, command:
+                    case "write", ("copy", str(), str()):
+                        return True
+                return super().fits(kind, command)
+
+            @rule
+            def copy_a_value(self):
+                for c in self.command:
+                    match c.command:
+                        case ("copy", source, target):
+                            self.to_put <= (target, self.stored[source].value)
+
+        group = SimulatedGroup(Copying)
+        group.put("ann", "x", 1)
+        group.ask("ann", "write", ("copy", "x", "y"))
+        assert group.get("bob", "y") == 1
+
+    Each command has a tick of its own, so it is atomic, and sees the effects of all earlier commands. The price is a log entry for each
+    command: with many concurrent clients, the plain store commits several times as many.
+
+    Collections for subclasses, beside those of `ReplicatedState`:
+        stored: the keys and their values, before the command of this tick. A missing key has the value None.
+        to_put, to_delete: the changes that the command asks for. A client's put or delete appears here, and your rules add more.
+            A put wins over a delete of the same key. Two different values for one key reject the command.
+        rejected: add a reason to reject the command. No key changes then, and the client gets `RequestRefused` with that reason.
+        changed: the changes that take effect, whichever command has caused them. `old` or `new` is None for a missing key.
+        to_propose: commands of the program itself, to fill on a timer. The leader's rows go through the log, and appear in `command`
+            without a call of `fits`. A change of leader may lose them.
+
+    Raises:
+        ParameterError: if `batch_commands` is not 1.
+    """
+
+    # The maximum number of commands in one slot.
+    batch_commands = param(1)
+    # The store that holds the data, under the same table names as in the base class.
+    kvs = module(ReadableStore)
+
+    # A key and its value, before the command of this tick.
+    stored = scratch("key -> value", default=None)
+    # The command of this tick wants to give a key this value.
+    to_put = scratch("key, value")
+    # The command of this tick wants to delete a key.
+    to_delete = scratch("key")
+    # The command of this tick must not take effect, for this reason.
+    rejected = scratch("reason: str")
+    # The command `request` puts a key, or deletes a key that exists. `time` is the time of that command.
+    changed = scratch("key -> old, new, request: int, time: float")
+    # The program wants this command in the log.
+    to_propose = scratch("command")
+
+    # The last command of this tick, unless it is rejected.
+    effective_command = scratch("-> request, time")
+    # The code for the reply to the command of this tick: the first reason in `rejected`, or "" for success.
+    reply_code = scratch("-> code", default="")
+
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        if self.log.batch_commands != 1:
+            message = f"{type(self).__name__} has batch_commands={self.log.batch_commands}, but needs a log entry for each command"
+            raise ParameterError(message, hint="do not set batch_commands for an ExtensibleStore")
+
+    def _why_unstorable(self, key: Any, value: Any) -> str:
+        """Return why the store cannot hold a key with this value, or "" if it can."""
+        try:
+            encoded((key, self._boxed(value)))
+        except WireError as error:
+            return error.message
+        return "a key cannot contain NaN" if request_fault(key, 2**63) else ""
+
+    @rule
+    def through_the_log(self) -> None:
+        # A client's put or delete takes the same way as the changes of a subclass. Of several puts in one entry, the last one wins.
+        self.to_put <= ((c.command[1], agg.argmax(c.command[2], c.request)) for c in self.command if is_operation(c.command, "put", 3))
+        self.to_delete <= ((c.command[1],) for c in self.command if is_operation(c.command, "delete", 2))
+        # The inner store holds instances of the user's classes in boxes.
+        self.stored <= ((x.key, self._unboxed(x.value)) for x in self.kvs.content)
+        self.result <= ((q.request, self.stored[q.command[1]].value) for q in self.query if is_operation(q.command, "get", 2))
+
+    @rule
+    def judging_the_changes(self) -> None:
+        # These changes would fail the tick at every replica, and so stop the group.
+        counted = (row(key=p.key, values=agg.count()) for p in self.to_put)
+        self.rejected <= ("it gives one key several values" for c in counted if c.values > 1)
+        self.rejected <= (reason for p in self.to_put for reason in [self._why_unstorable(p.key, p.value)] if reason)
+        self.reply_code <= (agg.min(str(r.reason) or "rejected") for r in self.rejected)
+        self.effective_command <= ((agg.max(c.request), agg.max(c.time)) for c in self.command if not self.rejected)
+
+    @rule
+    def making_the_changes(self) -> None:
+        # The inner store needs a name for each request. A key changes at most once in a tick, so it serves as that name.
+        for c in self.effective_command:
+            for p in self.to_put:
+                self.kvs.put <= (p.key, p.key, self._boxed(p.value))
+                self.changed <= (p.key, self.stored[p.key].value, p.value, c.request, c.time)
+            for d in self.to_delete:
+                if d.key in self.stored and not self.to_put(key=d.key):
+                    self.kvs.delete <= (d.key, d.key)
+                    self.changed <= (d.key, self.stored[d.key].value, None, c.request, c.time)
+
+    @rule
+    def answering(self) -> None:
+        # This differs from the base class in one way: a decided command can end with an error. A retry gets the same error.
+        answers = (row(e, code=self.reply_code.code, result=self.result[e.index].result) for e in self.entry)
+        self.answered <+ (row(a) for a in answers)
+        self.reply <~ (row(a, replica=self.me, result=self.answer_to(a.command, a.result)) for a in answers if self.log.leading)
+        self.reply <~ (row(d, client=d.command[0], replica=self.me, result=None) for d in self.log.declined)
+        self.reply <~ (row(r, a, replica=self.me, result=self.answer_to(r.command, a.result)) for r in self.request
+                       for a in self.answered(r))
+
+    @rule
+    def proposing_own_commands(self) -> None:
+        # No client awaits these commands. They have the kind "sweep", for which the base class keeps neither a session nor an answer.
+        self.log.propose <= ((OWN_SESSION, 0, ("", 0, "sweep", self._boxed(p.command))) for p in self.to_propose if self.log.leading)
+        self.command <= ((d.index, d.command[3], d.time) for d in self.log.decree(session=OWN_SESSION) if d.command[2] == "sweep")
+
+    @invariant
+    def only_commands_change_keys(self) -> None:
+        """Rules fill `to_put` and `to_delete` only for a command. To change keys on a timer, put a command into `to_propose`."""
+        (p.key for p in self.to_put if not self.command)
+        (d.key for d in self.to_delete if not self.command)
