@@ -5,23 +5,42 @@ from __future__ import annotations
 import logging
 import os
 import secrets as random_secrets
+import time
 from contextlib import suppress
+from operator import attrgetter
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from bloompy.tools.serving.launchers import Server, are_free, free_addresses, wait_for
-from bloompy.tools.serving.local_cluster import LocalServers, settings_options
+from bloompy.tools.serving.local_cluster import LocalServers
+from bloompy.tools.serving.program_option import own_defaults, program_arguments
 from bloompy.transports.authentication_handshake import secret_bytes
 from bloompy.transports.credentials import GivenTLS, credentials_of
 from bloompy_paxos.client import Client
+from bloompy_paxos.command_classes import classes_of
 from bloompy_paxos.errors import WrongMember
+from bloompy_paxos.quorum_handshake import quorums_of
 from bloompy_paxos.replica_address_file import GroupAddresses, load, replica_directory
 from bloompy_paxos.replica_relocation import move_group
-from bloompy_paxos.server import LostStore, ReplicaIdentity, has_lost_store, replica_server
+from bloompy_paxos.server import LostStore, ReplicaIdentity, has_lost_store, replica_class_of, replica_server
+from bloompy_paxos.state import ReplicatedState
 
 log = logging.getLogger(__name__)
 
 _STATUS_TIMEOUT_S = 0.5
+
+
+class _Setup(NamedTuple):
+    """What a replica runs: the user's class or None, and the values of params."""
+
+    program: type[ReplicatedState] | None
+    parameters: dict[str, Any]
+
+    def changed(self, program: type[ReplicatedState] | None, parameters: dict[str, Any]) -> _Setup:
+        """Return this setup with another class, if one is given, and with more params. Drop the params that only the old class has."""
+        program = program or self.program
+        dropped = own_defaults(self.program).keys() - own_defaults(replica_class_of(program)).keys()
+        return _Setup(program, {name: value for name, value in self.parameters.items() if name not in dropped} | parameters)
 
 
 class LocalCluster(LocalServers):
@@ -39,7 +58,8 @@ class LocalCluster(LocalServers):
         secret: the group's secret, which replaces any earlier secret. By default, an existing group keeps its secret, and a new group gets
             a random one.
         tls: a directory with a server's certificate for 127.0.0.1. A new group then gets no secret, unless you give one.
-        **parameters: passed to `ReplicatedKeyValueStore`.
+        program: your subclass of the key-value store, or of `ReplicatedState`. With `processes`, it must be at the top level of a file.
+        **parameters: the params of the program.
 
     Attributes:
         addresses: the addresses of all replicas, in the order in which they joined.
@@ -58,6 +78,7 @@ class LocalCluster(LocalServers):
         processes: bool = False,
         secret: str | bytes | None = None,
         tls: GivenTLS = None,
+        program: type[ReplicatedState] | None = None,
         **parameters: Any,
     ) -> None:
         self.addresses: list[str] = []
@@ -66,7 +87,8 @@ class LocalCluster(LocalServers):
         self.secret = os.fsdecode(secret_bytes(secret) or b"")
         self._tls = credentials_of(None, tls).tls
         self._count = replicas
-        self._parameters = parameters
+        self._newest_setup = _Setup(None, {}).changed(program, parameters)  # for new replicas and clients
+        self._setups: dict[str, _Setup] = {}  # what each replica ran last, by address
 
     def _start(self) -> None:
         """Load or create the group, start its replicas, and replace any replica that has lost its store."""
@@ -80,29 +102,67 @@ class LocalCluster(LocalServers):
             self._save()
         self.secret = self.secret or group.secret or ""
         lost = [address for address in self.addresses if has_lost_store(self._directory_of(address))]
-        if 2 * len(lost) >= len(self.addresses):
-            message = f"{self.directory} has lost the stores of {', '.join(lost)}, so no majority of the group is left"
-            raise LostStore(message, hint="make a new group with `bloompy paxos restore`, from a backup or a replica that is left")
+        if lost:
+            self._check_can_replace(lost)
+        self._setups = dict.fromkeys(self.addresses, self._newest_setup)
         for address in self.addresses:
             if address not in lost:
-                self._begin(address)
+                self.servers[address] = self._begin(address, self._newest_setup)
         for server in self.servers.values():
             server.wait_until_listening()
         for address in lost:
             self._replace(address)
 
     def client(self, **options: Any) -> Client:
-        """Return a client of this cluster."""
+        """Return a client of this cluster. It knows the `classes` of the newest program. The options are those of `Client`."""
         self._check_running()
-        return Client(self.addresses, self.secret or None, **{"tls": self._tls, **options})
+        return Client(
+            self.addresses, self.secret or None, **{"tls": self._tls, "classes": classes_of(self._newest_setup.program), **options}
+        )
 
     # -- replicas
 
-    def start(self, address: str) -> None:
-        """Restart a replica that was stopped or killed, with its data."""
+    def start(self, address: str, program: type[ReplicatedState] | None = None, **parameters: Any) -> None:
+        """Restart a replica that was stopped or killed, with its data.
+
+        Args:
+            address: one of `addresses`.
+            program: the class that this replica runs from now on, as do the replicas that you add later. By default, it keeps its class.
+                Once you have restarted all replicas with a class, the group uses it.
+            **parameters: new values for params.
+
+        Raises:
+            WrongProgram: if the program lacks a class that the group uses. For a process, you get a RuntimeError with the same text.
+        """
         self._check_running()
-        self._begin(address)
-        self.servers[address].wait_until_listening()
+        setup = self._setups.get(address, self._newest_setup).changed(program, parameters)
+        server = self._begin(address, setup)
+        try:
+            server.wait_until_listening()
+        except BaseException:
+            server.kill()
+            raise
+        self.servers[address] = server
+        self._setups[address] = setup
+        if program is not None or parameters:
+            self._newest_setup = setup
+        if program is not None and all(member in self.servers and self._setups[member].program is program for member in self.addresses):
+            self._wait_until_all_are_heard()
+
+    def _wait_until_all_are_heard(self) -> None:
+        """Wait until the leader has a new message from each replica. It then knows their classes, and accepts the requests of those."""
+        began_s = time.monotonic()
+
+        def are_heard() -> bool:
+            waited_s = time.monotonic() - began_s
+            for status in client.status(_STATUS_TIMEOUT_S, self.addresses):
+                heard = {status.address, *(peer.address for peer in status.peers if peer.heard_s < waited_s)}
+                if status.role == "leader" and heard.issuperset(status.members):
+                    return True
+            return False
+
+        with self.client() as client:
+            wait_for(are_heard, "a leader that hears all replicas")
 
     def stop(self, address: str) -> None:
         """Shut a replica down cleanly."""
@@ -134,18 +194,30 @@ class LocalCluster(LocalServers):
             self.stop(address)
 
     def leader(self, timeout_s: float = 30.0) -> str:
-        """Return the address of the leader. Wait until a majority of the replicas follows the same leader."""
+        """Return the address of the leader. Wait until a write quorum follows the same leader. That is usually a majority."""
         elected: list[str] = []
 
         def has_leader() -> bool:
             statuses = client.status(_STATUS_TIMEOUT_S, list(self.servers))
             following = [status.leader for status in statuses if status.leader in self.servers]
-            elected[:] = [leader for leader in set(following) if 2 * following.count(leader) > len(self.addresses)]
+            newest_first = sorted((status for status in statuses if status.role == "leader"), key=attrgetter("ballot"), reverse=True)
+            elected[:] = [status.address for status in newest_first if following.count(status.address) >= status.quorums.write]
             return bool(elected)
 
         with self.client() as client:
             wait_for(has_leader, "a leader", timeout_s)
         return elected[0]
+
+    def _check_can_replace(self, lost: list[str]) -> None:
+        """Raise LostStore unless the other replicas can replace those that have lost their stores."""
+        program, parameters = self._newest_setup
+        quorums = quorums_of(replica_class_of(program)(**parameters), len(self.addresses))
+        loss = f"{self.directory} has lost the stores of {', '.join(lost)}"
+        hint = "make a new group with `bloompy paxos restore`, from a backup or a replica that is left"
+        if not quorums.are_majorities:
+            raise LostStore(f"{loss}, and a group with its own write quorum cannot replace members", hint=hint)
+        if len(self.addresses) - len(lost) < quorums.needed:
+            raise LostStore(f"{loss}, so no majority of the group is left", hint=hint)
 
     def _replace(self, lost: str) -> None:
         """Replace a replica that has lost its store. The old replica has forgotten its votes, so it must not vote again."""
@@ -175,13 +247,14 @@ class LocalCluster(LocalServers):
     def _directory_of(self, address: str) -> Path:
         return replica_directory(self.directory, address)
 
-    def _begin(self, address: str) -> None:
+    def _begin(self, address: str, setup: _Setup) -> Server:
         """Launch the replica at this address, without waiting until it listens."""
         directory = self._directory_of(address)
         tls_options = [] if self._tls is None else ["--tls", str(self._tls.directory)]
-        self.servers[address] = self._launch(
-            lambda: replica_server(directory, secret=self.secret or None, tls=self._tls, **self._parameters),
-            ["serve", str(directory), *tls_options, *settings_options(self._parameters)],
+        program_options = program_arguments(setup.program, setup.parameters) if self._processes else []
+        return self._launch(
+            lambda: replica_server(directory, secret=self.secret or None, tls=self._tls, program=setup.program, **setup.parameters),
+            ["serve", str(directory), *tls_options, *program_options],
             directory.name,
         )
 

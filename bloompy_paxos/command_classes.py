@@ -30,8 +30,8 @@ _CONVERTED_COLUMNS = {
 }
 """For each collection at the border: a column, and the method that converts the values which rules put there."""
 
-_COMMAND_ARGUMENTS = {"fits": 2, "feature_of": 1, "answer_to": 1, "needs_room": 1}
-"""The methods that users override, and which of their arguments is the command, counted from 1."""
+_COMMAND_ARGUMENTS = {"fits": 2, "feature_of": 1, "answer_to": 1, "needs_room": 1, "needs_class": 3}
+"""The methods that pass a command to the user's code, and which of their arguments is the command, counted from 1."""
 
 
 def _calling(method: str, argument: Expression) -> Python:

@@ -18,7 +18,9 @@ from bloompy.tools.credential_options import server_secret_option
 from bloompy.tools.options import settings_option, typed
 from bloompy.tools.output import data_of, json_option, write_json, write_table
 from bloompy.tools.serving.options import ServerOptions, address_option, notify_systemd, serving_options
+from bloompy.tools.serving.program_option import program_option, typed_settings
 from bloompy.tools.serving.stop_signals import StopSignal
+from bloompy_paxos.backups.command_helpers import program_words
 from bloompy_paxos.backups.commands import backup, export, import_keys, restore
 from bloompy_paxos.cli_connection_options import connection_options, or_secret, with_client
 
@@ -27,6 +29,7 @@ if TYPE_CHECKING:
     from bloompy.monitoring.health import Health
     from bloompy.transports.credentials import Secret
     from bloompy_paxos.client import Client
+    from bloompy_paxos.state import ReplicatedState
     from bloompy_paxos.status import Status
 
 _POLL_S = 0.2
@@ -116,7 +119,7 @@ def status(client: Client, as_json: bool) -> None:
 
     The exit status is 1 if no majority follows a leader, or if the replicas belong to different groups.
     """
-    from bloompy_paxos.status import different_groups, troubles_of
+    from bloompy_paxos.status import class_lines, different_groups, troubles_of
 
     statuses = client.status()
     leader = leader_of(statuses)
@@ -126,7 +129,7 @@ def status(client: Client, as_json: bool) -> None:
         write_table(
             [["replica", "role", "follows", "ballot", "decided", "applied", "lag", "log from", "version", "heard"], *_status_rows(statuses)]
         )
-        for line in _member_lines(statuses):
+        for line in (*_member_lines(statuses), *class_lines(statuses)):
             click.echo(line)
         for line in troubles_of(statuses):
             click.echo(line, err=True)
@@ -251,6 +254,7 @@ def remove_member(client: Client, address: str) -> None:
 @click.option("--members", "first", metavar="ADDRESSES", help="All first members, separated by commas. Needed at the first start.")
 @click.option("--join", is_flag=True, help="Instead of --members: this replica waits until `members add` adds it to a group.")
 @click.option("--local", type=click.IntRange(1, 9), metavar="N", help="Start N replicas on this machine, each as a process.")
+@program_option("replica", "bloompy_paxos:ReplicatedState")
 @settings_option("Set a parameter, such as election_s=0.3. Give all replicas the same.")
 @server_secret_option
 @serving_options
@@ -261,6 +265,7 @@ def serve(
     first: str | None,
     join: bool,
     local: int | None,
+    program: type[ReplicatedState] | None,
     settings: dict[str, Any],
     secret: Secret,
     serving: ServerOptions,
@@ -275,12 +280,13 @@ def serve(
 
     If a replica has lost its directory, do not start it again. Remove it from the members, and add a new one at another address.
     """
+    settings = typed_settings(program, settings)
     if local is not None:
         # Only options on the command line conflict with --local. Values in a configuration file are meant for single replicas.
         if typed("listen", "address", "first", "join", "web", "web_secret_file"):
             others = "--listen, --address, --members, --join, --web and --web-secret-file"
             raise click.UsageError(f"--local cannot be used with {others}: it chooses the addresses itself")
-        _serve_all(directory, local, settings, secret, serving.name)
+        _serve_all(directory, local, program, settings, secret, serving.name)
         return
     if first is not None and join:
         raise click.UsageError("give --members to a first member of a group, or --join to a later one, not both")
@@ -301,7 +307,7 @@ def serve(
         address = None
     if named and (own := address or listen) in named and identity_of(directory) is None:
         _check_is_new(directory, own, named, secret)
-    node = replica_server(directory, listen, named, secret, address=address, **settings)
+    node = replica_server(directory, listen, named, secret, address=address, program=program, **settings)
     node.about.name = serving.name
 
     def health() -> Health:
@@ -343,7 +349,7 @@ def move(directory: Path, places: str | None, token: str | None) -> None:
     bloompy paxos move /tmp/store                   # a whole local group
 
     If you move a copy of a group, the copy becomes a separate group that can run beside the original.
-    If a move is interrupted, repeat the same command.
+    If a move is interrupted, repeat the same command. A move changes only the log, so it needs no --program.
     """
     from bloompy.stores.members.address_change import parse_new_addresses
     from bloompy_paxos.replica_relocation import move_group, move_replica
@@ -364,16 +370,19 @@ def _local_group_secret(directory: Path) -> bytes | None:
     return os.fsencode(group.secret) if group is not None and group.secret else None
 
 
-def _serve_all(directory: Path, count: int, settings: dict[str, Any], secret: Secret, name: str) -> None:
+def _serve_all(
+    directory: Path, count: int, program: type[ReplicatedState] | None, settings: dict[str, Any], secret: Secret, name: str
+) -> None:
     """Run a whole group on this machine, one process for each replica. Report each replica that exits. Stop on Ctrl-C or SIGTERM."""
     from bloompy.tools.serving.launchers import ProcessServer
     from bloompy.transports.credentials import credentials_of
     from bloompy_paxos.cluster import LocalCluster
+    from bloompy_paxos.server import state_machine_name
 
     credentials = credentials_of(secret)
     if len(credentials.secrets) > 1:
         raise click.UsageError("--local cannot be used with a second secret: its replicas restart together, so give only the new one")
-    cluster = LocalCluster(count, directory, processes=True, secret=credentials.secret, tls=credentials.tls, **settings)
+    cluster = LocalCluster(count, directory, processes=True, secret=credentials.secret, tls=credentials.tls, program=program, **settings)
     cluster.prefix = name
     # The signal handler is installed only after the cluster has started. Until then, a signal ends the command at once.
     with cluster, StopSignal() as stop:
@@ -384,14 +393,15 @@ def _serve_all(directory: Path, count: int, settings: dict[str, Any], secret: Se
         for address, server in running.items():
             click.echo(f"  {address}  process {server.process.pid}")
         prefix = f"bloompy paxos --at {directory}" + ("" if credentials.tls is None else f" --tls {credentials.tls.directory}")
-        click.echo(f"In another terminal:\n  {prefix} put greeting hello\n  {prefix} get greeting\n  {prefix} status\nCtrl-C stops them.")
+        examples = ["status"] if program and state_machine_name(program) else ["put greeting hello", "get greeting", "status"]
+        click.echo("\n".join(["In another terminal:", *(f"  {prefix} {example}" for example in examples), "Ctrl-C stops them."]))
         sys.stdout.flush()
         notify_systemd("READY=1")
         while not stop.wait(_POLL_S):
             for address, server in list(running.items()):
                 if server.process.poll() is not None:
                     del running[address]
-                    restart_command = f"bloompy paxos serve {server.log.with_suffix('')}"
+                    restart_command = f"bloompy paxos serve {server.log.with_suffix('')}{program_words(program, settings)}"
                     click.echo(f"{address} ended with exit status {server.process.returncode}. To restart it: {restart_command}")
                     sys.stdout.flush()
         click.echo("stopping the replicas")

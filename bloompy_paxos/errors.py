@@ -79,7 +79,7 @@ _REASONS: dict[str, tuple[str, str | None]] = {
         "free some space on the disks of the replicas, or delete data; a write that the client had to resend may still take effect",
     ),
     "ENOTSUP": (
-        "it needs a feature that the group does not use yet, because a member has an earlier version or is down",
+        "it needs a feature that the group does not use yet, because a member has an earlier version, lacks a class, or is down",
         "upgrade and start all members; `bloompy paxos status --json` shows the features of each",
     ),
     "ESTALE": ("the replicas have forgotten this client or the answer to it", "create a new client"),

@@ -13,12 +13,13 @@ from attrs import evolve
 
 from bloompy.engine.rows.tick_types import DurableChanges
 from bloompy.errors import UsageError
-from bloompy.stores.durable_table_schemas import tables_of
+from bloompy.stores.durable_table_schemas import ProgramTables
 from bloompy.stores.members.address_change import UNKNOWN_IDENTITY, AddressChange, MovableStore, check_places, finished_move
 from bloompy.tools.serving.launchers import free_addresses
 from bloompy_paxos.log_relocation import founded_by, founded_text, moved_log
 from bloompy_paxos.replica_address_file import GroupAddresses, load, replica_directory
 from bloompy_paxos.server import IDENTITY, STORE, ReplicaIdentity, has_lost_store, identity_of, lost_store
+from bloompy_paxos.state import ReplicatedState
 
 
 class _MovableReplica(MovableStore[ReplicaIdentity]):
@@ -62,12 +63,13 @@ def _identity(directory: Path) -> ReplicaIdentity:
 
 
 def _replica(directory: Path, identity: ReplicaIdentity) -> _MovableReplica:
-    from bloompy_paxos.kvs import ReplicatedKeyValueStore  # imported late, because the rules load slowly
-
     if has_lost_store(directory):
         raise lost_store(directory, identity.address)
     store = directory / STORE if identity.started else None
-    return _MovableReplica(directory, identity, store, tables_of(ReplicatedKeyValueStore))
+    # Every program has these tables, and the store keeps all others as they are. Without a name, it also keeps that of its program.
+    tables = ProgramTables(ReplicatedState)
+    tables.program = ()
+    return _MovableReplica(directory, identity, store, tables)
 
 
 def move_group(directory: Path) -> GroupAddresses:

@@ -1,4 +1,4 @@
-"""Runs one replica of the key-value store as a server.
+"""Runs one replica of the key-value store, or of a user's `ReplicatedState`, as a server.
 
 Each replica has a directory with two parts: its store, and an identity file with its address and the initial members.
 The identity file also records that the store was created. So a replica that has lost its votes is never mistaken for a new replica.
@@ -7,25 +7,31 @@ The identity file also records that the store was created. So a replica that has
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from attrs import asdict, evolve, frozen
 
 from bloompy.errors import BloomError, UsageError
+from bloompy.program.param_values import param_defaults
 from bloompy.runtime.node import Node
 from bloompy.runtime.oversized_replies import report_oversized_replies
+from bloompy.schema import PlainRow, Schema
 from bloompy.stores.main_file_creation import has_data
 from bloompy.stores.members.owner_file import OwnedStore, StoreOwner, tokens_in
 from bloompy.tools.serving.identity_files import MetadataFileFormat
 from bloompy.tools.serving.private_directories import private_directory
+from bloompy.tools.serving.program_option import checked_program
 from bloompy.transports.addresses import split_address
 from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy.transports.side_ports import told_host
+from bloompy_paxos.extensions import deployed
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
 from bloompy_paxos.node import replica_node
 from bloompy_paxos.parameter_checks import check_parameters
+from bloompy_paxos.program_checks import WrongProgram, added_params, adopted_in, check_has_classes
+from bloompy_paxos.state import ReplicatedState
 from bloompy_paxos.timeouts_and_size_limits import RHYTHM
 
 STORE = "replica.db"
@@ -61,8 +67,9 @@ def replica_server(
     *,
     tls: GivenTLS = None,
     address: str | None = None,
+    program: type[ReplicatedState] | None = None,
     **parameters: Any,
-) -> Node[ReplicatedKeyValueStore]:
+) -> Node[Any]:
     """Return a node that runs one replica of the key-value store. Call the node's `run()`, or use it in a `with` statement.
 
     Args:
@@ -75,23 +82,30 @@ def replica_server(
         secret: the secret of the group. While you change the secret, pass a list of the old and the new secret.
         tls: a directory with the certificate of this server. You need `tls` or `secret`, unless the replica listens on a loopback address.
         address: where the others reach this replica, if `listen` is 0.0.0.0 or a forwarded port. Then give both at each start.
-        **parameters: passed to `ReplicatedKeyValueStore`. All replicas need the same values.
+        program: your subclass of the key-value store, or of `ReplicatedState`. Give it at each start. A running store takes a subclass
+            if you restart its replicas with it, one by one.
+        **parameters: the params of the program. All replicas need the same values.
 
     Raises:
         UsageError: if `listen` or `members` is missing at the first start.
         ParameterError: for an unknown parameter, or a value with which a group cannot work.
         WrongIdentity: if the directory belongs to another replica.
+        WrongProgram: if the directory holds a key-value store and the program is none, or the other way round.
 
-    Starting the node raises LostStore if the directory has lost the replica's votes.
+    Starting the node raises LostStore if the directory has lost the replica's votes, and WrongProgram if the program lacks a class that
+    the group uses.
     """
-    parameters = parameters if "election_s" in parameters else RHYTHM | parameters
-    check_parameters(parameters)
+    replica_class = replica_class_of(program)
+    parameters = _completed(replica_class, parameters)
     path = Path(directory)
     identity = identify(path, address or listen, members)
+    identity.check_kind(replica_class, path)
     listen = listen or identity.address
     if address:
         told_host(listen, address)
-    program = ReplicatedKeyValueStore(address or "local", members=identity.members, **parameters)
+    replica = replica_class(address or "local", members=identity.members, **parameters)
+    own_params = tuple(name for name, default in added_params(replica_class).items() if parameters.get(name, default) != default)
+    running = evolve(identity, started=True, state_machine=state_machine_name(replica_class), own_params=own_params)
 
     def check() -> None:
         """Raise LostStore if the replica had a store that is now missing or empty. Otherwise write the identity file."""
@@ -99,10 +113,49 @@ def replica_server(
             raise lost_store(path, identity.address)
         identity.save(path)
 
-    store = OwnedStore(path / STORE, replacing(identity.address), lambda: evolve(identity, started=True).save(path), check)
-    node = replica_node(program, listen=listen, store=store, secret=secret, tls=tls)
+    store = _ReplicaStore(path, running, replica_class, check)
+    node = replica_node(replica, listen=listen, store=store, secret=secret, tls=tls)
     report_oversized_replies(node, "reply")
     return node
+
+
+class _ReplicaStore(OwnedStore):
+    """The store in a replica's directory. It does not open, and stays as it is, if the program lacks a class that the group uses."""
+
+    def __init__(self, directory: Path, identity: ReplicaIdentity, program: type[ReplicatedState], check: Callable[[], None]) -> None:
+        super().__init__(directory / STORE, replacing(identity.address), lambda: identity.save(directory), check)
+        self._directory = directory
+        self._program = program
+
+    def open(self, tables: Mapping[str, Schema]) -> None:
+        """Open the store. Check its classes before the node gets the rows."""
+        if (give_to_node := self.accept_rows) is not None:
+
+            def accept(rows: dict[str, list[PlainRow]]) -> None:
+                check_has_classes(adopted_in(rows), self._program, str(self._directory))
+                give_to_node(rows)
+
+            self.accept_rows = accept
+        super().open(tables)
+
+
+def replica_class_of(program: type[ReplicatedState] | None) -> type[ReplicatedState]:
+    """Return the class that a replica runs for the argument `program`. Raise ParameterError if that is not a `ReplicatedState`."""
+    return ReplicatedKeyValueStore if program is None else deployed(checked_program(program, ReplicatedState))
+
+
+def state_machine_name(program: type[ReplicatedState]) -> str:
+    """Return the name of a program, or "" if it is the key-value store or a subclass of it."""
+    return "" if issubclass(program, ReplicatedKeyValueStore) else program.__name__
+
+
+def _completed(program: type[ReplicatedState], parameters: dict[str, Any]) -> dict[str, Any]:
+    """Check the params of the log. Add the timeouts of real servers, unless the caller or the class has chosen others."""
+    usual = param_defaults(ReplicatedState)
+    chosen = {name: default for name, default in param_defaults(program).items() if default != usual.get(name)} | parameters
+    timeouts = {} if "election_s" in chosen else {name: seconds for name, seconds in RHYTHM.items() if name not in chosen}
+    check_parameters({name: value for name, value in (timeouts | chosen).items() if name in usual})
+    return timeouts | parameters
 
 
 def lost_store(directory: Path, address: str) -> LostStore:
@@ -125,10 +178,24 @@ class ReplicaIdentity(StoreOwner):
     Attributes:
         members: the initial members of the replica's group. Empty if the replica joins an existing group.
         started: whether the replica's store has been created.
+        state_machine: the name of the replica's class if that is not a key-value store, and otherwise "".
+        own_params: the params of the user's class that the last start has set. A restore needs their values to apply the log.
     """
 
     members: tuple[str, ...] = ()
     started: bool = False
+    state_machine: str = ""
+    own_params: tuple[str, ...] = ()
+
+    def check_kind(self, program: type[ReplicatedState], directory: Path) -> None:
+        """Raise WrongProgram if either the replica or the program is a key-value store, but not both."""
+        if not self.started or bool(self.state_machine) == bool(state_machine_name(program)):
+            return
+        if self.state_machine:
+            message = f"{directory} holds the state of {self.state_machine}, which is not a key-value store"
+            raise WrongProgram(message, hint=f"give --program FILE.py:{self.state_machine}, or in Python program={self.state_machine}")
+        message = f"{directory} holds a key-value store, but {program.__name__} is not one"
+        raise WrongProgram(message, hint=f"let {program.__name__} inherit from ExtensibleStore, or give it a new directory")
 
     def save(self, directory: Path) -> None:
         """Write the identity file into a directory. Create the directory if it is missing."""
@@ -182,7 +249,9 @@ def identity_of(path: Path) -> ReplicaIdentity | None:
     def identity(fields: Any) -> ReplicaIdentity:
         address = str(fields["address"])
         members = tuple(map(str, fields["members"]))
-        return ReplicaIdentity(address, members, bool(fields.get("started")), **tokens_in(fields))
+        state_machine = str(fields.get("state_machine", ""))
+        own_params = tuple(map(str, fields.get("own_params", ())))
+        return ReplicaIdentity(address, members, bool(fields.get("started")), state_machine, own_params, **tokens_in(fields))
 
     return _FILE_FORMAT.read(path / IDENTITY, identity)
 

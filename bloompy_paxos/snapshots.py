@@ -12,11 +12,13 @@ They copy T into a snapshot, clear T before a restore, and fill T from a receive
     self.T <+- ((key, value) for _r in self.log.restored if _r.table == "T" for key, value in _r.rows)
 
 The rules are generated because a program could not always write them itself: the tables of its inner modules are private.
+If a column's type names classes, the first and the last rule also convert the rows (`boxed_rows.py`).
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from functools import lru_cache
 from typing import Any
 
 import attrs
@@ -31,6 +33,7 @@ from bloompy.ir.nodes import (
     Field,
     Iterate,
     Lookup,
+    Method,
     Operator,
     Program,
     Python,
@@ -40,6 +43,9 @@ from bloompy.ir.nodes import (
     Select,
     Variable,
 )
+from bloompy.schema import PlainRow
+from bloompy.schema.sendable_types import has_classes
+from bloompy_paxos.boxed_rows import RowBoxes
 from bloompy_paxos.state_tables import StateTables, tables_named, warn_of_unreplicated_tables
 
 LABEL = "snapshots"
@@ -79,6 +85,9 @@ def _queries(table: Collection, log: str, span: Span) -> Iterator[tuple[str, Ope
     wanted, restoring, restored = (f"{log}.{name}" for name in ("wanted", "restoring", "restored"))
     columns = _columns(table, span)
     row = Python("(_0,)" if len(columns) == 1 else f"({', '.join(f'_{i}' for i in range(len(columns)))})", columns, span)
+    needs_boxes = any(map(has_classes, table.schema.columns))
+    if needs_boxes:
+        row = Python("_0(_1, _2)", (Method("_boxed_row", span), Const(table.name, span), row), span)
     scan = () if table.lattice else (Scan("x", table.name, span),)
     rows = Aggregate("collect_set", (row,), span=span)
     yield f"{log}.image", "<=", Select((Const(table.name, span), rows), (Scan("w", wanted, span), *scan), span)
@@ -88,7 +97,10 @@ def _queries(table: Collection, log: str, span: Span) -> Iterator[tuple[str, Ope
     piece = RowVariable("_r", restored, span)
     of_table = equal(Field(piece, "table", 0, span), Const(table.name, span), span)
     names = tuple(table.schema.names)
-    each_row = Iterate(names, Field(piece, "rows", 1, span), span)
+    received: Expression = Field(piece, "rows", 1, span)
+    if needs_boxes:
+        received = Python("_0(_1, _2)", (Method("_unboxed_rows", span), Const(table.name, span), received), span)
+    each_row = Iterate(names, received, span)
     body = (Scan("_r", restored, span), of_table, each_row)
     values = tuple(Variable(name, span) for name in names)
     # A lattice can be merged instead of replaced: it only grows, and the snapshot is ahead of the local state.
@@ -111,6 +123,11 @@ def _snapshots(cls: type[Snapshots], program: Program) -> Program:
     return with_snapshots(program, cls._state_names, cls.LOG, cls._state_span)
 
 
+@lru_cache
+def _row_boxes(cls: Any, table: str) -> RowBoxes:
+    return RowBoxes(table, cls.program_ir.by_name[table].schema)
+
+
 class Snapshots(StateTables, stages=[classmethod(_snapshots)]):
     """The base of programs whose state goes into the snapshots of a log. `StateTables` describes the class keywords `state` and `local`.
 
@@ -120,3 +137,9 @@ class Snapshots(StateTables, stages=[classmethod(_snapshots)]):
     def __init_subclass__(cls, **options: Any) -> None:
         super().__init_subclass__(**options)
         warn_of_unreplicated_tables(cls)
+
+    def _boxed_row(self: Any, table: str, row: PlainRow) -> PlainRow:
+        return _row_boxes(type(self), table).box(row)
+
+    def _unboxed_rows(self: Any, table: str, rows: Sequence[PlainRow]) -> tuple[PlainRow, ...]:
+        return tuple(map(_row_boxes(type(self), table).unbox, rows))

@@ -102,6 +102,20 @@ def different_groups(statuses: Iterable[Status]) -> str:
     return f"these replicas belong to different groups, so clients may see different data: {'; '.join(parts)}; stop the old members"
 
 
+def class_lines(statuses: Iterable[Status]) -> list[str]:
+    """Return lines that say which of the user's classes the replicas run. If they differ, there is a line for each set of classes."""
+    from bloompy_paxos.extensions import CLASS  # imported late, because clients do not load the language
+
+    replicas_by_classes: dict[str, list[str]] = {}
+    for status in statuses:
+        if status.role != "silent":
+            names = sorted(feature.removeprefix(CLASS) for feature in status.features if feature.startswith(CLASS))
+            replicas_by_classes.setdefault(printable(", ".join(names)), []).append(status.address)
+    if len(replicas_by_classes) == 1:
+        return [f"classes: {classes}" for classes in replicas_by_classes if classes]
+    return [f"classes at {', '.join(addresses)}: {classes or 'none'}" for classes, addresses in replicas_by_classes.items()]
+
+
 def status_of(address: str, row: Any, greeting: Greeting | None = None, trouble: str = "") -> Status:
     """Build a `Status` from a row of the channel `status`, and from the replica's `greeting` in the handshake.
 

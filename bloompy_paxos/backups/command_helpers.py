@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 
 from bloompy.base.human_readable_text import printable
+from bloompy.tools.serving.program_option import program_arguments
 
 if TYPE_CHECKING:
+    from bloompy.program import Bloom
     from bloompy_paxos.backups.snapshot_data_types import Backup
 
 
@@ -33,3 +36,11 @@ def addresses_in(text: str) -> tuple[str, ...]:
 def quoted(path: Path) -> str:
     """Return a path quoted for a shell, with control characters escaped."""
     return printable(shlex.quote(str(path)))
+
+
+def program_words(program: type[Bloom] | None, parameters: Mapping[str, Any]) -> str:
+    """Return the options --program and --set for a command that we suggest, each after a space. Return "" without a program."""
+    if program is None:
+        return ""
+    words = [word for word in program_arguments(program, parameters) if not word.startswith("--import-path=")]
+    return printable(f" {shlex.join(words)}")

@@ -4,21 +4,28 @@ from __future__ import annotations
 
 import sys
 from pathlib import Path
-from typing import IO, TYPE_CHECKING
+from typing import IO, TYPE_CHECKING, Any
 
 import click
 
 from bloompy.base.human_readable_text import counted
 from bloompy.tools.command_base import ConfigurableCommand
-from bloompy.tools.options import typed
+from bloompy.tools.options import settings_option, typed
+from bloompy.tools.serving.program_option import program_option, typed_settings
 from bloompy.tools.serving.stop_signals import termination
-from bloompy_paxos.backups.command_helpers import addresses_in, print_origin, quoted
+from bloompy_paxos.backups.command_helpers import addresses_in, print_origin, program_words, quoted
 from bloompy_paxos.cli_connection_options import connection_options, replicas_at, with_client
 
 # The commands import most modules only when they run, so that --help starts quickly.
 if TYPE_CHECKING:
     from bloompy.transports.credentials import Secret
     from bloompy_paxos.client import Client
+    from bloompy_paxos.state import ReplicatedState
+
+_program_option = program_option(
+    "replica", "bloompy_paxos:ReplicatedState", section="paxos.serve", about="The class that the replicas run, if it is one of yours."
+)
+_settings_option = settings_option("Give a param of your class, to apply the log in the directory of a replica.", runs_nodes=False)
 
 
 @click.command(cls=ConfigurableCommand)
@@ -27,8 +34,18 @@ if TYPE_CHECKING:
     "--from", "survivor", type=click.Path(exists=True, file_okay=False, path_type=Path), metavar="DIRECTORY",
     help="Read the directory of one replica instead, because the majority is lost.",
 )  # fmt: skip
+@_program_option
+@_settings_option
 @connection_options
-def backup(file: Path, survivor: Path | None, at: str | None, secret: Secret, timeout_s: float) -> None:
+def backup(
+    file: Path,
+    survivor: Path | None,
+    program: type[ReplicatedState] | None,
+    settings: dict[str, Any],
+    at: str | None,
+    secret: Secret,
+    timeout_s: float,
+) -> None:
     """Save the state of a running group in the new file FILE.
 
     The backup has every write that was acknowledged before the command began. The group keeps serving clients meanwhile.
@@ -39,9 +56,12 @@ def backup(file: Path, survivor: Path | None, at: str | None, secret: Secret, ti
 
     check_is_new(file)
     with termination():
-        state = kvs_backup.running_backup(*replicas_at(at, secret), timeout_s) if survivor is None else kvs_backup.backup_at(survivor)
-        kvs_backup.save_backup(state, file)
-    print_origin(f"Saved {counted(kvs_backup.key_count(state), 'key')} in {file}.", state)
+        if survivor is None:
+            state = kvs_backup.running_backup(*replicas_at(at, secret), timeout_s, program)
+        else:
+            state = kvs_backup.backup_at(survivor, program, typed_settings(program, settings))
+        kvs_backup.save_backup(state, file, program)
+    print_origin(f"Saved {kvs_backup.content_text(state, program)} in {file}.", state)
 
 
 @click.command(cls=ConfigurableCommand)
@@ -51,7 +71,18 @@ def backup(file: Path, survivor: Path | None, at: str | None, secret: Secret, ti
 @click.option("--members", metavar="ADDRESSES", help="All members of the new group, separated by commas.  [default: only this one]")
 @click.option("--token", help="The token that the restore of the first member printed; all other members need it.")
 @click.option("--local", type=click.IntRange(1, 9), metavar="N", help="Make a group of N replicas for `serve --local`.")
-def restore(source: Path, directory: Path, listen: str | None, members: str | None, token: str | None, local: int | None) -> None:
+@_program_option
+@_settings_option
+def restore(
+    source: Path,
+    directory: Path,
+    listen: str | None,
+    members: str | None,
+    token: str | None,
+    local: int | None,
+    program: type[ReplicatedState] | None,
+    settings: dict[str, Any],
+) -> None:
     """Create one replica for a new group, from the state in SOURCE.
 
     \b
@@ -64,42 +95,53 @@ def restore(source: Path, directory: Path, listen: str | None, members: str | No
     """
     if local is not None and typed("listen", "members", "token"):
         raise click.UsageError("--local cannot be used with --listen, --members and --token: it chooses the addresses itself")
+    settings = typed_settings(program, settings)
     with termination():
         if local is not None:
-            _restore_local(source, directory, local)
+            _restore_local(source, directory, local, program, settings)
         elif listen is None:
             raise click.UsageError("give --listen HOST:PORT for the new replica, or --local N for a whole group on this machine")
         else:
-            _restore_member(source, directory, listen, addresses_in(members or listen), token)
+            _restore_member(source, directory, listen, addresses_in(members or listen), token, program, settings)
 
 
-def _restore_member(source: Path, directory: Path, address: str, members: tuple[str, ...], token: str | None) -> None:
+def _restore_member(
+    source: Path,
+    directory: Path,
+    address: str,
+    members: tuple[str, ...],
+    token: str | None,
+    program: type[ReplicatedState] | None,
+    settings: dict[str, Any],
+) -> None:
     """Restore one member of a new group, and print the commands that the operator must run next."""
     from bloompy_paxos.backups import kvs_backup
     from bloompy_paxos.backups.restored_group import check_members, restored_group_of
 
     check_members(address, members, token)
     kvs_backup.check_target(directory)
-    state = kvs_backup.backup_at(source)
+    state = kvs_backup.backup_at(source, program, settings)
     founding = restored_group_of(state, members, token)
-    kvs_backup.restore_replica(state, founding, directory, address)
-    print_origin(f"Restored {counted(kvs_backup.key_count(state), 'key')} into {directory}, for the new group {founding.name}.", state)
+    kvs_backup.restore_replica(state, founding, directory, address, program)
+    print_origin(f"Restored {kvs_backup.content_text(state, program)} into {directory}, for the new group {founding.name}.", state)
+    options = program_words(program, settings)
     if token is None and len(members) > 1:
         click.echo("Restore each other member from a copy of the same source:")
         for other in members[1:]:
-            click.echo(f"  bloompy paxos restore SOURCE DIRECTORY --listen {other} --members {','.join(members)} --token {founding.token}")
-    click.echo(f"Start this replica with: bloompy paxos serve {quoted(directory)}")
+            group_options = f"--listen {other} --members {','.join(members)} --token {founding.token}"
+            click.echo(f"  bloompy paxos restore SOURCE DIRECTORY {group_options}{options}")
+    click.echo(f"Start this replica with: bloompy paxos serve {quoted(directory)}{options}")
 
 
-def _restore_local(source: Path, directory: Path, count: int) -> None:
+def _restore_local(source: Path, directory: Path, count: int, program: type[ReplicatedState] | None, settings: dict[str, Any]) -> None:
     """Restore a whole group of `count` replicas on this machine, and print the command that starts the group."""
     from bloompy_paxos.backups import kvs_backup
 
     kvs_backup.check_local_target(directory)
-    state = kvs_backup.backup_at(source)
-    kvs_backup.restore_local_group(state, directory, count)
-    print_origin(f"Restored {counted(kvs_backup.key_count(state), 'key')} into {directory}, for {counted(count, 'replica')}.", state)
-    click.echo(f"Start the group with: bloompy paxos serve {quoted(directory)} --local {count}")
+    state = kvs_backup.backup_at(source, program, settings)
+    kvs_backup.restore_local_group(state, directory, count, program)
+    print_origin(f"Restored {kvs_backup.content_text(state, program)} into {directory}, for {counted(count, 'replica')}.", state)
+    click.echo(f"Start the group with: bloompy paxos serve {quoted(directory)} --local {count}{program_words(program, settings)}")
 
 
 @click.command(cls=ConfigurableCommand)
@@ -111,7 +153,7 @@ def export(client: Client, file: Path, prefix: str) -> None:
 
     If a client changes a key during the export, the output may have the old or the new value. For a consistent snapshot, use `backup`.
     An export has no checksum. The leader sorts the keys once for each export or listing, and does not respond meanwhile.
-    With many more than 100,000 keys, raise its election_s.
+    With many more than 100,000 keys, raise its election_s. Only `backup` saves the tables of a subclass.
 
     \b
     Each line is {"key": …, "value": …}. Values that JSON lacks look like this:

@@ -4,7 +4,7 @@ A file has these parts, in order:
 
 1. The line "bloompy backup 1". The number is the version of the format.
 2. A header block in JSON: the version of bloompy that wrote the file, the `BackupOrigin`, and the columns of each table.
-3. Data blocks in MessagePack. Each has the name of a table and some rows of that table.
+3. Data blocks in MessagePack. Each has the name of a table and some rows of that table, as `boxed_rows.py` converts them.
 4. The SHA-256 hash of all preceding bytes (32 bytes).
 
 Each block begins with its length, as an 8-byte integer.
@@ -25,12 +25,15 @@ from msgspec.msgpack import decode
 
 from bloompy.base.version import version
 from bloompy.errors import RowError, WireError
+from bloompy.program import Bloom
 from bloompy.schema import PlainRow, Schema
 from bloompy.stores.atomic_files import new_file
 from bloompy.stores.migration.table_renames import StoredTable, plan
 from bloompy.transports.value_codec import ENCODER, encoded, unpack
 from bloompy_paxos.backups.errors import BadBackup
 from bloompy_paxos.backups.snapshot_data_types import Backup, BackupOrigin, unknown_tables
+from bloompy_paxos.boxed_rows import RowBoxes
+from bloompy_paxos.program_checks import adopted_in, check_has_classes
 
 FORMAT = 1
 MAGIC = b"bloompy backup "
@@ -64,7 +67,7 @@ def _parts(backup: Backup, schemas: Mapping[str, Schema]) -> Iterator[bytes]:
     for name, rows in backup.tables.items():
         block_rows: list[Raw] = []
         size_bytes = 0
-        for number, row in enumerate(rows, 1):
+        for number, row in enumerate(map(RowBoxes(name, schemas[name]).box, rows), 1):
             block_rows.append(Raw(encoded(row)))
             size_bytes += len(block_rows[-1])
             if size_bytes >= _BLOCK_BYTES or number == len(rows):
@@ -83,16 +86,18 @@ def is_backup(path: Path) -> bool:
         return file.read(len(MAGIC)) == MAGIC
 
 
-def read_backup(path: Path, system: str, schemas: Mapping[str, Schema]) -> Backup:
+def read_backup(path: Path, system: str, schemas: Mapping[str, Schema], program: type[Bloom] | None = None) -> Backup:
     """Read a backup file, and verify its checksum and all its rows.
 
     Args:
         path: the backup file.
         system: the system that the backup must come from: "key-value store" or "file system".
         schemas: the durable tables of the program. Rows from an earlier version are converted to the current columns.
+        program: the class that will get the state, to check that it inherits all classes of the backup's group.
 
     Raises:
         BadBackup: if the file is damaged, is a backup of another system, or comes from a newer version.
+        WrongProgram: if the program lacks one of those classes.
     """
     blocks = _blocks(_checked_body(path))
     try:
@@ -105,6 +110,8 @@ def read_backup(path: Path, system: str, schemas: Mapping[str, Schema]) -> Backu
         for block in blocks:
             name, rows = decode(block)
             stored[name] += map(unpack, rows)
+        if program is not None:
+            check_has_classes(adopted_in(stored), program, str(path))
         return Backup(origin, _as_declared(path, header, stored, schemas))
     except (MsgspecError, WireError, RowError, ValueError, TypeError, KeyError, StopIteration) as error:
         raise BadBackup(f"{path} has the right checksum, but bloompy did not write it: {error!r:.200}", hint="use another backup") from None
@@ -144,5 +151,15 @@ def _as_declared(
     matched_tables = [table for table in plan(str(path), schemas, stored_tables, {}, adopt=True).tables if table.source]
     if unknown := unknown_tables(stored, {table.source: table.schema for table in matched_tables}):
         message = f"{path} has tables that bloompy {version()} does not know: {unknown}"
-        raise BadBackup(message, hint=f"restore it with {header['written_by']}, which wrote it, or a later version")
-    return {table.name: table.schema.check_all(table.name, [table.row(row) for row in stored[table.source]]) for table in matched_tables}
+        raise BadBackup(
+            message, hint=f"restore it with {header['written_by']}, which wrote it, or a later version, and with the same --program"
+        )
+    tables = {}
+    for table in matched_tables:
+        boxes = RowBoxes(table.name, table.schema, table.migration.old.names if table.migration else ())
+        try:
+            rows = [table.row(boxes.unbox(row)) for row in stored[table.source]]
+        except WireError as error:
+            raise BadBackup(f"{path} has a row that the program cannot read: {error.message}", hint=error.hint) from None
+        tables[table.name] = table.schema.check_all(table.name, rows)
+    return tables

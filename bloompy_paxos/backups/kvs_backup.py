@@ -1,13 +1,18 @@
-"""Backs up the key-value store, and restores a backup into the directories of new replicas."""
+"""Backs up the key-value store or a user's `ReplicatedState`, and restores a backup into the directories of new replicas.
+
+The argument `program` of these functions is the user's class, or None for the plain store.
+"""
 
 from __future__ import annotations
 
 import secrets
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
+from typing import Any
 
 from attrs import evolve
 
+from bloompy.base.human_readable_text import counted
 from bloompy.errors import UsageError
 from bloompy.runtime.event_loop_factory import run
 from bloompy.stores.backup import private_copy
@@ -25,38 +30,53 @@ from bloompy_paxos.backups.online_backup import RunningGroup, check_may_fetch, f
 from bloompy_paxos.backups.restored_group import STORE_ENDINGS, RestoredGroup, restored_group_of, write_store
 from bloompy_paxos.backups.snapshot_data_types import Backup, unknown_tables
 from bloompy_paxos.client import AsyncClient
+from bloompy_paxos.client_channel_schemas import EMPTY_READ
+from bloompy_paxos.errors import RequestRefused
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
-from bloompy_paxos.server import IDENTITY, STORE, ReplicaIdentity, identity_of
+from bloompy_paxos.program_checks import adopted_in, check_has_classes
+from bloompy_paxos.server import IDENTITY, STORE, ReplicaIdentity, identity_of, replica_class_of, state_machine_name
+from bloompy_paxos.state import ReplicatedState
 
 SYSTEM = "key-value store"
 _STORE_FILES = {f"{STORE}{ending}" for ending in STORE_ENDINGS}
 
 
-def running_backup(replicas: Sequence[str], secret: Secret, timeout_s: float) -> Backup:
+def running_backup(replicas: Sequence[str], secret: Secret, timeout_s: float, program: type[ReplicatedState] | None = None) -> Backup:
     """Fetch the state of a running store, with every write that was acknowledged before the call. Raise BackupFailed on failure."""
     check_may_fetch(secret)
 
     async def fetch() -> Backup:
         async with AsyncClient(replicas, secret, timeout_s=timeout_s) as client:
-            return await fetch_backup(
-                RunningGroup(SYSTEM, ReplicatedKeyValueStore, client.status, lambda: client.get("")), secret, timeout_s
-            )
+            group = RunningGroup(SYSTEM, replica_class_of(program), client.status, lambda: _read_anything(client))
+            return await fetch_backup(group, secret, timeout_s)
 
     return run(fetch())
 
 
-def backup_at(source: Path) -> Backup:
+async def _read_anything(client: AsyncClient) -> None:
+    """Perform a linearizable read, whichever program the replicas run. Only the plain store does not know the empty read."""
+    try:
+        await client.query(EMPTY_READ)
+    except RequestRefused:
+        await client.get("")
+
+
+def backup_at(source: Path, program: type[ReplicatedState] | None = None, parameters: Mapping[str, Any] | None = None) -> Backup:
     """Read the state from a backup file, or from the directory of a replica. The source is not modified.
+
+    The program applies the last entries in the log of a replica. For that, it needs the `parameters` that the replica had.
 
     Raises:
         BadBackup, StoreError: if the source is damaged.
-        BackupFailed, UsageError: if the directory does not hold the state of a key-value store.
+        BackupFailed, UsageError: if the directory does not hold the state of this program.
+        WrongProgram: if the program lacks a class that the group has used.
     """
-    schemas = tables_of(ReplicatedKeyValueStore)
+    replica_class = replica_class_of(program)
+    schemas = tables_of(replica_class)
     if not source.is_dir():
         if source.name == STORE:
             raise UsageError(f"{source} is the store of a replica, not a backup", hint=f"name its directory, {source.parent}")
-        return read_backup(source, SYSTEM, schemas)
+        return read_backup(source, SYSTEM, schemas, replica_class)
     if not (source / STORE).exists():
         replica_directories = sorted(str(store.parent) for store in source.glob(f"*/{STORE}"))
         hint = (
@@ -68,22 +88,33 @@ def backup_at(source: Path) -> Backup:
     identity = identity_of(source)
     if identity is not None and identity.restoring:
         raise UsageError(f"the restore of {source} is not finished", hint="use the source of that restore")
+    if identity is not None:
+        identity.check_kind(replica_class, source)
     with private_copy(source / STORE) as (copy, contents):
-        if unknown := unknown_tables(contents.rows, schemas):
-            message = f"{source} has tables that the key-value store does not know: {unknown}"
-            raise BackupFailed(message, hint=f"{contents.program or 'another program'} of bloompy {contents.version} has used it last")
-        tables = load_tables(EmbeddedStore(copy), schemas)
-    return survivor_backup(ReplicatedKeyValueStore, tables, SYSTEM, str(source))
+        tables = load_tables(EmbeddedStore(copy, adopt=True), schemas)
+    check_has_classes(adopted_in(tables), replica_class, str(source))
+    if unknown := unknown_tables(contents.rows, schemas):
+        message = f"{source} has tables that {program.__name__ if program else 'the key-value store'} does not know: {unknown}"
+        raise BackupFailed(message, hint=f"{contents.program or 'another program'} of bloompy {contents.version} has used it last")
+    if identity is not None and (unset := [name for name in identity.own_params if name not in (parameters or {})]):
+        hint = f"give the same values: {' '.join(f'--set {name}=VALUE' for name in unset)}"
+        raise UsageError(f"the replica in {source} ran with {', '.join(unset)} set, which may change what its log means", hint=hint)
+    return survivor_backup(replica_class, tables, SYSTEM, str(source), parameters)
 
 
-def save_backup(backup: Backup, target: Path) -> None:
-    """Write the state of a key-value store to a new file."""
-    write_backup(backup, tables_of(ReplicatedKeyValueStore), target)
+def save_backup(backup: Backup, target: Path, program: type[ReplicatedState] | None = None) -> None:
+    """Write a state to a new file."""
+    write_backup(backup, tables_of(replica_class_of(program)), target)
 
 
-def key_count(backup: Backup) -> int:
-    """Return how many keys a state has."""
-    return len(backup.tables.get("kvs.store", ()))
+def content_text(backup: Backup, program: type[ReplicatedState] | None) -> str:
+    """Say how much a state holds, such as "2 keys" or "2 keys and 5 rows of History"."""
+    keys = counted(len(backup.tables.get("kvs.store", ())), "key")
+    if program is None:
+        return keys
+    row_count = sum(len(rows) for name, rows in backup.tables.items() if name not in tables_of(ReplicatedKeyValueStore))
+    own_rows = f"{counted(row_count, 'row')} of {program.__name__}"
+    return own_rows if state_machine_name(program) else f"{keys} and {own_rows}"
 
 
 def check_target(directory: Path) -> None:
@@ -95,13 +126,16 @@ def check_target(directory: Path) -> None:
     _check_has_only(directory, {IDENTITY, *_STORE_FILES} if identity is not None and identity.restoring else set())
 
 
-def restore_replica(backup: Backup, founding: RestoredGroup, directory: Path, address: str) -> None:
+def restore_replica(
+    backup: Backup, founding: RestoredGroup, directory: Path, address: str, program: type[ReplicatedState] | None = None
+) -> None:
     """Create the directory of one member of a new group."""
-    identity = ReplicaIdentity(address, founding.members)
+    replica_class = replica_class_of(program)
+    identity = ReplicaIdentity(address, founding.members, state_machine=state_machine_name(replica_class))
     # While the identity is marked as `restoring`, the replica refuses to start. So clients never see the result of an interrupted restore.
     evolve(identity, restoring=founding.token).save(directory)
     log = founding.log_tables(backup.origin.slot, backup.origin.index)
-    write_store(directory / STORE, ReplicatedKeyValueStore, {**backup.tables, **log})
+    write_store(directory / STORE, replica_class, {**backup.tables, **log})
     evolve(identity, started=True, restored=founding.token).save(directory)
 
 
@@ -112,7 +146,7 @@ def check_local_target(directory: Path) -> None:
     _check_has_only(directory, {local.NAME, *replicas} if group is not None and group.restoring else set())
 
 
-def restore_local_group(backup: Backup, directory: Path, count: int) -> local.GroupAddresses:
+def restore_local_group(backup: Backup, directory: Path, count: int, program: type[ReplicatedState] | None = None) -> local.GroupAddresses:
     """Create the directory of a new local group, with free ports and a new secret.
 
     The group cannot start until this function has finished.
@@ -127,7 +161,7 @@ def restore_local_group(backup: Backup, directory: Path, count: int) -> local.Gr
         group.save(directory)
     founding = restored_group_of(backup, group.replicas, None)
     for address in group.replicas:
-        restore_replica(backup, founding, local.replica_directory(directory, address), address)
+        restore_replica(backup, founding, local.replica_directory(directory, address), address, program)
     group = evolve(group, restoring=False)
     group.save(directory)
     return group

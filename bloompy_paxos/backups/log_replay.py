@@ -5,27 +5,31 @@ The module ticks a replica's rules directly, without a network or a clock. So no
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Any, TypeAlias
+from collections.abc import Mapping, Sequence
+from typing import Any, TypeAlias, cast
 
 from bloompy.program import Bloom, machine_of
 from bloompy.schema import PlainRow
-from bloompy.stores.durable_table_schemas import tables_of
-from bloompy_paxos.backups.snapshot_data_types import Tables, is_state, state_in
+from bloompy_paxos.backups.snapshot_data_types import Tables
+from bloompy_paxos.state_tables import StateTables, state_tables
 
 Entry: TypeAlias = tuple[float, bytes, int, tuple[Any, ...]]
 """The value of a log slot: (time, encoded commands, number of commands, membership change). See `bloompy_paxos.batches`."""
 
 
-def replayed(program: type[Bloom], tables: Tables, entries: Sequence[Entry]) -> dict[str, Sequence[PlainRow]]:
+def replayed(
+    program: type[Bloom], tables: Tables, entries: Sequence[Entry], parameters: Mapping[str, Any] | None = None
+) -> dict[str, Sequence[PlainRow]]:
     """Apply log entries to a state, and return the tables of the resulting state.
 
     Args:
         program: the replicated program. Its log must be the module `log`.
         tables: the state, together with the matching tables `log.applied` and `log.config`.
         entries: the values of the slots that follow the last applied slot, in order.
+        parameters: the params of the program.
     """
-    state = state_in(tables)
+    names = state_tables(cast("type[StateTables]", program))
+    state = {name: rows for name, rows in tables.items() if name in names}
     if not entries:
         return state
     [(applied, _)] = tables["log.applied"]
@@ -35,7 +39,7 @@ def replayed(program: type[Bloom], tables: Tables, entries: Sequence[Entry]) -> 
         "log.truncated": [(applied,)],
         "log.decided": list(enumerate(entries, applied + 1)),
     }
-    replica = program()
+    replica = program(**(parameters or {}))
     machine = machine_of(replica)
     machine.restore({name: list(rows) for name, rows in (state | log).items()})
     # A replica applies one entry per tick. A NameNode may need more ticks for commands that depend on each other.
@@ -44,4 +48,4 @@ def replayed(program: type[Bloom], tables: Tables, entries: Sequence[Entry]) -> 
     while machine.pending():
         replica.tick(0.0)
     assert machine.rows("log.applied")[0].slot == applied + len(entries)
-    return {name: [tuple(row) for row in machine.rows(name)] for name in tables_of(program) if is_state(name)}
+    return {name: [tuple(row) for row in machine.rows(name)] for name in names}

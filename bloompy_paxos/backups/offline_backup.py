@@ -12,6 +12,9 @@ The state ends before the first gap in the member's log, because later commands 
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
 from bloompy.program import Bloom
 from bloompy_paxos.backups.errors import BackupFailed
 from bloompy_paxos.backups.log_replay import Entry, replayed
@@ -19,13 +22,14 @@ from bloompy_paxos.backups.snapshot_data_types import Backup, BackupOrigin, Tabl
 from bloompy_paxos.quorums import both
 
 
-def survivor_backup(program: type[Bloom], tables: Tables, system: str, source: str) -> Backup:
+def survivor_backup(program: type[Bloom], tables: Tables, system: str, source: str, parameters: Mapping[str, Any] | None = None) -> Backup:
     """Return the latest state that can be recovered from the store of one member.
 
     Args:
         program: the program that the member runs.
         tables: all durable tables of the member.
         system, source: the kind of system, such as "key-value store", and the path of the member's data. The backup records both.
+        parameters: the params with which the member ran the program.
 
     Raises:
         BackupFailed: if the member has never received the state of a group.
@@ -39,7 +43,7 @@ def survivor_backup(program: type[Bloom], tables: Tables, system: str, source: s
     last = _last_contiguous_slot(applied, voted_or_decided)
     entries = [voted_or_decided[slot] for slot in range(applied + 1, last + 1)]
     undecided = entries[_last_contiguous_slot(applied, decided) - applied :]
-    state = replayed(program, tables, entries)
+    state = replayed(program, tables, entries, parameters)
     origin = BackupOrigin(
         system,
         source,

@@ -25,9 +25,12 @@ from bloompy.transports.credentials import Secret, credentials_of
 from bloompy_paxos.backups.errors import BackupFailed
 from bloompy_paxos.backups.log_replay import Entry, replayed
 from bloompy_paxos.backups.snapshot_data_types import Backup, BackupOrigin, last_change_s, unknown_tables
+from bloompy_paxos.boxed_rows import RowBoxes
+from bloompy_paxos.program_checks import added_params, adopted_in, check_has_classes
 from bloompy_paxos.restore_fencing import ANY_GROUP
 from bloompy_paxos.snapshot_download import SnapshotDownload
 from bloompy_paxos.status import Status
+from bloompy_paxos.timeouts_and_size_limits import PATIENCE_S
 
 _CHANNELS = ("log.fetch", "log.learn", "log.piece", "log.more")
 _REPEAT_S = 0.5
@@ -83,6 +86,7 @@ async def fetch_backup(group: RunningGroup, secret: Secret, timeout_s: float) ->
     # Begin with a read. If the members cannot be reached, the read fails with a more useful error message than the later steps would.
     await _read(group)
     deadline = time.monotonic() + timeout_s
+    pause_s = 2 * PATIENCE_S + 1
     while True:
         leader = await _confirmed_leader(group, timeout_s)
         source = await _source(group, leader)
@@ -92,11 +96,17 @@ async def fetch_backup(group: RunningGroup, secret: Secret, timeout_s: float) ->
         messages = {name: str(group.program.program_ir.by_name[name].schema) for name in _CHANNELS}
         async with ProtocolPeer(messages | observer_protocol.MESSAGES, transport) as peer:
             download = _StateDownload(peer, source, min(timeout_s, _SNAPSHOT_S))
-            if await _runs_the_program(peer, source, group) and await download.run(leader.applied):
-                break
+            is_complete = await _runs_the_program(peer, source, group) and await download.run(leader.applied)
+        # We do not know the values of the user's params, so we cannot apply log entries as the members do.
+        if is_complete and not (download.has_entries and added_params(group.program)):
+            break
         if time.monotonic() > deadline:
             hint = "check that this machine can reach all servers; for a large state, raise --timeout-s"
             raise BackupFailed(f"{source} did not send its whole state in time", hint=hint)
+        if is_complete:
+            # The member takes a new snapshot once nobody has needed the old one for a while. Each request prolongs that while.
+            await asyncio.sleep(pause_s)
+            pause_s *= 4
     return download.backup(group, BackupOrigin(group.system, source, leader.members, 0, 0, complete_s=began_s))
 
 
@@ -168,8 +178,9 @@ async def _runs_the_program(peer: ProtocolPeer, source: str, group: RunningGroup
     program = json.loads(row.answer).get("class")
     if program is None:  # the answer is an error, such as a lack of memory
         return False
-    if program != group.program.__name__:
-        hint = "partitions of a file system and programs of your own have no such backup: stop all servers, and copy their stores"
+    # During a rolling restart, some members still run a base of the program.
+    if program.rpartition(".")[2] not in {base.__name__ for base in group.program.__mro__}:
+        hint = "name a class of your own with --program FILE.py:CLASS; for partitions, stop all servers and copy their stores"
         raise BackupFailed(f"{source} runs a {program}, not a {group.program.__name__}", hint=hint)
     return True
 
@@ -206,6 +217,11 @@ class _StateDownload:
                 return False
         return True
 
+    @property
+    def has_entries(self) -> bool:
+        """Whether log entries follow the snapshot."""
+        return bool(self._entries)
+
     def _ask(self) -> None:
         """Request the next missing part: a snapshot, its next piece, or the entries after the snapshot."""
         if not self._snapshot.is_complete:
@@ -239,13 +255,16 @@ class _StateDownload:
 
     def backup(self, group: RunningGroup, origin: BackupOrigin) -> Backup:
         """Return the downloaded state as a backup. Raise BackupFailed if the state has unknown tables from a newer version."""
-        if unknown := unknown_tables(self._snapshot.tables, tables_of(group.program)):
+        check_has_classes(adopted_in(self._snapshot.tables), group.program, self._source)
+        schemas = tables_of(group.program)
+        if unknown := unknown_tables(self._snapshot.tables, schemas):
             message = f"{self._source} has tables that are not in a {group.system} of bloompy {version()}: {unknown}"
-            raise BackupFailed(message, hint="use the version of bloompy that the servers have")
+            raise BackupFailed(message, hint="use the version of bloompy that the servers have, and of their --program")
         piece = self._snapshot.last_piece
         last = self._last_slot()
         entries = [self._entries[slot] for slot in range(piece.slot + 1, last + 1)]
         log = {"log.applied": [(piece.slot, piece.index)], "log.config": [piece.config[:3]]}
-        state = replayed(group.program, self._snapshot.tables | log, entries)
+        snapshot = {name: list(map(RowBoxes(name, schemas[name]).unbox, rows)) for name, rows in self._snapshot.tables.items() if rows}
+        state = replayed(group.program, snapshot | log, entries)
         index = piece.index + sum(count for _, _, count, _ in entries)
         return Backup(evolve(origin, slot=last, index=index, changed_s=last_change_s(state)), state)

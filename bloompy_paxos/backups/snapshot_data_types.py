@@ -10,8 +10,10 @@ from typing import TypeAlias
 from attrs import frozen
 
 from bloompy.base.human_readable_text import counted
+from bloompy.errors import WireError
 from bloompy.schema import PlainRow, Schema
 from bloompy.transports.value_codec import encoded
+from bloompy_paxos.value_boxes import Boxes
 
 Tables: TypeAlias = Mapping[str, Sequence[PlainRow]]
 """The rows of several tables, by the full name of the table."""
@@ -86,9 +88,16 @@ class Backup:
         for name, rows in sorted(self.tables.items()):
             if rows:
                 digest.update(encoded((name, len(rows))))
-                for data in sorted(map(encoded, rows)):
+                for data in sorted(map(_encoded_row, rows)):
                     digest.update(data)
         return digest.digest()
+
+
+def _encoded_row(row: PlainRow) -> bytes:
+    try:
+        return encoded(row)
+    except WireError:  # The row has instances of classes.
+        return encoded(Boxes((), is_committed=True).box(row))
 
 
 def state_in(tables: Tables) -> dict[str, Sequence[PlainRow]]:

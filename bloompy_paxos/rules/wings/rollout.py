@@ -3,6 +3,7 @@
 from typing import Any
 
 from bloompy import agg, row, rule, scratch
+from bloompy_paxos.client_channel_schemas import EMPTY_READ
 from bloompy_paxos.extensions import class_feature, users_classes
 from bloompy_paxos.rules.state import ReplicatedState
 from bloompy_paxos.rules.wings.adoption import CLASS
@@ -22,7 +23,11 @@ class Rollout(ReplicatedState):
         A replica stops at a decided command that does not fit. But a leader without the user's class may have proposed a command that
         only this class rejects, and the rules of its bases then apply it.
         """
-        return super().fits(kind, command) or any(_fits_below(self, cls, kind, command) for cls in users_classes(type(self)))
+        if super().fits(kind, command):
+            return True
+        # `ReplicatedState` accepts every command, but no group runs it without a subclass.
+        extensions = (cls for cls in users_classes(type(self)) if ReplicatedState not in cls.__bases__)
+        return any(_fits_below(self, cls, kind, command) for cls in extensions)
 
     def refusal(self, kind: str, command: Any, session: str) -> str:
         """Return the name of the error for a new request, or "". New requests must fit the whole class."""
@@ -42,7 +47,7 @@ class Rollout(ReplicatedState):
                 if p.feature.startswith(CLASS) and is_served_here and r not in self.answered:
                     self.before_class <= row(r, p)
         for b in self.before_class:
-            if self.refusal(b.kind, b.command, b.session):
+            if (b.kind, b.command) == ("read", EMPTY_READ) or self.refusal(b.kind, b.command, b.session):
                 continue
             if self.adoption.awaited(feature=b.feature):
                 # Some member lacks the class. The group serves all requests that it knew before.
