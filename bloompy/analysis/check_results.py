@@ -15,6 +15,7 @@ from bloompy.analysis.lint import Finding
 from bloompy.analysis.nonmonotone_reasons import Obstacle
 from bloompy.analysis.order import Point
 from bloompy.ir.nodes import Program, Rule
+from bloompy.user_code.ownership import is_our_file
 
 
 @frozen
@@ -41,6 +42,16 @@ class Accepted:
 
 
 @frozen
+class LeftOut:
+    """How many rules, points of order and warnings a report leaves out, because the program inherits them from these `classes`."""
+
+    classes: tuple[str, ...]
+    rules: int
+    points: int
+    warnings: int
+
+
+@frozen
 class CheckResults:
     """Everything that `check` found out about a program.
 
@@ -55,6 +66,7 @@ class CheckResults:
         unused: the entries of `allow` that matched nothing.
         natures: how each collection behaves during a run, for example whether it only grows.
         about: maps `id(point)` to the name of the table or input whose state the point depends on. Reports group points by this name.
+        left_out: what `bloompy check` has left out for a subclass of bloompy's classes. None in a whole report.
     """
 
     program: Program
@@ -67,11 +79,12 @@ class CheckResults:
     unused: tuple[str, ...]
     natures: CollectionBehaviors = field(repr=False)
     about: Mapping[int, str] = field(repr=False)
+    left_out: LeftOut | None = field(default=None, repr=False)
 
     @property
     def confluent(self) -> bool:
         """Whether the program has no points of order, apart from accepted ones."""
-        return not self.points
+        return not self.points and not (self.left_out and self.left_out.points)
 
     @property
     def warnings(self) -> tuple[Finding, ...]:
@@ -81,12 +94,16 @@ class CheckResults:
     @property
     def ok(self) -> bool:
         """Whether there is nothing to fix: no point of order, no warning, and no unused entry in `allow`."""
-        return self.confluent and not self.warnings and not self.unused
+        return not self.points and not self.warnings and not self.unused
 
     @property
     def groups(self) -> dict[str, list[Point]]:
-        """The points of order, grouped by their name in `about`. The largest group comes first."""
+        """The points of order, grouped by their name in `about`. The user's own come first, and then the largest groups."""
         points_by_name: dict[str, list[Point]] = {}
-        for point in self.points:
+        for point in sorted(self.points, key=_is_in_our_rule):
             points_by_name.setdefault(self.about[id(point)], []).append(point)
-        return dict(sorted(points_by_name.items(), key=lambda group: -len(group[1])))
+        return dict(sorted(points_by_name.items(), key=lambda group: (_is_in_our_rule(group[1][0]), -len(group[1]))))
+
+
+def _is_in_our_rule(point: Point) -> bool:
+    return is_our_file(point.rule.span.file)

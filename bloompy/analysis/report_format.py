@@ -63,6 +63,8 @@ def verdict(report: CheckResults) -> str:
     if report.points:
         changes = "which message arrives first, which arrive together and which twice"
         return f"The order of messages can matter: the final tables, or what is sent, may depend on {changes}."
+    if not report.confluent:
+        return "Your own rules leave no point of order open, but the inherited rules do."
     if any(isinstance(accepted.what, Point) for accepted in report.accepted):
         return "Confluent, if you have solved the accepted points in another way."
     return "Confluent: the order, grouping and repetition of messages change neither the final tables nor what is sent."
@@ -160,6 +162,10 @@ def _accepted(report: CheckResults) -> Iterator[str]:
         yield f"Accepted by {name!r}: {number}{f' ({reason})' if reason else ''}"
     for name in report.unused:
         yield f"{name!r} accepts nothing: remove it from the list"
+    if left_out := report.left_out:
+        issues = f"{counted(left_out.points, 'point')} of order and {counted(left_out.warnings, 'warning')}"
+        inherited = f"{counted(left_out.rules, 'rule')} of {', '.join(left_out.classes)}"
+        yield from _wrapped(f"Not shown: {inherited}, with {issues}. --inherited shows them.", "", "  ")
 
 
 def place(span: Span) -> str:

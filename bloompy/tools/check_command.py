@@ -34,13 +34,18 @@ _WIDTH = 120
     help="A file of accepted points, one per line, each followed by `# reason`.",
 )
 @click.option("--changing", multiple=True, metavar="TABLE", help="A table that your code also changes while the program runs.")
+@click.option("--inherited", is_flag=True, help="Also report what the class inherits from bloompy's classes. --json always does.")
 @json_option
 @click.option("--html", "as_html", is_flag=True, help="Print a web page, with a drawing of the dataflow.")
-def check(target: str, allowed: tuple[str, ...], allow_file: Path | None, changing: tuple[str, ...], as_json: bool, as_html: bool) -> None:
+def check(
+    target: str, allowed: tuple[str, ...], allow_file: Path | None, changing: tuple[str, ...], inherited: bool, as_json: bool, as_html: bool
+) -> None:
     """Find points of order and likely mistakes in a program. A point of order is a place where the order of messages can change the result.
 
     MODULE:CLASS names a class, such as bloompy_fs.namenode:NameNode or routes.py:Routes. bloompy imports the module, which runs its code.
     The report ends with the columns by which the program can be partitioned.
+
+    For a subclass of one of bloompy's classes, the report has only what your subclass adds or causes.
 
     The exit status is 0 if there is nothing to report. It is 1 if there is a warning or an unaccepted point of order, or if an accepted
     point no longer exists. It is 2 if the program cannot be checked.
@@ -48,6 +53,7 @@ def check(target: str, allowed: tuple[str, ...], allow_file: Path | None, changi
     if as_json and as_html:
         raise click.UsageError("give --json or --html, not both")
     from bloompy.analysis.checking import check as analyse
+    from bloompy.analysis.own_rules import without_inherited
     from bloompy.analysis.partitioning.choices import partition_choices
     from bloompy.groups.shape import single_node_class
 
@@ -57,6 +63,8 @@ def check(target: str, allowed: tuple[str, ...], allow_file: Path | None, changi
         program = _load_or_exit(target)
         try:
             report = analyse(single_node_class(program), accepted, changing)
+            if not (inherited or as_json):
+                report = without_inherited(report, single_node_class(program))
         except BloomError as error:
             raise click.UsageError(str(error)) from None
     written = single_node_class(program).program_ir
