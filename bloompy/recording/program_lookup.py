@@ -16,7 +16,7 @@ from attrs import frozen
 from bloompy.errors import UsageError
 from bloompy.program import Bloom
 from bloompy.recording.header import RecordingHeader
-from bloompy.recording.program_origin import OWN_PACKAGES, class_from, generated_again, is_composed, is_own
+from bloompy.recording.program_origin import OWN_PACKAGES, Origin, class_from, generated_again, is_composed, is_own, user_parts
 from bloompy.recording.rule_sources import RecordedRuleText, only_in, sources_of
 from bloompy.recording.values import class_named
 
@@ -39,38 +39,54 @@ def class_of(header: RecordingHeader, user_classes: Sequence[type[Bloom]] = ()) 
     """Return the current version of the class that a recorded node ran.
 
     We first look for a class with the recorded name in `user_classes`. We then look in the recorded module, if that module is imported or
-    belongs to bloompy. Finally, if the class was composed at run time from bloompy's own classes, we compose it again.
+    belongs to bloompy. Finally, if the class was composed at run time by bloompy, we find its parts likewise, and compose it again.
 
     Raises:
         UsageError: no such class is found.
     """
     import_own([header.module])
-    same_name = (cls for cls in user_classes if cls.__name__ == header.program.rpartition(".")[2])
-    candidate = next(same_name, None) or class_named(header.module, header.program) or _composed_class(header)
-    if candidate is None or not issubclass(candidate, Bloom):
-        raise _class_not_found(header)
-    return generated_again(candidate, header.origin)
+    cls = _find_class(header.module, header.program, user_classes) or _composed_class(header, user_classes)
+    if cls is None:
+        raise _class_not_found(header, header.module, header.program)
+    return generated_again(cls, header.origin)
 
 
-def _composed_class(header: RecordingHeader) -> type[Bloom] | None:
-    """Rebuild a class that a function composed from bloompy's own classes. Return None if the header describes no such class."""
+def _find_class(module: str, qualified_name: str, user_classes: Sequence[type[Bloom]]) -> type[Bloom] | None:
+    """Return the program of this name in `user_classes`, or else in the module, if that is imported."""
+    same_name = (cls for cls in user_classes if cls.__name__ == qualified_name.rpartition(".")[2])
+    candidate = next(same_name, None) or class_named(module, qualified_name)
+    return candidate if candidate is not None and issubclass(candidate, Bloom) else None
+
+
+def _composed_class(header: RecordingHeader, user_classes: Sequence[type[Bloom]]) -> type[Bloom] | None:
+    """Rebuild a class that a function composed. Return None if the header describes no such class.
+
+    Raises:
+        UsageError: one of its parts is a class of the user that cannot be found.
+    """
+    given: dict[Origin, type[Bloom]] = {}
+    for module, name in user_parts(header.origin):
+        part = _find_class(module, name, user_classes)
+        if part is None:
+            raise _class_not_found(header, module, name)
+        given[module, name] = part
     with suppress(ImportError, AttributeError, TypeError, ValueError):  # another version of bloompy may have had other parts
-        if is_composed(header.origin) and is_own(header.origin):
-            cls: type[Bloom] = class_from(header.origin)
+        if is_composed(header.origin) and is_own(header.origin, given):
+            cls: type[Bloom] = class_from(header.origin, given)
             return cls
     return None
 
 
-def _class_not_found(header: RecordingHeader) -> UsageError:
-    """Return the error for a recorded class that cannot be found. Its hint says how to supply the class."""
-    name = header.program.rpartition(".")[2]
-    is_script = header.module == "__main__"
+def _class_not_found(header: RecordingHeader, module: str, qualified_name: str) -> UsageError:
+    """Return the error for a recorded class, or a part of it, that cannot be found. Its hint says how to supply the class."""
+    name = qualified_name.rpartition(".")[2]
+    is_script = module == "__main__"
     if is_script:
-        file_name = header.source.replace("\\", "/").rpartition("/")[2]
+        file_name = header.source.replace("\\", "/").rpartition("/")[2] if module == header.module else ""
         place = file_name or "FILE.py"
     else:
-        place = header.module
-    why = f"{place} has no such program today" if header.module in sys.modules and not is_script else f"{place} is not imported"
+        place = module
+    why = f"{place} has no such program today" if module in sys.modules and not is_script else f"{place} is not imported"
     return UsageError(
         f"{header.name or header.address} ran {name}, but {why}",
         hint=f"name the class: --program {place}:{name}, or in Python Incident.read(path, programs=[{name}])",

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import sys
 import types
+from collections.abc import Container, Mapping
 from functools import reduce
 from importlib import import_module
 from typing import Any, TypeAlias
@@ -54,7 +55,7 @@ def origin_of(cls: type[Bloom]) -> Origin | None:
 
 
 def own_origin(cls: type[Bloom]) -> Origin:
-    """Return the origin of a class that was composed from bloompy's own classes. For any other class, return an empty tuple.
+    """Return the origin of a class that was composed by bloompy, or from its own classes. For any other class, return an empty tuple.
 
     For a generated class, return ("generated", steps). Each step has the origins of a function and of its further arguments.
     """
@@ -65,7 +66,25 @@ def own_origin(cls: type[Bloom]) -> Origin:
     if steps:
         return _GENERATED, tuple(steps)
     origin = origin_of(cls)
-    return origin if origin is not None and is_composed(origin) and is_own(origin) else ()
+    if origin is None or not is_composed(origin):
+        return ()
+    return origin if is_own(origin) or _is_composed_by_bloompy(origin) else ()
+
+
+def _is_composed_by_bloompy(origin: Origin) -> bool:
+    """Return whether bloompy has made all composed classes in an origin. The defaults in a user's class could be secrets."""
+    module, _, bases, *_ = origin
+    return module.partition(".")[0] in OWN_PACKAGES and all(map(_is_composed_by_bloompy, filter(is_composed, bases)))
+
+
+def user_parts(origin: Any) -> list[Origin]:
+    """Return the module and name of each class of the user in an origin."""
+    match origin:
+        case (str(), str()) if not is_own(origin):
+            return [tuple(origin)]
+        case (_, _, tuple(bases), _, _):
+            return [part for base in bases for part in user_parts(base)]
+    return []
 
 
 def generated_again(cls: type[Bloom], origin: Origin) -> type[Bloom]:
@@ -84,30 +103,35 @@ def is_composed(origin: Origin) -> bool:
     return len(origin) > 2
 
 
-def is_own(origin: Any) -> bool:
-    """Return whether `class_from(origin)` would import only bloompy's own modules, and call only bloompy's own stages.
+def is_own(origin: Any, given: Container[Origin] = ()) -> bool:
+    """Return whether `class_from(origin, given)` would import only bloompy's own modules, and call only bloompy's own stages.
 
     Check this for every origin from a file, because anybody could have written the file.
     """
     match origin:
+        case (str(module), str(name)) if (module, name) in given:
+            return True
         case (str(module), str(name)):
             parts = [*module.split("."), *name.split(".")]
             return parts[0] in OWN_PACKAGES and all(part.isidentifier() and not part.startswith("_") for part in parts)
         case (str(), str(), tuple(bases), tuple(), tuple(stages)):
-            return all(map(is_own, bases)) and all(stage in _OWN_STAGES for stage in stages)
+            return all(is_own(base, given) for base in bases) and all(stage in _OWN_STAGES for stage in stages)
     return False
 
 
-def class_from(origin: Origin) -> Any:
-    """Import or rebuild the class (or stage) that an origin describes. Importing runs the code of modules, which may raise anything."""
+def class_from(origin: Origin, given: Mapping[Origin, type[Bloom]] = {}) -> Any:
+    """Import or rebuild the class (or stage) that an origin describes. Importing runs the code of modules, which may raise anything.
+
+    `given` has classes that need no import, by their module and name.
+    """
     module, name, *parts = origin
     if not parts:
-        return reduce(getattr, name.split("."), import_module(module))
+        return given.get((module, name)) or reduce(getattr, name.split("."), import_module(module))
     bases, defaults, stages = parts
     params = {param_name: param(default) for param_name, default in defaults}
     body = {"__module__": module, "__qualname__": name, **params}
     options = {"stages": [class_from(stage) for stage in stages]}
-    base_classes = tuple(map(class_from, bases))
+    base_classes = tuple(class_from(base, given) for base in bases)
     if not all(isinstance(base, type) for base in base_classes) or not any(issubclass(base, Bloom) for base in base_classes):
         raise TypeError(f"the bases of {name} are not programs")
     short_name = name.rpartition(".")[2].partition("<")[0]

@@ -75,6 +75,7 @@ def _query_files(directory: Path, class_name: str | None, question: str, argumen
     """Answer a query from a recording. `class_name` names the node's class. By default, the class comes from the recording's header."""
     from bloompy.explainer.recording_queries import RecordingQueries
     from bloompy.recording.program_lookup import class_of
+    from bloompy.recording.program_origin import generated_again, user_parts
     from bloompy.recording.reader import RecordingReader
     from bloompy.recording.replay import instance_of
     from bloompy.tools.program_loader import load_class
@@ -83,7 +84,11 @@ def _query_files(directory: Path, class_name: str | None, question: str, argumen
         files = RecordingReader(directory).files()
         if not files:
             raise UsageError(f"the files in {directory} are damaged")
-        cls = load_class(class_name) if class_name else class_of(files[-1].header)
+        header = files[-1].header
+        named = [load_class(class_name)] if class_name else []
+        # A server may have combined the named class with classes of bloompy.
+        is_part = any(name.rpartition(".")[2] == cls.__name__ for cls in named for _, name in user_parts(header.origin))
+        cls = generated_again(named[0], header.origin) if named and not is_part else class_of(header, named)
         return RecordingQueries(RecordingReader(directory), lambda header: instance_of(cls, header)).answer(question, arguments)
 
 
