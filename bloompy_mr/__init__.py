@@ -30,6 +30,7 @@ Other parts build on these:
 - `online` provides partial results, and `executor` runs function calls on the cluster.
 - `streaming` runs other programs as tasks, and `mrjob` uses it to run classes written for mrjob.
 - `cluster` starts a cluster on this machine. `hosted` starts TaskTrackers on Ray and Dask.
+- `extending` has the base class for your own features of the JobTracker.
 - `simulation` tries scheduling policies on simulated clusters.
 - `credentials` holds the secrets and the TLS settings of a process, and `node` runs a JobTracker with them.
 """
@@ -41,6 +42,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from bloompy_mr.client import Client
     from bloompy_mr.cluster import LocalCluster
+    from bloompy_mr.extending import ExtensibleJobTracker
     from bloompy_mr.flows.flow import Flow
     from bloompy_mr.flows.input_file_collections import files
     from bloompy_mr.hosted.on_dask import DaskCluster
@@ -59,6 +61,7 @@ else:
         {
             "bloompy_mr.client": ["Client"],
             "bloompy_mr.cluster": ["LocalCluster"],
+            "bloompy_mr.extending": ["ExtensibleJobTracker"],
             "bloompy_mr.flows.flow": ["Flow"],
             "bloompy_mr.flows.input_file_collections": ["files"],
             "bloompy_mr.hosted.on_dask": ["DaskCluster"],
@@ -74,6 +77,7 @@ else:
 __all__ = [
     "Client",
     "DaskCluster",
+    "ExtensibleJobTracker",
     "Flow",
     "Job",
     "JobStatus",

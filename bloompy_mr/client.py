@@ -11,7 +11,7 @@ import logging
 import os
 import sys
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from functools import partial
 from types import TracebackType
@@ -27,7 +27,7 @@ from bloompy_mr.data.default_sizes import SPLIT_BYTES
 from bloompy_mr.errors import FetchFailed, JobError, UnknownJob
 from bloompy_mr.io.output_checks import absolute_output, check_output, clean_up_workplaces, prepare_output
 from bloompy_mr.io.splits import PlacedSplit, files_in, tasks_of
-from bloompy_mr.jobs import jobfile, sidefiles
+from bloompy_mr.jobs import jobfile, sidefiles, user_values
 from bloompy_mr.jobs.caller_state import LACKING_COUNTER
 from bloompy_mr.jobs.job import Job, job_of
 from bloompy_mr.jobs.rpc_client import AsyncJobTrackerRpc, JobTrackerRpc
@@ -67,6 +67,7 @@ class Client:
         user: the owner of the jobs, for fair sharing and queues. The default is the user in the certificate, or your login name.
         restart_s: how long `wait`, `run` and executors wait for a JobTracker that has stopped answering, in case it restarts.
         tls: a directory with the certificate of a user or a server, if the cluster uses TLS. The client also uses it for file systems.
+        values: values that all jobs of this client carry, also those of its flows and executors. See `submit`.
     """
 
     def __init__(
@@ -81,8 +82,10 @@ class Client:
         user: str | None = None,
         restart_s: float = RESTART_S,
         tls: GivenTLS = None,
+        values: Mapping[str, Any] | None = None,
     ) -> None:
         self.user = user
+        self.values = values
         self.secret = cluster_secret_of(secret, tls)
         self.fs_secret = fs_secret_of(fs_secret, self.secret)
         self.jobtracker = jobtracker
@@ -143,6 +146,7 @@ class Client:
         user: str | None = None,
         split_bytes: int = SPLIT_BYTES,
         early: Callable[[EarlyOutput], object] | None = None,
+        values: Mapping[str, Any] | None = None,
         **changes: Any,
     ) -> int:
         """Submit a job.
@@ -156,6 +160,8 @@ class Client:
             user: the owner of the job. The default is the user of the client.
             split_bytes: the size of the pieces into which large files are split. The default is 32 MiB, or less if slots would be idle.
             early: a function for partial results. `wait` calls it after 25, 50 and 75 % of the map tasks.
+            values: your own values by name, such as {"deadline_s": 60}, for a subclass of `ExtensibleJobTracker` to read. They are added
+                to those of the client. Any other JobTracker only stores them.
             changes: attributes of the job to change, such as reduces=4 or encoding="cp1252".
 
         Returns:
@@ -179,7 +185,7 @@ class Client:
 
             watcher = watcher_for(job, placed, early)
         # A watcher puts the splits in random order, so that the first map tasks read a random sample of the input.
-        jobid = self.submit_work(job, watcher.placed if watcher else placed, output, priority, watcher, user)
+        jobid = self.submit_work(job, watcher.placed if watcher else placed, output, priority, watcher, user, values)
         clean_up_workplaces(old_workplaces)
         return jobid
 
@@ -191,6 +197,7 @@ class Client:
         priority: int = 0,
         watch: EarlyOutputWatcher | None = None,
         user: str | None = None,
+        values: Mapping[str, Any] | None = None,
         **settings: Any,
     ) -> int:
         """Submit a job whose input is already split, and return the number of the job.
@@ -202,6 +209,7 @@ class Client:
             priority: jobs with a lower number run first.
             watch: a watcher for partial results, which `wait` then polls.
             user: the owner of the job. The default is the user of the client.
+            values: your own values by name, in addition to those of the client.
             settings: further fields of `jobfile.JobSettings`.
 
         Raises:
@@ -210,6 +218,7 @@ class Client:
         """
         self.check_running()  # Otherwise the side files would stay behind.
         identity = self.identity(user)
+        settings |= self.value_settings(values)
         send_side_files = partial(sidefiles.sent, job.side_files, secret=self.fs_secret)
         early_after_maps = watch.after if watch else ()
         splits = tuple(placed_split.split for placed_split in placed)
@@ -243,6 +252,15 @@ class Client:
         if user and user != tls.user.name:
             raise JobError(f"{tls.user} cannot submit a job as {user!r}", hint="name no user: the certificate says who you are")
         return {"user": tls.user.name, "groups": tls.user.groups}
+
+    def value_settings(self, values: Mapping[str, Any] | None = None) -> dict[str, Any]:
+        """Return the field `values` of `jobfile.JobSettings`, with the client's values and these. Without any values, return no field.
+
+        Raises:
+            JobError: a value cannot be sent.
+        """
+        plain = user_values.plain_job_values(self.values) | user_values.plain_job_values(values)
+        return {"values": plain} if plain else {}
 
     def submit_file(
         self, name: str, file: jobfile.JobFile, hosts: tuple[tuple[str, ...], ...], reduces: int, priority: int, user: str = ""
@@ -467,6 +485,29 @@ class Client:
         """
         if not self._ask("set_priority", jobid, priority).known:
             raise UnknownJob(f"job {jobid} is not running", hint="bloompy mr jobs lists all jobs")
+
+    def call(self, name: str, argument: Any = None, *, returns: Any = Any) -> Any:
+        """Call a request or query that your subclass of `ExtensibleJobTracker` declares, and return its result.
+
+        For example, write `client.call("usage", "ann")`. A request takes effect once, even if the client has to resend it.
+
+        Args:
+            name: the name in the class keyword `requests` or `queries`.
+            argument: a value of the type that the class declares there.
+            returns: the type of the result, such as `Bill` or `tuple[Bill, ...]`. Without it, you get plain data: a data class
+                becomes a mapping, a set or a row becomes a tuple, and an enum becomes its value.
+
+        Raises:
+            JobError: there is no such call, a value does not fit its type, you may not make the call, or a rule has filled `call_error`.
+            CallTimeout: the JobTracker does not answer, or is not an `ExtensibleJobTracker`.
+            WireError: the argument or the result does not fit into a message.
+        """
+        if not isinstance(name, str):
+            raise JobError(f"{name!r:.200} is not the name of a call", hint="give a name from requests= or queries= of your class")
+        reply = self._ask("extension_call", name, user_values.encoded(argument))
+        if reply.error:
+            raise JobError(f"the call {name!r} failed at the JobTracker: {reply.error}")
+        return user_values.call_result(name, reply.result, returns)
 
     def jobs(self) -> list[ListedJob]:
         """List the jobs of the JobTracker. A client with a user's certificate gets only the jobs of that user."""

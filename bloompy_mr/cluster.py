@@ -168,7 +168,7 @@ class LocalCluster(InProcessCluster):
         tls: a directory with a server's certificate for 127.0.0.1. All ports then use TLS. With a user's certificate, only the connections
             to file systems use TLS. The cluster's own ports, which other machines cannot reach, then use a new secret.
         parameters: params of the JobTracker, and how it schedules: `policy`, `shares`, `queues`, `locality_wait_s` and `speculation`
-            (see `bloompy_mr.policies.make_jobtracker`).
+            (see `bloompy_mr.policies.make_jobtracker`). `program` is your own subclass of `ExtensibleJobTracker` or `JobTracker`.
 
     Attributes:
         client: a connected `Client`.

@@ -1,6 +1,7 @@
 """Builds a JobTracker from three choices: a scheduling policy, how long jobs wait for data locality, and a kind of speculative execution.
 
-Each choice is a class of rules in `rules/`. `jobtracker_class` creates a class that inherits from the chosen ones.
+Each choice is a class of rules in `rules/`. `jobtracker_class` creates a class that inherits from the chosen ones,
+and from the user's `program`.
 `make_jobtracker` also checks the params, and creates an instance.
 """
 
@@ -10,11 +11,12 @@ from collections.abc import Iterable, Mapping
 from functools import cache
 from math import inf
 from numbers import Real
-from typing import Any, TypeAlias
+from typing import Any, TypeAlias, cast
 
-from bloompy import param
+from bloompy import param, rule
 from bloompy.base.human_readable_text import closest
 from bloompy.errors import ParameterError
+from bloompy.groups.shape import shape_of
 from bloompy.transports.credentials import credentials_of
 from bloompy_mr.jobs.authorization import GROUP_MARK
 from bloompy_mr.rules.capacity import DEFAULT, Capacity, Queue
@@ -35,6 +37,14 @@ class NativeJobTracker(FcfsJobTracker, Native):
     """A JobTracker with Hadoop's native speculation."""
 
 
+class WithoutLate(Late):
+    """Switches off the speculation that a user's subclass of `JobTracker` inherits."""
+
+    @rule
+    def requests(self) -> None:
+        """No tracker asks for a speculative attempt."""
+
+
 POLICIES: Mapping[str, type[Fcfs]] = {"fcfs": Fcfs, "fair": Fair, "capacity": Capacity}
 SPECULATIONS: Mapping[str, type[FcfsJobTracker]] = {
     "late": JobTracker, "late-published": LateJobTracker, "native": NativeJobTracker, "none": FcfsJobTracker,
@@ -42,16 +52,23 @@ SPECULATIONS: Mapping[str, type[FcfsJobTracker]] = {
 
 
 def make_jobtracker(
-    policy: Policy = "fcfs", locality_wait_s: float = 0.0, speculation: str = "late", *, group_address: str | None = None, **parameters: Any
+    policy: Policy = "fcfs",
+    locality_wait_s: float = 0.0,
+    speculation: str = "late",
+    *,
+    program: type[FcfsJobTracker] | None = None,
+    group_address: str | None = None,
+    **parameters: Any,
 ) -> FcfsJobTracker:
     """Create a JobTracker with the scheduling that you choose. `LocalCluster` takes the same arguments.
 
     Args:
         policy, locality_wait_s, speculation: which job gets a free slot, how long a job waits for a slot near its input, and which slow
             tasks run twice. `jobtracker_class` lists the choices.
+        program: your subclass of `ExtensibleJobTracker` or `JobTracker`.
         group_address: for a JobTracker with standbys, the addresses of all its first members, as "h1:9001,h2:9001,h3:9001".
             The result is one member of that group. Give all members the same arguments.
-        parameters: params of the JobTracker and of its policy. The policy "fair" takes `shares`, with a `Share` or (minimum, weight) for
+        parameters: params of the program and of its policy. The policy "fair" takes `shares`, with a `Share` or (minimum, weight) for
             each user. The policy "capacity" takes `queues`, with a `Queue` or a tuple for each name.
             `secret` takes the same values as for a `Node`.
 
@@ -63,7 +80,7 @@ def make_jobtracker(
         >>> make_jobtracker("fair", locality_wait_s=3, shares={"ann": Share(minimum=10, weight=2)}).shares
         {'ann': Share(minimum=10, weight=2)}
     """
-    tracker_class = jobtracker_class(policy, locality_wait_s, speculation)
+    tracker_class = jobtracker_class(policy, locality_wait_s, speculation, program=program)
     for name, policy_name, check in (("shares", "fair", _checked_shares), ("queues", "capacity", _checked_queues)):
         if name in parameters and issubclass(tracker_class, POLICIES[policy_name]):
             parameters[name] = check(parameters[name])
@@ -83,16 +100,21 @@ def make_jobtracker(
     return replicated(tracker_class)(me=group_address, **parameters)
 
 
-def jobtracker_class(policy: Policy = "fcfs", locality_wait_s: float = 0.0, speculation: str = "late") -> type[FcfsJobTracker]:
+def jobtracker_class(
+    policy: Policy = "fcfs", locality_wait_s: float = 0.0, speculation: str = "late", *, program: type[FcfsJobTracker] | None = None
+) -> type[FcfsJobTracker]:
     """Return the class of a JobTracker with the scheduling that you choose, for example to add it to a `Simulation`.
 
     Args:
         policy: decides which job gets a free slot: "fcfs", "fair", "capacity", or your own subclass of `Fcfs`.
         locality_wait_s: how long a job waits for a slot near its input (delay scheduling). With 0, it takes any slot at once.
         speculation: which slow tasks run a second time: "late", "late-published", "native" or "none".
+        program: your subclass of `ExtensibleJobTracker`, which works with all these choices. A subclass of `JobTracker` works, too, but
+            only with the speculations "late" and "none".
 
     Raises:
-        ParameterError: there is no such choice, or your policy already inherits a different kind of speculation.
+        ParameterError: there is no such choice, or your class already inherits a different kind of speculation.
+        InheritanceConflict: your class uses a name that the policy or the speculation has, too.
     """
     policy_class = _look_up("policy", policy, POLICIES) if isinstance(policy, str) else policy
     if not (isinstance(policy_class, type) and issubclass(policy_class, Fcfs)):
@@ -102,7 +124,27 @@ def jobtracker_class(policy: Policy = "fcfs", locality_wait_s: float = 0.0, spec
         raise ParameterError(f"the locality wait must be 0 or more seconds, not {locality_wait_s!r:.200}", hint="try 3")
     wait_s = float(locality_wait_s)
     base = _base_class(policy_class, speculation)
-    return _combined_class(policy_class, wait_s, base)  # type: ignore[arg-type]  # mypy does not see that classes are hashable
+    parts = (policy_class, Delay, base) if wait_s else (policy_class, base)
+    return _combined_class(parts if program is None else _with_program(program, parts, speculation), wait_s)
+
+
+def _with_program(program: type[FcfsJobTracker], parts: tuple[type[Fcfs], ...], speculation: str) -> tuple[type[Fcfs], ...]:
+    """Return the classes to combine for a user's program. `parts` has those of the scheduling, and ends with that of the speculation."""
+    if not (isinstance(program, type) and issubclass(program, FcfsJobTracker)):
+        shown = program.__name__ if isinstance(program, type) else f"{program!r:.200}"
+        hint = "give a class that inherits from bloompy_mr.ExtensibleJobTracker; a subclass of Fcfs is a policy"
+        raise ParameterError(f"the program {shown} is not a subclass of the JobTracker", hint=hint)
+    if shape_of(program) is not None:
+        raise ParameterError(f"the program {program.__name__} is a group already", hint="give its plain class, and the group's address")
+    *scheduling, base = parts
+    if not issubclass(program, Late | Native) or speculation != "none" and issubclass(program, base):
+        return program, *parts
+    if issubclass(program, Late) and speculation == "late":
+        return program, *scheduling
+    if issubclass(program, Late) and speculation == "none":
+        return program, *scheduling, WithoutLate
+    hint = "let it inherit from bloompy_mr.ExtensibleJobTracker alone, which works with each speculation"
+    raise ParameterError(f"{program.__name__} has its own rules of speculation, so it cannot use {speculation!r}", hint=hint)
 
 
 def _look_up(option: str, name: str, choices: Mapping[str, Any]) -> Any:
@@ -134,14 +176,13 @@ def _base_class(policy: type[Fcfs], speculation: str) -> type[FcfsJobTracker]:
 
 
 @cache
-def _combined_class(policy: type[Fcfs], wait_s: float, base: type[FcfsJobTracker]) -> type[FcfsJobTracker]:
-    """Return a class that inherits from `policy` and `base`, and from `Delay` if the locality wait `wait_s` is above 0."""
-    parts = [policy, Delay, base] if wait_s else [policy, base]
+def _combined_class(parts: tuple[type[Fcfs], ...], wait_s: float) -> type[FcfsJobTracker]:
+    """Return a class that inherits from all `parts`, and has the locality wait `wait_s`."""
     # Leave out a class if another class in `parts` already inherits from it. Python rejects a base class that is listed before its own
     # subclass.
     bases = tuple(part for part in dict.fromkeys(parts) if not any(other is not part and issubclass(other, part) for other in parts))
     if len(bases) == 1 and not wait_s:
-        return bases[0]
+        return cast(type[FcfsJobTracker], bases[0])
     # The "<" in the name keeps bloompy from caching the rules of this generated class on disk.
     namespace: dict[str, Any] = {"__qualname__": f"JobTracker<{', '.join(part.__name__ for part in bases)}>"}
     if wait_s:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Callable
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -14,6 +15,26 @@ from bloompy.tools.options import client_options, shared_option
 if TYPE_CHECKING:
     from bloompy_mr.credentials import ClusterSecret
 
+
+def assignment_parser(read: Callable[[str], Any], example: str) -> Callable[..., dict[str, Any]]:
+    """Return a click callback that parses a repeatable NAME=VALUE option into a dict. `read` converts a value, or raises ValueError."""
+
+    def parse(context: click.Context, option: click.Parameter, assignments: tuple[str, ...]) -> dict[str, Any]:
+        """Return the converted values by name. Reject repeated names and malformed assignments."""
+        values_by_name = {}
+        for text in assignments:
+            name, equals, value = (part.strip() for part in text.partition("="))
+            if name in values_by_name:
+                raise click.BadParameter(f"{name} is given twice")
+            with suppress(ValueError):
+                values_by_name[name] = read(value)
+            if not name or not equals or name not in values_by_name:
+                raise click.BadParameter(f"{text!r} is not {option.metavar}; for example, write {example}")
+        return values_by_name
+
+    return parse
+
+
 jobtracker_option = shared_option(
     "--jobtracker", metavar="HOST:PORT", help="Address of the JobTracker. With standbys: h1:9001,h2:9001,h3:9001."
 )
@@ -22,6 +43,10 @@ user_option = click.option(
     # Accept USER:GROUPS, as `bloompy fs` does, but drop the groups. Jobs need only the user.
     "--user", metavar="NAME", callback=lambda context, option, value: value and value.partition(":")[0],
     help="Whose job this is, for fair sharing and queues.  [default: the user of --tls, or your login name]",
+)  # fmt: skip
+values_option = click.option(
+    "--value", "values", multiple=True, metavar="NAME=VALUE", callback=assignment_parser(str, "deadline_s=60"), envvar="BLOOMPY_JOB_VALUE",
+    help="A value for the JobTracker's --program to read: a text, a number, items with commas, or JSON. Can be repeated.",
 )  # fmt: skip
 
 

@@ -10,7 +10,7 @@ from bloompy.base.human_readable_text import printable
 from bloompy.tools.options import secret_option
 from bloompy.tools.output import data_of, json_option, prints_to_stderr, write_json, write_out
 from bloompy.tools.program_name_completion import ProgramTargetParam
-from bloompy_mr.commands.command_group import connection_options, mr, require_secret, user_option
+from bloompy_mr.commands.command_group import connection_options, mr, require_secret, user_option, values_option
 from bloompy_mr.commands.job_progress import progress_display
 from bloompy_mr.credentials import ClusterSecret
 
@@ -25,6 +25,7 @@ from bloompy_mr.credentials import ClusterSecret
     "--small-mb", type=click.FloatRange(0), default=16.0, show_default=True, help="Inputs of up to this many MiB together need no job."
 )
 @user_option
+@values_option
 @click.option(
     "--escape-formulas", is_flag=True, help="In CSV and TSV outputs, put ' before texts that a spreadsheet would take for formulas."
 )
@@ -41,6 +42,7 @@ def flow(
     workers: int | None,
     small_mb: float,
     user: str | None,
+    values: dict[str, str],
     escape_formulas: bool,
     explains: bool,
     quiet: bool,
@@ -64,7 +66,7 @@ def flow(
             program, outputs = flow_of(target, given)
         client = None
         if jobtracker:
-            client = stack.enter_context(Client(jobtracker, secret=require_secret(secret), timeout_s=timeout_s, user=user))
+            client = stack.enter_context(Client(jobtracker, secret=require_secret(secret), timeout_s=timeout_s, user=user, values=values))
         elif secret and is_in_file_system(program, given):
             # Some files are in the distributed file system. Start the local cluster here, so that it gets the secret that it needs to
             # access them.

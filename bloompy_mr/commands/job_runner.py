@@ -58,6 +58,7 @@ class JobRunner:
     workers: int | None
     memory_mb: int
     task_timeout_s: float
+    values: dict[str, str] = field(factory=dict)
     _trackers: Sequence[TaskTracker] = field(default=(), init=False)
 
     @property
@@ -74,7 +75,7 @@ class JobRunner:
         from bloompy_mr.client import Client
 
         if self.jobtracker:
-            with Client(self.jobtracker, secret=require_secret(self.secret), timeout_s=self.timeout_s) as client:
+            with Client(self.jobtracker, secret=require_secret(self.secret), timeout_s=self.timeout_s, values=self.values) as client:
                 client.user = self.user
                 yield client
             return

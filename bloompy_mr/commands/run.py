@@ -9,7 +9,7 @@ import click
 
 from bloompy.base.human_readable_text import closest
 from bloompy.tools.output import json_option, prints_to_stderr
-from bloompy_mr.commands.command_group import connection_options, mr, user_option
+from bloompy_mr.commands.command_group import connection_options, mr, user_option, values_option
 from bloompy_mr.commands.job_progress import progress_display
 from bloompy_mr.commands.job_runner import JobRunner, local_options, show_result
 from bloompy_mr.credentials import ClusterSecret
@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 @click.option("--encoding", help="Encoding of files without a byte-order mark, such as cp1252 or utf-8:replace.  [default: Unicode]")
 @click.option("--priority", default=0, help="Jobs with a lower number run first.")
 @user_option
+@values_option
 @click.option(
     "--split-mb",
     type=click.FloatRange(0, min_open=True),
@@ -49,6 +50,7 @@ def run(
     jobtracker: str | None,
     priority: int,
     user: str | None,
+    values: dict[str, str],
     split_mb: float,
     workers: int | None,
     memory_mb: int,
@@ -70,7 +72,7 @@ def run(
     with prints_to_stderr():
         job_definition = job_named(job, arguments)
     overrides = {name: value for name, value in changes.items() if value is not None}
-    runner = JobRunner(jobtracker, secret, timeout_s, user, workers, memory_mb, task_timeout_s)
+    runner = JobRunner(jobtracker, secret, timeout_s, user, workers, memory_mb, task_timeout_s, values)
     with progress_display(quiet) as bar, runner.connected(fork_servers) as client:
         split_bytes = max(1, int(split_mb * (1 << 20)))
         status = client.run(

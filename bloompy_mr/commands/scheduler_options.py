@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Callable
-from contextlib import suppress
 from typing import Any
 
 import click
@@ -12,28 +11,11 @@ import click
 from bloompy.errors import ParameterError
 from bloompy.tools.options import FlagOrChoice, settings_option
 from bloompy.tools.program_name_completion import ProgramTargetParam
+from bloompy.tools.serving.program_option import program_option, typed_settings
+from bloompy_mr.commands.command_group import assignment_parser
 
 SPECULATIONS = ("late", "late-published", "native", "none")
 _SPECULATION_PARAMS = ("speculative_lag_s", "speculative_cap", "slow_task_percentile", "slow_node_percentile")
-
-
-def _assignment_parser(read: Callable[[str], Any], example: str) -> Callable[..., dict[str, Any]]:
-    """Return a click callback that parses a repeatable NAME=VALUE option into a dict. `read` converts a value, or raises ValueError."""
-
-    def parse(context: click.Context, option: click.Parameter, assignments: tuple[str, ...]) -> dict[str, Any]:
-        """Return the converted values by name. Reject repeated names and malformed assignments."""
-        values_by_name = {}
-        for text in assignments:
-            name, _, value = (part.strip() for part in text.partition("="))
-            if name in values_by_name:
-                raise click.BadParameter(f"{name} is given twice")
-            with suppress(ValueError):
-                values_by_name[name] = read(value)
-            if not name or name not in values_by_name:
-                raise click.BadParameter(f"{text!r} is not {option.metavar}; for example, write {example}")
-        return values_by_name
-
-    return parse
 
 
 def _parse_numbers(text: str) -> tuple[float, ...]:
@@ -55,15 +37,15 @@ _OPTIONS = [
         help="Who gets a free slot: fcfs (the oldest job), fair, capacity, or your own policy as file.py:Class.",
     ),
     click.option(
-        "--share", "shares", multiple=True, metavar="USER=MINIMUM[:WEIGHT]", callback=_assignment_parser(_parse_numbers, "ann=10:2"),
+        "--share", "shares", multiple=True, metavar="USER=MINIMUM[:WEIGHT]", callback=assignment_parser(_parse_numbers, "ann=10:2"),
         help="With fair: a user's minimum number of slots, and weight. Can be repeated.  [default: 0:1]",
     ),
     click.option(
-        "--queue", "queues", multiple=True, metavar="NAME=GUARANTEE[:LIMIT]", callback=_assignment_parser(_parse_numbers, "prod=0.7:0.9"),
+        "--queue", "queues", multiple=True, metavar="NAME=GUARANTEE[:LIMIT]", callback=assignment_parser(_parse_numbers, "prod=0.7:0.9"),
         help="With capacity: a queue, with its guaranteed and its largest part of the slots, from 0 to 1. Can be repeated.",
     ),
     click.option(
-        "--queue-users", multiple=True, metavar="NAME=USER[,USER…]", callback=_assignment_parser(_parse_names, "prod=ann,bob"),
+        "--queue-users", multiple=True, metavar="NAME=USER[,USER…]", callback=assignment_parser(_parse_names, "prod=ann,bob"),
         help="With capacity: the users of a queue. All other users are in the queue `default`. Can be repeated.",
     ),
     click.option(
@@ -90,7 +72,11 @@ _OPTIONS = [
         "--slow-node-percentile", type=click.IntRange(0, 100),
         help="With LATE: percentage of the TaskTrackers that count as slow, and get no speculative attempts.  [default: 25]",
     ),
-    settings_option("Set a param of your own policy, or profile=1 to time rules. Can be repeated."),
+    program_option(
+        "JobTracker", "bloompy:Bloom",
+        about="Run your subclass of ExtensibleJobTracker or JobTracker, with the chosen policy and speculation. MODULE:CLASS works, too.",
+    ),
+    settings_option("Set a param of your own program or policy, or profile=1 to time rules. Can be repeated."),
 ]  # fmt: skip
 
 
@@ -104,6 +90,9 @@ def scheduling_options(command: Callable[..., Any]) -> Callable[..., Any]:
         pools = {"shares": options.pop("shares"), "queues": _with_users(options.pop("queues"), options.pop("queue_users"))}
         tuning |= {name: value for name, value in pools.items() if value}
         chosen = {"policy": _policy(policy), "locality_wait_s": locality_wait_s, "speculation": speculation, **tuning}
+        if program := options.pop("program"):
+            chosen["program"] = program
+            settings = typed_settings(program, settings)
         return command(*arguments, scheduling=_checked(chosen, settings), **options)
 
     decorated: Callable[..., Any] = run
@@ -142,7 +131,7 @@ def _checked(chosen: dict[str, Any], settings: dict[str, Any]) -> dict[str, Any]
     """
     from bloompy_mr.policies import make_jobtracker
 
-    reserved = {*chosen, "me", "group_address", "secret", "second_secret", "submitters", "first_job", "expiry_s", "seed"}
+    reserved = {*chosen, "me", "program", "group_address", "secret", "second_secret", "submitters", "first_job", "expiry_s", "seed"}
     for name in settings.keys() & reserved:
         raise click.UsageError(f"--set cannot set {name}: the command or another option sets it")
     try:

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import click
+from click.core import ParameterSource
 
 from bloompy.base.human_readable_text import printable
 from bloompy.tools.command_base import ConfigurableCommand
@@ -84,7 +85,7 @@ def simulate(
 
     Times are in seconds; map_s and reduce_s are the durations of one task. Only submit_s, maps and map_s are required.
     You can add the columns priority and group. The result shows, for each group, how long its jobs took from submission to end.
-    By default, each user is a group.
+    By default, each user is a group. With --program, add a column for each value that its jobs carry.
 
     map_s is the time on a healthy machine near the input, and reduce_s the time after the last map. submit_s can be seconds since 1970. The
     file can come from a spreadsheet, with semicolons and decimal commas.
@@ -101,7 +102,7 @@ def simulate(
         raise click.UsageError("--locality-wait-s has no effect while the input has no location: add, for example, --far-cost 1.5")
     _check_picture(svg, file)
     with progress_display(quiet) as bar:
-        jobs = read_jobs(file, encoding)
+        jobs = read_jobs(file, encoding, values=_value_types(choices.values()))
         for user in sorted(_users(choices.values()) - {job.user for job in jobs}):
             click.echo(printable(f"warning: the options name the user {user!r}, who has no job in {file}"), err=True)
         policies = {name: partial(make_jobtracker, **choice) for name, choice in choices.items()}
@@ -130,6 +131,8 @@ def _parse_versus(text: str) -> dict[str, Any]:
         if not words:
             raise ValueError("name a policy, such as fair")
         with _versus.make_context("--versus", words if words[0].startswith("-") else ["--policy", *words]) as context:
+            if context.get_parameter_source("program") is ParameterSource.ENVIRONMENT:
+                context.params["program"] = None
             return dict(_versus.invoke(context))
     except (click.UsageError, ValueError) as error:
         why = error.format_message() if isinstance(error, click.UsageError) else error
@@ -154,7 +157,14 @@ def _name(choice: Mapping[str, Any]) -> str:
     """
     speculation = {"late": "", "none": "no speculation"}.get(choice["speculation"], f"{choice['speculation']} speculation")
     wait = f"wait {choice['locality_wait_s']:g} s" if choice["locality_wait_s"] else ""
-    return ", ".join(filter(None, [getattr(choice["policy"], "__name__", choice["policy"]), speculation, wait]))
+    program = choice["program"].__name__ if "program" in choice else ""
+    return ", ".join(filter(None, [program, getattr(choice["policy"], "__name__", choice["policy"]), speculation, wait]))
+
+
+def _value_types(choices: Iterable[Mapping[str, Any]]) -> dict[str, Any]:
+    """Return the type of each job value that any of the programs and policies declares."""
+    classes = [choice.get(role) for choice in choices for role in ("program", "policy")]
+    return {name: declared for cls in classes for name, declared in getattr(cls, "__job_values__", {}).items()}
 
 
 def _users(choices: Iterable[Mapping[str, Any]]) -> set[str]:

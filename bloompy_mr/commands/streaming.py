@@ -12,7 +12,7 @@ import click
 from bloompy.base.human_readable_text import closest, printable
 from bloompy.tools import command_base
 from bloompy.tools.output import json_option
-from bloompy_mr.commands.command_group import connection_options, mr, user_option
+from bloompy_mr.commands.command_group import connection_options, mr, user_option, values_option
 from bloompy_mr.commands.job_progress import progress_display
 from bloompy_mr.commands.job_runner import JobRunner, local_options, show_result
 from bloompy_mr.credentials import ClusterSecret
@@ -130,6 +130,7 @@ class _HadoopStyleCommand(command_base.ConfigurableCommand):
 @click.option("-D", "-jobconf", "--property", "properties", multiple=True, metavar="NAME=VALUE", help="A Hadoop property. Can be repeated.")
 @_unsupported_options
 @user_option
+@values_option
 @local_options
 @click.option("--quiet", is_flag=True, help="Show only the result, not the progress.")
 @json_option
@@ -143,6 +144,7 @@ def streaming(
     secret: ClusterSecret | None,
     timeout_s: float,
     user: str | None,
+    values: dict[str, str],
     workers: int | None,
     memory_mb: int,
     task_timeout_s: float,
@@ -184,7 +186,7 @@ def streaming(
     job = _job(**described)
     for remark in job.remarks:
         click.echo(printable(remark), err=True)
-    runner = JobRunner(jobtracker, secret, timeout_s, user, workers, memory_mb, task_timeout_s)
+    runner = JobRunner(jobtracker, secret, timeout_s, user, workers, memory_mb, task_timeout_s, values)
     with progress_display(quiet) as bar, runner.connected() as client:
         status = job.run(client, _split_paths(inputs), output, bar.show)
         bar.end()

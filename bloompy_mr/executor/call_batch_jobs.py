@@ -59,7 +59,8 @@ class CallBatches:
     def submit(self, calls: list[CallState]) -> None:
         """Submit a job with a task for each call."""
         splits = tuple(Split("", call.number, 0) for call in calls)
-        file = jobfile.without_output(self._work, splits, self._work.session, self._client.secret, **self._client.identity())
+        settings = self._client.identity() | self._client.value_settings()
+        file = jobfile.without_output(self._work, splits, self._work.session, self._client.secret, **settings)
         jobid = self._client.submit_file(self._name, file, ((),) * len(calls), 0, self._priority)
         self._jobs[jobid] = _CallBatch(calls, time.monotonic())
 

@@ -270,6 +270,7 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
         progress: Callable[[str, float], object] | None = None,
         early: Callable[[Snapshot], object] | None = None,
         escape_formulas: bool = False,
+        values: Mapping[str, Any] | None = None,
     ) -> Run:
         """Evaluate the rules over the files. Small inputs are read into this process; large ones are processed by jobs.
 
@@ -308,6 +309,7 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
             escape_formulas: in CSV and TSV outputs, put an apostrophe before each text that a spreadsheet would take for a formula.
                 Such a text begins with `=`, `+`, `-`, `@`, their full-width forms, a tab or a line break, also after spaces.
                 Numbers stay as they are.
+            values: your own values by name, which each job of this run carries, as for `Client.submit`.
 
         Returns:
             a report of what the run did. The rows are in the outputs.
@@ -318,6 +320,7 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
         """
         from bloompy_mr.flows.finished_run_results import FlowResults  # Imported late, because task processes load this module too.
         from bloompy_mr.flows.run_context import FlowRunContext
+        from bloompy_mr.jobs.user_values import plain_job_values
 
         if on is not None and work is None and not all(is_loopback(split_address(member)[0]) for member in members_of(on.jobtracker)):
             raise UsageError(
@@ -325,6 +328,7 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
                 hint='name a directory that all machines can reach: work="fs://HOST:PORT/work"',
             )
         _check_counts(ticks=ticks, workers=workers, split_bytes=split_bytes)
+        job_values = plain_job_values(values)
         machine = machine_of(self)
         report = Run(progress=progress)
         began = time.monotonic()
@@ -338,7 +342,7 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
             check_all(self._targets, collections, place)
             publisher = self._snapshot_publisher(early, place) if early is not None else None
             watch = publisher.watch if publisher else None
-            submit = _lazy_submitter(stack, on, workers, place, machine.environment if work is not None else None, report)
+            submit = _lazy_submitter(stack, on, workers, place, machine.environment if work is not None else None, report, job_values)
             # Jobs may run in threads of this process only if there is no cluster, no work directory and no callback for partial results.
             threads = 0 if on is not None or work is not None or watch else _slots(None, workers)
             context = FlowRunContext(

@@ -6,7 +6,7 @@ import os
 from collections.abc import Callable
 from contextlib import ExitStack
 from functools import partial
-from typing import TYPE_CHECKING, Self
+from typing import TYPE_CHECKING, Any, Self
 
 from attrs import evolve
 
@@ -43,9 +43,19 @@ class FlowJobRunner:
         place: the directory for the outputs of jobs.
         kept: None, unless outputs must be kept for later runs. In that case, pass the environment of the rules, which is needed to name
             each output after its job's fingerprint.
+        values: the user's values, which each job carries.
     """
 
-    def __init__(self, client: Client | None, workers: int | None, place: WorkDirectory, kept: Environment | None, report: Run) -> None:
+    def __init__(
+        self,
+        client: Client | None,
+        workers: int | None,
+        place: WorkDirectory,
+        kept: Environment | None,
+        report: Run,
+        values: dict[str, Any],
+    ) -> None:
+        self._values = values
         self._client = client
         self._workers = workers
         self._place = place
@@ -85,7 +95,9 @@ class FlowJobRunner:
             if watch:
                 sent = evolve(work, name=sent.name, order=watch.order)
                 placed = watch.placed
-            jobid = client.submit_work(sent, placed, output, watch=watch, run=self._place.directory, fills=fills, caller=caller)
+            jobid = client.submit_work(
+                sent, placed, output, watch=watch, values=self._values, run=self._place.directory, fills=fills, caller=caller
+            )
             try:
                 status = client.wait(jobid, partial(_report_progress, self._report.telling(fills)))
             except KeyboardInterrupt:

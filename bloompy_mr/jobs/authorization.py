@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
 from bloompy.transports.addresses import owner_of
-from bloompy_mr.jobs.client_protocol import REQUESTS
+from bloompy_mr.jobs.client_protocol import EXTENSION_REQUESTS, REQUESTS
 from bloompy_mr.jobs.job_signing import terms_of
 
 if TYPE_CHECKING:
@@ -24,7 +24,7 @@ def user_may_send(user: Subject, channel: str, row: Any) -> bool:
 
     The row must be a request whose reply address belongs to that user. A submitted job must also carry the user's own name and groups.
     """
-    if channel not in REQUESTS or not user.owns(row.client):
+    if not (channel in REQUESTS or channel in EXTENSION_REQUESTS) or not user.owns(row.client):
         return False
     if channel != "submit":
         return True

@@ -44,6 +44,8 @@ QUESTIONS = {
     "log_list": "@client: str, jobtracker: str, reqid: int -> logs: tuple",
     "ask_trackers": "@jobtracker: str, client: str, reqid: int",
     "tracker_list": "@client: str, jobtracker: str, reqid: int -> trackers: tuple",
+    "extension_call": "@jobtracker: str, client: str, reqid: int -> name: str, argument: bytes",
+    "extension_reply": "@client: str, jobtracker: str, reqid: int -> result: bytes, error: str",
 }
 """The schema of each request and reply channel. A reply has the same `reqid` as its request."""
 
@@ -61,6 +63,8 @@ REQUESTS = {
     "ask_trackers": ("tracker_list", "trackers"),
 }
 """For each request channel, its reply channel and the label that the cluster's web page shows for the request."""
+EXTENSION_REQUESTS = {"extension_call": ("extension_reply", "{name}")}
+"""The same for the channel that only an `ExtensibleJobTracker` has."""
 
 
 def outpaced(n: int, progress: float, left_s: float) -> str:

@@ -88,6 +88,7 @@ class JobSettings(msgspec.Struct, frozen=True):
             `user`.
         uid: the submitter's user id in the operating system.
         caller: the submitter's settings, such as its decimal context. None for jobs before 0.3.0, and for those of an executor.
+        values: the user's values for a subclass of the JobTracker, as JSON data by name.
     """
 
     splits: tuple[Split, ...]
@@ -106,6 +107,7 @@ class JobSettings(msgspec.Struct, frozen=True):
     groups: tuple[str, ...] | None = None
     uid: int | None = None
     caller: CallerState | None = None
+    values: dict[str, Any] | msgspec.UnsetType = msgspec.UNSET
 
     @property
     def parts(self) -> int:

@@ -17,7 +17,7 @@ from bloompy.runtime.clients.blocking_client import BlockingClient
 from bloompy.runtime.clients.session import ClientRetryPolicy, ClientSession, SessionRequest
 from bloompy.transports.greeting import Greeting
 from bloompy_mr.credentials import ClusterSecret
-from bloompy_mr.jobs.client_protocol import OLDEST_SERVER, QUESTIONS
+from bloompy_mr.jobs.client_protocol import EXTENSION_REQUESTS, OLDEST_SERVER, QUESTIONS
 
 _RETRY_POLICY = ClientRetryPolicy(
     silent_s=math.inf, search_s=math.inf, searches=0, slow_search_s=math.inf, repeat_s=1.0, longest_repeat_s=4.0, watch_s=0.025
@@ -102,7 +102,9 @@ class AsyncJobTrackerRpc(ClientSession):
         hint = "check that it runs there"
         if not self._transport.return_key:
             hint += f", and that its machine can reach this one at {self._peer.address}"
-        _, _, timeout_s = request.content
+        question, _, timeout_s = request.content
+        if question in EXTENSION_REQUESTS:
+            hint += "; it needs your subclass of ExtensibleJobTracker as --program, and its log says if a rule has failed"
         return CallTimeout(f"{self.named()}{self.troubles()} did not answer in {round(timeout_s, 2):g} s", hint=hint)
 
     def unsendable(self, request: SessionRequest, error: str) -> Exception:

@@ -17,7 +17,7 @@ import click
 
 from bloompy.tools.command_base import ConfigurableCommand
 from bloompy_mr.client import Client
-from bloompy_mr.commands.command_group import connection_options, user_option
+from bloompy_mr.commands.command_group import connection_options, user_option, values_option
 from bloompy_mr.commands.job_runner import JobRunner, local_options
 from bloompy_mr.errors import JobError, JobFailed
 from bloompy_mr.io.file_systems import FS_SCHEME, TaskFileSystem, files_of, join
@@ -148,6 +148,7 @@ class MRJobRunner:
 # This command is not for users. `_load_site` invokes it without arguments, so that click fills in the configured defaults.
 @click.command("mr", cls=ConfigurableCommand)
 @user_option
+@values_option
 @local_options
 @connection_options
 def _configured_runner(**options: Any) -> JobRunner:

@@ -12,6 +12,7 @@ Read the files in this order:
 
 `fair`, `capacity`, `delay` and `native` are further scheduling policies. `bloompy_mr.policies` builds a JobTracker from the chosen ones.
 `users` checks the permissions of users. `signatures` keeps jobs valid while the cluster changes its secret.
+`extensible` has the collections that a user's subclass reads and fills.
 
-The rules import only three other modules of `bloompy_mr`: `jobs.client_protocol`, `jobs.job_signing` and `jobs.authorization`.
+Of the rest of `bloompy_mr`, the rules import only `client_protocol`, `job_signing`, `authorization` and `user_values` in `jobs`.
 """

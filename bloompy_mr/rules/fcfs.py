@@ -14,6 +14,9 @@ Other policies are subclasses. They choose which jobs are next (see `queues.py`)
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+from typing import Any
+
 from bloompy import agg, param, row, rule, scratch
 from bloompy_mr.jobs.client_protocol import WAITING
 from bloompy_mr.rules.matching import PAGE, greedy_matching
@@ -93,6 +96,10 @@ class Fcfs(Queues, Windows):
     # How many attempts of this task have ended without success.
     tried = scratch("jobid, taskid -> attempts", default=0)
 
+    def _offers_to_match(self) -> Iterable[Any]:
+        """Return the offers among which the matching chooses. `extensible/steering.py` overrides this."""
+        return self.offer
+
     @rule
     def slots(self) -> None:
         # Commit tasks have slots of their own, so that a finished job never waits for the tasks of other jobs.
@@ -156,7 +163,8 @@ class Fcfs(Queues, Windows):
         # Match all offers of a kind at once, so that no slot and no task is given twice.
         # The slice `[2:]` is the pool's (running, minimum, weight, most).
         self.matching <= (row(o, triples=greedy_matching((pool, share, o.rank, o.jobid, o.tasks, o.held, o.trackers)))
-                          for o in self.offer for pool in [self.pool_of[o].pool] for share in [self.share[o.kind, pool][2:]])
+                          for o in self._offers_to_match()
+                          for pool in [self.pool_of[o].pool] for share in [self.share[o.kind, pool][2:]])
         self.given <= (row(m, jobid=jobid, taskid=taskid, tracker=tracker, speculative=(jobid, taskid) in self.taken)
                        for m in self.matching for jobid, taskid, tracker in m.triples if tracker)
         self.passed_over <= (row(m, jobid=jobid) for m in self.matching for jobid, _, tracker in m.triples if not tracker)

@@ -23,6 +23,8 @@ class FcfsJobTracker(Users, Signatures, Attempts, Trackers, Fcfs):
     __views__ = {"jobs": "bloompy_mr.ui.jobs_view:jobs"}
     # A JobTracker may run without a store, so its node logs no warning about that.
     __needs_store__ = False
+    # With standbys, the server replicates the class. So `bloompy group backup` and `restore` do that, too.
+    __replicated_by_server__ = True
     # For the cluster page: the channels that carry client requests, the table of live TaskTrackers, and the table of lost ones.
     __requests__ = REQUESTS
     __known__ = {"TaskTracker": "tracker"}
@@ -45,6 +47,7 @@ class JobTracker(FcfsJobTracker, LateForShortJobs, Reasons):
     It finds slow tasks with a variant of the LATE algorithm that also helps short jobs.
 
     With `Node(JobTracker(…), store="jobs.db")`, its jobs continue after a restart. Without a store, it forgets them.
+    To add a feature of your own, subclass `ExtensibleJobTracker`.
 
     Args:
         secret: the secret of the cluster. The JobTracker rejects jobs that are not signed with it. With TLS, it needs none.

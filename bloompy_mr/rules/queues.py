@@ -12,7 +12,9 @@ So the cost of a tick does not grow with the length of the queue.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from math import inf
+from typing import Any
 
 from bloompy import agg, param, row, rule, scratch, table
 from bloompy_mr.rules.matching import rank
@@ -59,6 +61,10 @@ class Queues(Relations):
     # A page that the scheduler offers to trackers. It is a row of `next_page` plus its tasks. Pools at their limit have no rows here.
     front = scratch("kind, pool, host, failed, held -> rank, jobid, tasks")
 
+    def _jobs_to_queue(self) -> Iterable[Any]:
+        """Return the jobs whose tasks may start. `extensible/steering.py` overrides this."""
+        return self.active
+
     @rule
     def no_policy(self) -> None:
         # These statements yield no rows. They only ensure that each of these scratches has a rule, even without a policy.
@@ -69,7 +75,7 @@ class Queues(Relations):
 
     @rule
     def queue(self) -> None:
-        for j in self.active:
+        for j in self._jobs_to_queue():
             # Maps may start at once. Reduces may start when the fraction of finished maps reaches `slow_start`.
             self.due <= row(j, kind="map")
             if self.finished[j.jobid, "map"].tasks >= self.slow_start * j.maps:

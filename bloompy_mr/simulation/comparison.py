@@ -13,6 +13,7 @@ from bloompy.base.human_readable_text import counted
 from bloompy.base.markup import html_markup
 from bloompy.base.markup.value_format import cut, display_width
 from bloompy.errors import UsageError
+from bloompy_mr.jobs.user_values import plain_job_values
 from bloompy_mr.rules.relations import Relations
 from bloompy_mr.simulation.cdf_plot import Picture, cdfs
 from bloompy_mr.simulation.results import JobResult
@@ -81,7 +82,7 @@ class Comparison:
     def data(self) -> dict[str, Any]:
         """Return the results as JSON-compatible values: the cluster, the summaries, and the time of each job in each run."""
         jobs = [
-            {"policy": policy, "seed": seed, "job": number, **asdict(result.job), "status": result.status, "took_s": result.took_s}
+            {"policy": policy, "seed": seed, "job": number, **_job_data(result.job), "status": result.status, "took_s": result.took_s}
             for policy, runs in self.runs.items() for seed, run in runs.items() for number, result in enumerate(run, 1)
         ]  # fmt: skip
         return {"cluster": asdict(self.cluster), "groups": [asdict(summary) for summary in self.summaries()], "jobs": jobs}
@@ -158,6 +159,13 @@ def compare(
         return results
 
     return Comparison(cluster, {name: {seed: run(name, seed) for seed in seeds} for name in policies})
+
+
+def _job_data(job: SimulatedJob) -> dict[str, Any]:
+    """Return the attributes of a job as JSON data. Leave out `values` if it has none."""
+    data = asdict(job, recurse=False)
+    values = plain_job_values(data.pop("values"))
+    return {**data, "values": values} if values else data
 
 
 def _first_run(policies: Mapping[str, list[list[JobResult]]]) -> list[JobResult]:

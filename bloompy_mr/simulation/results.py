@@ -40,9 +40,10 @@ class JobResult:
     Attributes:
         job: the job as it was given.
         jobid: its number at the JobTracker.
-        status: SUCCEEDED, unless a policy ended it as FAILED or KILLED.
+        status: SUCCEEDED, unless a policy ended it as FAILED or KILLED. A job that a subclass did not admit is REJECTED, with number 0.
         took_s: seconds from its submission to its end.
         attempts: the job's attempts, in the order in which they started.
+        error: why the job did not succeed, or "".
     """
 
     job: SimulatedJob
@@ -50,3 +51,4 @@ class JobResult:
     status: str
     took_s: float
     attempts: tuple[AttemptResult, ...] = field(repr=False)
+    error: str = field(default="", repr=False)

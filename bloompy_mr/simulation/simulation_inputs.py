@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from math import inf
 from numbers import Integral, Real
 from typing import Any
@@ -44,6 +44,7 @@ class SimulatedJob:
         user: the user who submits the job. Fair sharing and capacity queues assign slots by user.
         priority: jobs with a lower number run first.
         group: tables and pictures show the jobs of a group together. The default is the user.
+        values: your own values by name, for a subclass of `ExtensibleJobTracker`. A class gets only those that it declares.
 
     Raises:
         UsageError: a value is out of range.
@@ -57,6 +58,7 @@ class SimulatedJob:
     user: str = ""
     priority: int = field(default=0, validator=_number(whole=True))
     group: str = ""
+    values: Mapping[str, Any] = field(factory=dict, hash=False, repr=False)
 
     def __attrs_post_init__(self) -> None:
         if self.maps + self.reduces > MOST_TASKS:

@@ -17,6 +17,7 @@ from bloompy.errors import UsageError
 from bloompy.program import machine_of
 from bloompy_mr.errors import JobError
 from bloompy_mr.jobs.job_signing import sign
+from bloompy_mr.jobs.user_values import plain_job_values, values_in
 from bloompy_mr.rules.relations import Relations
 from bloompy_mr.simulation.event_queue import SimulatedEventQueue
 from bloompy_mr.simulation.job_tasks import SimulatedAttempt, SimulatedTasks
@@ -152,7 +153,12 @@ class Simulator:
         job = self._jobs[position]
         work = SimulatedTasks(job, self._cluster, list(self.trackers), f"{self._seed} {position}")
         self._submitted[position] = work, job.submit_s - self._skipped_s
-        settings = msgspec.json.encode({"splits": [0] * job.maps, "output": f"/{position}", "reduces": int(job.reduces)})
+        # A comparison gives the same jobs to classes that declare different values.
+        types = getattr(self.jobtracker, "__job_values__", {})
+        values = {name: value for name, value in plain_job_values(job.values).items() if name in types}
+        settings = msgspec.json.encode({"splits": [0] * job.maps, "output": f"/{position}", "reduces": int(job.reduces), "values": values})
+        if faults := values_in(settings, types).faults:
+            raise JobError(f"job {position + 1}: {'; '.join(faults)}", hint="give a value of the type that the class declares")
         terms = job.group, job.user, int(job.priority), int(job.maps), int(job.reduces), work.hosts
         self._machine.deliver("submit", (JOBTRACKER, "client", position, *terms, b"", settings, sign(_SECRET, b"", settings)))
 
@@ -199,8 +205,10 @@ class Simulator:
         """Handle the messages that the JobTracker sent in a tick: record new job ids, and forward the other messages to the trackers."""
         for _, _, position, jobid, error in sent.get("submitted", ()):
             if error:
-                raise JobError(f"the JobTracker rejects job {position + 1}: {error}")
-            self._positions[jobid] = position
+                del self._submitted[position]
+                self._results[position] = JobResult(self._jobs[position], 0, "REJECTED", 0.0, (), error)
+            else:
+                self._positions[jobid] = position
         # Handle the "release" messages first, because they free slots that the "launch" messages need.
         for name, jobid, taskid, n, state in sent.get("release", ()):
             self.trackers[name].release((jobid, taskid, n), state)
@@ -220,7 +228,7 @@ class Simulator:
             over = self.jobtracker.over[jobid]
             work, submit = self._submitted.pop(position)
             attempts = tuple(self._result(attempt, submit) for attempt in work.attempts)
-            self._results[position] = JobResult(work.job, jobid, over.status, max(over.finish - submit, 0.0), attempts)
+            self._results[position] = JobResult(work.job, jobid, over.status, max(over.finish - submit, 0.0), attempts, over.error)
 
     def _result(self, attempt: SimulatedAttempt, submit: float) -> AttemptResult:
         """Return the result of an attempt, with times relative to the job's submission time `submit`."""

@@ -64,8 +64,11 @@ def _address_of(text: str) -> str:
 def _group_class(target: str) -> type[Bloom]:
     from bloompy.groups.shape import shape_of
     from bloompy.tools.program_loader import load_class
+    from bloompy_paxos.replication.classes import replicated
 
     program = load_class(target)
+    if shape_of(program) is None and getattr(program, "__replicated_by_server__", False):
+        return replicated(program)
     if shape_of(program) is None:
         raise click.UsageError(f"{target} runs on a single node; name a class from replicated(…) or partitioned(…)")
     return program
@@ -206,6 +209,7 @@ def backup(target: str, directory: Path, **connection: Any) -> None:
 
     The backup has everything that the group has acknowledged so far.
     `restore` makes a new group from the backup. Each partition is copied at a moment of its own.
+    For a JobTracker with standbys, name its --program, or bloompy_mr:JobTracker.
     """
     from bloompy.tools.serving.private_directories import private_directory
     from bloompy_paxos.replication.repartitioning import write_backup

@@ -1,0 +1,9 @@
+"""The rules behind the collections that a user's subclass of the JobTracker reads and fills. `bloompy_mr.extending` combines them.
+
+- `admission`: the values of jobs, and the rejection of submissions.
+- `steering`: which jobs may run, in which order, and where.
+- `lifecycle`: the ends of jobs and attempts.
+- `calls`: the subclass's own requests and queries.
+
+A plain JobTracker has none of these rules, so it does not pay for them, and their names do not collide with those of a policy.
+"""

@@ -1,0 +1,89 @@
+"""Lets a subclass postpone and reorder jobs, keep tasks off TaskTrackers ("trackers"), and start speculative attempts.
+
+The collections to fill have no key, so that the rows of several subclasses never conflict.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any
+
+from bloompy import agg, row, rule, scratch
+from bloompy_mr.rules.idle import Idle
+from bloompy_mr.rules.matching import speculative_rank
+
+
+class Steering(Idle):
+    """Filters the jobs that enter the queues (`queues.py`), and the offers that enter the matching (`fcfs.py`)."""
+
+    # To fill: this job starts no attempts at present.
+    postponed = scratch("jobid")
+    # To fill: the scheduler uses this number in place of the job's priority. Of several numbers, the lowest counts.
+    priority_of = scratch("jobid, priority")
+    # To fill: this tracker gets no new attempts.
+    barred = scratch("tracker")
+    # To fill: this tracker gets no new attempts of this job.
+    barred_for = scratch("jobid, tracker")
+    # To fill: this running task may get a second attempt on this tracker, if a slot is free there.
+    second_attempt = scratch("jobid, taskid, tracker")
+
+    # The lowest number in `priority_of`.
+    least_priority = scratch("jobid -> priority")
+    # An active job that is not postponed, with the priority that counts.
+    steered_job = scratch("jobid -> priority, submit, maps, reduces")
+    # All trackers that `barred_for` has for this job.
+    bars_of_job = scratch("jobid -> bars", default=())
+    # The rank of the first page among a pool's jobs with the same `bars`. The other columns are those of `next_page`.
+    next_page_by_bars = scratch("kind, pool, host, failed, held, bars -> rank")
+    # A row of `offer`, without the barred trackers.
+    steered_offer = scratch("kind, rank, jobid, tasks, held, trackers")
+
+    def _jobs_to_queue(self) -> Iterable[Any]:
+        return self.steered_job
+
+    def _offers_to_match(self) -> Iterable[Any]:
+        return self.steered_offer
+
+    @rule
+    def no_steering(self) -> None:
+        # These statements yield no rows. They keep the queues incremental, like those of `Queues.no_policy`.
+        for j in self.no_job:
+            self.postponed <= row(j)
+            self.priority_of <= row(j, priority=0)
+            self.barred <= row(tracker="")
+            self.barred_for <= row(j, tracker="")
+
+    @rule
+    def steer_jobs(self) -> None:
+        self.least_priority <= (row(p, priority=agg.min(p.priority)) for p in self.priority_of)
+        for j in self.active:
+            if j not in self.postponed:
+                self.steered_job <= row(j, priority=self.least_priority[j].priority if j in self.least_priority else j.priority)
+
+    @rule
+    def steer_around_bars(self) -> None:
+        self.steered_offer <= (row(o, trackers=agg.collect((excess, tracker, limit))) for o in self.offer if o not in self.postponed
+                               for excess, tracker, limit in o.trackers
+                               if tracker not in self.barred and (o.jobid, tracker) not in self.barred_for)
+        # A failed task waits for a tracker on which it has not failed. It must not wait for a barred one.
+        self.failed_on <= (row(f, b) for f in self.failures for b in self.barred)
+        self.failed_on <= (row(f, b) for f in self.failures for b in self.barred_for(jobid=f.jobid))
+
+        # Only the first job of a pool is at the front. The jobs behind it must still get the trackers that it cannot use.
+        self.bars_of_job <= (row(b, bars=agg.collect(b.tracker)) for b in self.barred_for if b in self.active)
+        self.next_page_by_bars <= (row(p, self.pool_of[p], self.bars_of_job[p], held=not p.host and not p.failed and p in self.held,
+                                       rank=agg.min(p.rank)) for p in self.page if self.bars_of_job)
+        behind = (row(f, p) for f in self.next_page_by_bars if f.rank != self.front[f].rank for p in self.page(f))
+        self.on_offer <= (row(p, ahead=0, shunned=()) for p in behind if not p.failed)
+        self.on_offer <= (row(p, tasks=(taskid,), ahead=0, shunned=self.shunned[p.jobid, taskid].trackers)
+                          for p in behind if p.failed for taskid in p.tasks)
+
+    @rule
+    def offer_second_attempts(self) -> None:
+        # `Fcfs.assignment` can number a speculative attempt only if exactly one attempt of its task is running.
+        self.offer <= (row(a, rank=speculative_rank(j.priority, j.submit, j.jobid), tasks=(s.taskid,), held=False,
+                           trackers=((-f.slots, s.tracker, 0),))
+                       for s in self.second_attempt if s not in self.done and len(self.live(jobid=s.jobid, taskid=s.taskid)) == 1
+                       if not self.attempt(jobid=s.jobid, taskid=s.taskid, tracker=s.tracker)
+                       for a in self.live(jobid=s.jobid, taskid=s.taskid) if a.kind != "commit"
+                       for f in self.free(tracker=s.tracker, kind=a.kind) for j in self.steered_job(s))
