@@ -98,7 +98,7 @@ class SimulatedGroup:
         Args:
             client: the client's address.
             kind: "write", "read", or "stale" for a read that one replica answers alone.
-            command: the command to send, such as ("put", "x", 1).
+            command: any value that the program takes, such as ("put", "x", 1) or 5.
             replica: the replica to ask. By default the leader.
             limit_s: how long to try, in virtual seconds.
 
@@ -108,12 +108,12 @@ class SimulatedGroup:
         Raises:
             CallTimeout: if no answer came in time. The command may or may not have taken effect.
             RequestRefused: if the replicas reject the request.
+            ReplicasDiffer: if two replicas have different states after the same log entry.
         """
         self._number += 1
         number = self._number
         deadline = self.sim.now + limit_s
-        (function, key, *value) = command
-        with self._recorder.operation(client, function, (key, *value) if value else key) as operation:
+        with self._recorder.operation(client, *_function_and_argument(kind, command)) as operation:
             while True:
                 target = self.elect() if replica is None else replica
                 is_last_try = self.sim.now + _REPLY_TIMEOUT_S >= deadline
@@ -127,7 +127,11 @@ class SimulatedGroup:
                     return reply.result
 
     def history(self) -> History:
-        """Return the clients' requests and results, in the form that `linearizable` checks."""
+        """Return the clients' requests and results, in the form that `linearizable` checks.
+
+        The command ("put", "x", 1) is the function "put" with the argument ("x", 1). A command that does not begin with a name
+        is the argument of the function "write" or "read".
+        """
         return self._recorder.history()
 
     def picture(self, limit: int = 60) -> SpaceTime:
@@ -146,3 +150,15 @@ class SimulatedGroup:
         answer = self._clients[client].call("request", row, reply="reply", timeout_s=_REPLY_TIMEOUT_S)
         self.sim.run_until(answer.done)
         return answer.result()
+
+
+def _function_and_argument(kind: str, command: Any) -> tuple[str, Any]:
+    """Return how the history shows a request."""
+    match command:
+        case [str(function)]:
+            return function, None
+        case [str(function), argument]:
+            return function, argument
+        case [str(function), *arguments]:
+            return function, tuple(arguments)
+    return "read" if kind == "stale" else kind, command

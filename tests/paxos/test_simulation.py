@@ -10,7 +10,7 @@ from bloompy.errors import CallTimeout
 from bloompy.histories import models
 from bloompy.sim import EvaluatorPool, Simulation
 from bloompy.testing.histories import linearizable
-from bloompy_paxos import RequestRefused, SimulatedGroup
+from bloompy_paxos import ReplicatedState, RequestRefused, SimulatedGroup
 from bloompy_paxos.timeouts_and_size_limits import RHYTHM
 from tests.campaigns.seeds import Seeds
 
@@ -41,6 +41,16 @@ def test_who_is_cut_off_gets_no_answer_but_old_ones() -> None:
     found = linearizable(group.history(), models.key_value())
     assert not found
     assert [one.process for one in found.violations[0].operations] == ["bob"]
+
+
+def test_any_value_is_a_command() -> None:
+    group = SimulatedGroup(ReplicatedState)
+    for command in (5, None, "go", (), (1, 2), ("reset",), ("add", 1), ("put", "x", 1)):
+        group.ask("ann", "write", command)
+    assert [(operation.function, operation.argument) for operation in group.history()] == [
+        *(("write", 5), ("write", None), ("write", "go"), ("write", ()), ("write", (1, 2))),
+        *(("reset", None), ("add", 1), ("put", ("x", 1))),
+    ]
 
 
 NAN = float("nan")
