@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from bloompy_paxos.client import AsyncClient, Client
     from bloompy_paxos.cluster import LocalCluster
-    from bloompy_paxos.errors import NoAnswer, RequestRefused
+    from bloompy_paxos.errors import NoAnswer, ReplicasDiffer, RequestRefused
     from bloompy_paxos.kvs import ReplicatedKeyValueStore
     from bloompy_paxos.multipaxos import MultiPaxos
     from bloompy_paxos.replication.classes import replicated
@@ -46,7 +46,7 @@ else:
         {
             "bloompy_paxos.client": ["AsyncClient", "Client"],
             "bloompy_paxos.cluster": ["LocalCluster"],
-            "bloompy_paxos.errors": ["NoAnswer", "RequestRefused"],
+            "bloompy_paxos.errors": ["NoAnswer", "ReplicasDiffer", "RequestRefused"],
             "bloompy_paxos.kvs": ["ReplicatedKeyValueStore"],
             "bloompy_paxos.multipaxos": ["MultiPaxos"],
             "bloompy_paxos.replication.classes": ["replicated"],
@@ -67,6 +67,7 @@ __all__ = [
     "Log",
     "MultiPaxos",
     "NoAnswer",
+    "ReplicasDiffer",
     "ReplicatedKeyValueStore",
     "ReplicatedState",
     "RequestRefused",

@@ -1,4 +1,4 @@
-"""The errors that a client of a replicated state machine can get."""
+"""The errors of a replicated state machine and of its clients."""
 
 from __future__ import annotations
 
@@ -57,6 +57,30 @@ class WrongSecret(BloomError):
     """
 
     code = "BLM607"
+
+
+class ReplicasDiffer(BloomError):
+    """Two replicas of a group have different rows after the same log entry. The message names the replicas and the tables.
+
+    A simulation fails. Real replicas report it in their logs and health checks, and one that differs from a majority stops.
+
+    Give all members the same class and params. Rules that fill the state must not read `self.now`, `self.me`, `self.rand` or a local table.
+    A restart does not repair the rows. So then remove each real replica that differs, and add a new one with an empty store.
+
+    Example:
+        from bloompy_paxos import ReplicatedState, SimulatedGroup
+
+        class Visits(ReplicatedState, state=("visit",)):
+            visit = table("name -> time: float", durable=True)
+
+            @rule
+            def note(self):
+                self.visit <+- ((c.command, self.now) for c in self.command)  # c.time would be right
+
+        SimulatedGroup(Visits).ask("ann", "write", "home")
+    """
+
+    code = "BLM619"
 
 
 _REASONS: dict[str, tuple[str, str | None]] = {

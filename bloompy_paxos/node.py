@@ -10,11 +10,13 @@ from bloompy.program import machine_of
 from bloompy.runtime.node import Node
 from bloompy.transports.certificate_subjects import Subject
 from bloompy.transports.tcp import TcpTransport
+from bloompy_paxos.extensions import users_classes
 from bloompy_paxos.feature_handshake import FeatureHandshake
 from bloompy_paxos.quorum_handshake import QuorumHandshake
 from bloompy_paxos.replica_health_check import ReplicaHealth
 from bloompy_paxos.restore_fencing import GroupFence
 from bloompy_paxos.rules.state import ReplicatedState
+from bloompy_paxos.snapshots import Snapshots
 from bloompy_paxos.timeouts_and_size_limits import IDLE_LINGER_S, LINGER_S
 
 P = TypeVar("P", bound=ReplicatedState)
@@ -29,12 +31,14 @@ def replica_node(program: P, **options: Any) -> Node[P]:
     The node tells the log when another member's connection closes, so that followers do not wait for a crashed leader.
     The node also announces which features it understands. If the group uses a feature, the node rejects any member that lacks it.
 
+    Replicas of your own class compare their states. A replica that differs from a majority stops with `ReplicasDiffer`.
+
     Args:
         program: the replicated program. Its log must be the module `log`.
         **options: passed to `Node`. By default, a client with a user's certificate may send requests, but may not change the members.
     """
     options.setdefault("users", user_may_send)
-    node = Node(program, limits=Limits(linger_s=LINGER_S, idle_linger_s=IDLE_LINGER_S), **options)
+    node = _node_class(program)(program, limits=Limits(linger_s=LINGER_S, idle_linger_s=IDLE_LINGER_S), **options)
     # Otherwise a follower would compile a leader's rules after the leader's death. That takes ten times as long as the election.
     machine_of(program).compile_ahead(_belongs_to_replication)
     node.about.keeps(node.store, program.me if ":" in program.me else options.get("listen") or "")
@@ -50,6 +54,15 @@ def replica_node(program: P, **options: Any) -> Node[P]:
     health.listen(node.about)
     node.about.checks.append(health)
     return node
+
+
+def _node_class(program: P) -> type[Node[P]]:
+    """Return the class of a replica's node. Only replicas of a user's class pay for comparing their states."""
+    if not users_classes(type(program)) or not isinstance(program, Snapshots):
+        return Node
+    from bloompy_paxos.comparison.compared_node import ComparedNode  # imported late, because our own classes do not need it
+
+    return ComparedNode
 
 
 def _belongs_to_replication(rule: Rule) -> bool:

@@ -143,3 +143,10 @@ class Snapshots(StateTables, stages=[classmethod(_snapshots)]):
 
     def _unboxed_rows(self: Any, table: str, rows: Sequence[PlainRow]) -> tuple[PlainRow, ...]:
         return tuple(map(_row_boxes(type(self), table).unbox, rows))
+
+    @staticmethod
+    def __replica_comparison__() -> object:
+        """Return the object with which a simulation compares the states of replicas."""
+        from bloompy_paxos.comparison.simulated_replicas import SimulatedReplicas  # imported late, because servers do not need it
+
+        return SimulatedReplicas()

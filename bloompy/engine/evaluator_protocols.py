@@ -54,6 +54,9 @@ class Evaluator(Protocol):
 class LookaheadEvaluator(Evaluator, Protocol):
     """An evaluator that also exposes its pending changes. `IncrementalEvaluator` and `Naive` both implement this protocol."""
 
+    def pending_collections(self) -> list[str]:
+        """Return the collections that the `<+`, `<-` and `<+-` of the last tick will change in the next tick."""
+
     def waiting(self) -> Mapping[str, Mapping[Key, PendingKeyChange]]:
         """Return the changes that `<+`, `<-` and `<+-` requested in the last tick, by collection and key.
 

@@ -40,6 +40,7 @@ from bloompy.sim.coroutines.running_node import RunningNode
 from bloompy.sim.disk import Disk, DiskStore
 from bloompy.sim.network import SimFrame
 from bloompy.sim.node_transport import SimCodec, SimTransport
+from bloompy.sim.replica_comparison import FindDifference
 from bloompy.sim.slow_transfers import SlowTransfers
 from bloompy.sim.tasks import Task
 from bloompy.stores.durable_table_schemas import tables_of
@@ -162,6 +163,7 @@ class SimHost:
         self.me = address
         self.on_start = started
         self.watchdogs: list[Watchdog] = []
+        self._find_difference: FindDifference | None = None
         self.is_checked = True
         self.hidden: frozenset[str] = frozenset()
         self.shown_as: ReplicaSetView | None = None
@@ -223,6 +225,7 @@ class SimHost:
         store = self._open_and_restore() if start is None else self._resume(start)
         if self.ended_by is not None:  # the disk could not be read, and the node is down again
             return
+        self._find_difference = self.sim.watch_replica(self)
         limits = limits_for_batching(self.sim.limits, self.batch)
         counters = Counters(clock=self.own_clock.now, pace=Pace(self.own_clock.now))
         transport = SimTransport(self, limits, self.sim.layouts)
@@ -411,6 +414,8 @@ class SimHost:
             self.tick_count += 1
             self.safe_step = batch.step
             self.sim.ticked(self, batch, tick)
+        if self._find_difference is not None and (difference := self._find_difference()) is not None:
+            self.sim.fail(difference, self)
 
     def on_disk(self) -> dict[str, list[PlainRow]] | None:
         """Return the durable rows that a restart would find, by table. Return None if the node has no disk, or the disk is damaged."""

@@ -156,6 +156,11 @@ class TcpTransport(TcpTransportBase):
         elif (peer := self._connect_to(address)) is not None:
             peer.send(frame)
 
+    def connect(self, address: str) -> None:
+        """Begin to connect to a peer without sending a frame, so that `greeting_of` will know its greeting."""
+        if address not in self.outgoing:
+            self._connect_to(address)
+
     def watch_transfers(self, on_progress: Callable[[str], object] = ignore) -> None:
         """Do what `FlowTransport.watch_transfers` describes. A client may leave the function out, and read `has_slow_transfer`."""
         self.transfers = self.transfers or TransferTracker()

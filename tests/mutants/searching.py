@@ -24,7 +24,8 @@ RIGHT_RUNS = 300
 MAX_MEDIAN_FAULTS = 3
 """Half of the shrunk counterexamples must need this many faults, or fewer."""
 
-_OPTIONS: dict[str, Any] = {"trace": False}
+# Each mutant names the property that it breaks. The comparison of replicas could report a consequence of that first.
+_OPTIONS: dict[str, Any] = {"trace": False, "allow": "different replicas"}
 
 
 @frozen(kw_only=True)

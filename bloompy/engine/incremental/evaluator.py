@@ -378,6 +378,10 @@ class IncrementalEvaluator:
         """Return whether the `<+`, `<-` and `<+-` of the last tick will change something in the next tick."""
         return bool(self._pending_moves) or not self._tables.issuperset(self._pending)
 
+    def pending_collections(self) -> list[str]:
+        """Return the collections that the `<+`, `<-` and `<+-` of the last tick will change in the next tick."""
+        return [*self._pending_moves, *(self._pending.keys() - self._tables)]
+
     def has_no_waiting_changes(self) -> bool:
         """Return whether the `<+`, `<-` and `<+-` of the last tick have requested nothing, not even a change without effect."""
         return not self._pending and not self._raw_pending

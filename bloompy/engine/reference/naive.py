@@ -188,6 +188,10 @@ class Naive:
             for name, pending in self._state.pending.items()
         )
 
+    def pending_collections(self) -> list[str]:
+        """Return the collections that the `<+`, `<-` and `<+-` of the last tick will change in the next tick."""
+        return [name for name, changes in self.waiting().items() if any(change.after != change.held for change in changes.values())]
+
     def waiting(self) -> dict[str, dict[Key, PendingKeyChange]]:
         """Return the changes that `<+`, `<-` and `<+-` requested in the last tick, by collection and key."""
         return {name: self._describe_pending(name, pending) for name, pending in self._state.pending.items()}

@@ -33,6 +33,7 @@ from bloompy.sim.network import Network, SimFrame
 from bloompy.sim.node import SimNode
 from bloompy.sim.node_faults import NodeFaults
 from bloompy.sim.node_host import IncidentNodeStart, Make, SimHost
+from bloompy.sim.replica_comparison import DIFFERENT_REPLICAS, FindDifference, ReplicaComparison
 from bloompy.sim.schedule import DecisionLog, Schedule
 from bloompy.sim.tasks import Task, Work
 from bloompy.sim.trace import Trace
@@ -144,6 +145,7 @@ class VirtualCluster:
         self.ends_wait: Callable[[], bool] | None = None
         self._always: list[tuple[str, Callable[[], object]]] = []  # (name, check) for each call of `always`
         self.watchdogs: dict[type[Bloom], Watchdog] = {}
+        self._replica_comparisons: dict[object, ReplicaComparison] = {}  # by the method that has made each
         self.operation_count = 0
         self._draw_count = 0
         self._events_at_this_time = 0
@@ -381,6 +383,15 @@ class VirtualCluster:
         if node.shown_as is None or node.shown_as.show_log:
             self.trace.programs[node.address] = node.program.program_ir
         self.notes.node("start" if node.incarnation == 1 else "restart", node)
+
+    def watch_replica(self, node: SimHost) -> FindDifference | None:
+        """Begin to compare a starting node with the other replicas of its group. Return None if there is nothing to compare."""
+        new_comparison = getattr(type(node.program), "__replica_comparison__", None)
+        if new_comparison is None or self.audit.allows(DIFFERENT_REPLICAS):
+            return None
+        if new_comparison not in self._replica_comparisons:
+            self._replica_comparisons[new_comparison] = new_comparison()
+        return self._replica_comparisons[new_comparison].watch(node.address, node.program)
 
     def restored(self, node: SimHost, tables: Mapping[str, list[PlainRow]]) -> None:
         """Give the cluster invariants the rows that a starting node has found on its disk."""

@@ -24,6 +24,7 @@ from bloompy.program import Bloom
 from bloompy.sim.argument_checks import allowed
 from bloompy.sim.cluster_invariants import blind_spots
 from bloompy.sim.coroutines import unsimulated_io
+from bloompy.sim.replica_comparison import DIFFERENT_REPLICAS
 from bloompy.sim.vacuity import unreached_code
 from bloompy.sim.vacuity.evidence import Ledger, gathering, is_gathering, note_check, note_doubt
 from bloompy.sim.vacuity.failure_comparison import failure_of
@@ -33,7 +34,7 @@ from bloompy.user_code.ownership import is_core_frame, is_users_file
 if TYPE_CHECKING:
     import asyncio
 
-ALLOWED = ("undeliverable", unreached_code.ALLOW, "no ticks", "unknown nodes", "separate classes", unsimulated_io.ALLOW)
+ALLOWED = ("undeliverable", unreached_code.ALLOW, "no ticks", "unknown nodes", "separate classes", unsimulated_io.ALLOW, DIFFERENT_REPLICAS)
 """The names that `Simulation(allow=…)` accepts. Each turns off one kind of report."""
 
 _MAX_REJECTION_WARNINGS = 3
@@ -143,6 +144,10 @@ class VacuityAudit:
         """Record that the `main` of a node has used a real file, socket, database, thread or process, or a task a real clock."""
         if unsimulated_io.ALLOW not in self._allow:
             self._doubts[message] = f"{hint}; {_allow_hint(unsimulated_io.ALLOW)}"
+
+    def allows(self, name: str) -> bool:
+        """Return whether the test has given this name in `allow`."""
+        return name in self._allow
 
     def class_started(self, program: type[Bloom]) -> None:
         """Record the class of a starting node.

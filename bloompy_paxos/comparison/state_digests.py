@@ -1,0 +1,203 @@
+"""Keeps a digest of each state table of a replica, at a cost that depends only on the changed rows.
+
+The digest of a table is the sum of the hashes of its rows, so it does not depend on the order of the changes.
+It describes the rows as the store has them: with the pending changes of the last tick.
+
+One log entry may take several ticks, for example in the queue of a NameNode. Meanwhile, one replica may get the next entry earlier than
+another. So we compare only *checkpoints*: the states in which a replica has finished all the entries that it has begun.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from hashlib import blake2b
+from typing import NamedTuple, TypeAlias, cast
+
+from bloompy.engine.evaluator_protocols import LookaheadEvaluator
+from bloompy.engine.rows.tick_types import Commit, DurableChanges, PlainRow, Tick, TickBatch
+from bloompy.ir.nodes import Collection
+from bloompy.program import machine_of
+from bloompy.schema import Key
+from bloompy.stores.canonical_key_bytes import row_bytes
+from bloompy_paxos.snapshots import Snapshots
+from bloompy_paxos.state_tables import state_tables
+
+ChangedRows: TypeAlias = dict[str, dict[Key, PlainRow | None]]
+"""The new row of each changed key, by table. None stands for a deleted row."""
+
+_DIGEST_BYTES = 8
+_MODULUS = 256**_DIGEST_BYTES
+
+
+class Checkpoint(NamedTuple):
+    """The state of a replica that has finished all log entries up to `slot`.
+
+    Attributes:
+        founded: the founding time of the replica's group.
+        members: the members of that group, after any membership change that is decided.
+        digests: the digest of each state table that has rows.
+    """
+
+    slot: int
+    founded: float
+    members: tuple[str, ...]
+    digests: dict[str, int]
+
+
+def has_replicated_log(program: object) -> bool:
+    """Return whether a program has state tables, and MultiPaxos as its log."""
+    return isinstance(program, Snapshots) and f"{program.LOG}.founded" in program.program_ir.by_name
+
+
+def comparable_tables(own_columns: Mapping[str, str], other_columns: Mapping[str, str]) -> list[str]:
+    """Return the state tables that two replicas both have, with the same columns. During an upgrade, these may not be all."""
+    return [table for table, columns in own_columns.items() if other_columns.get(table) == columns]
+
+
+def differing_tables(tables: Iterable[str], first: Checkpoint, second: Checkpoint) -> list[str]:
+    """Return those of the tables whose rows differ. The stored answers come last, because they usually follow from another table."""
+    differing = [table for table in tables if first.digests.get(table) != second.digests.get(table)]
+    return sorted(differing, key=lambda table: table == "answered")
+
+
+def row_hash(table: Collection, row: PlainRow | None) -> int:
+    """Return a hash that equal rows share in all processes. A missing row has the hash 0, and so has a lattice at its bottom."""
+    if row is None or (table.lattice and row[0] == table.schema.lattices[0][1].bottom):
+        return 0
+    try:
+        encoded = row_bytes(row)
+    except (TypeError, ValueError, RecursionError):  # No store takes such a row. At a node without a store, we can only count it.
+        return 1
+    return int.from_bytes(blake2b(encoded, digest_size=_DIGEST_BYTES).digest())
+
+
+class StateDigests:
+    """Follows the ticks of one replica. It wraps `Machine.run` of this instance, so other programs pay nothing for it.
+
+    Args:
+        program: the replica's program, for which `has_replicated_log` must hold.
+        on_checkpoint: gets each checkpoint. A slot gets another checkpoint if the state changes without a log entry.
+        on_change: gets the input and the changed state of each tick that changes the state. For the first tick, it gets all rows.
+
+    Attributes:
+        tables: the state tables, by name.
+        columns: the names of the columns of each state table, as one text.
+    """
+
+    def __init__(
+        self,
+        program: Snapshots,
+        on_checkpoint: Callable[[Checkpoint], None],
+        on_change: Callable[[TickBatch, ChangedRows], None] | None = None,
+    ) -> None:
+        self._machine = machine = machine_of(program)
+        self._on_checkpoint = on_checkpoint
+        self._on_change = on_change
+        self._log_prefix = f"{program.LOG}."
+        self._applied = f"{program.LOG}.applied"
+        self.tables = {name: machine.program.by_name[name] for name in state_tables(type(program))}
+        self.columns = {name: ", ".join(table.schema.names) for name, table in self.tables.items()}
+        self._filled_at_once = {rule.head for rule in machine.program.rules if rule.operator == "<="} & self.tables.keys()
+        self._digests: dict[str, int] = {}
+        self._last_changes: ChangedRows = {}
+        self._has_begun = False
+        self._owes_checkpoint = True
+        self._run_tick = machine.run
+        machine.run = self._run_and_follow  # type: ignore[method-assign]
+
+    def log_row(self, table: str, key: Key = ()) -> PlainRow | None:
+        """Return a row of one of the log's tables, or None."""
+        return self._machine.evaluator.read(self._log_prefix + table).get(key)
+
+    def is_restoring(self) -> bool:
+        """Return whether the last tick has replaced the state by a snapshot."""
+        return bool(self._machine.evaluator.read(self._log_prefix + "restoring"))
+
+    def _run_and_follow(self, batch: TickBatch, commit: Commit | None = None, *, recorded: bool = False) -> Tick:
+        """Run a tick as `Machine.run` does. Then update the digests, or make a checkpoint."""
+        committed: DurableChanges | None = None
+
+        def commit_and_keep(changes: DurableChanges) -> None:
+            nonlocal committed
+            committed = changes
+            if commit is not None:
+                commit(changes)
+
+        with self._machine.lock:
+            tick = self._run_tick(batch, commit_and_keep, recorded=recorded)
+            changed = {} if committed is None else self._changed_state(committed)
+            if not self._has_begun:
+                self._begin(batch, changed)
+            elif changed:
+                self._update(batch, tick, changed)
+            self._last_changes = changed
+            if changed or (committed is not None and self._applied in committed.upserted):
+                self._owes_checkpoint = True
+            elif self._owes_checkpoint and self._is_at_rest():
+                self._make_checkpoint()
+        return tick
+
+    def _changed_state(self, committed: DurableChanges) -> ChangedRows:
+        """Return those changes of durable tables that concern the state."""
+        changed: ChangedRows = {name: dict.fromkeys(keys) for name, keys in committed.deleted.items() if name in self.tables}
+        for name, rows in committed.upserted.items():
+            if name in self.tables:
+                changed.setdefault(name, {}).update(self._by_key(name, rows))
+        return changed
+
+    def _by_key(self, name: str, rows: Iterable[PlainRow]) -> dict[Key, PlainRow]:
+        key_of = self.tables[name].schema.key_of
+        return {key_of(row): row for row in rows}
+
+    def _begin(self, batch: TickBatch, changed: ChangedRows) -> None:
+        """Compute the digests from all rows. This happens once after each start."""
+        self._has_begun = True
+        read = self._machine.evaluator.read
+        for name, table in self.tables.items():
+            rows = read(name)
+            self._add(name, sum(row_hash(table, row) for row in rows.values()))
+            self._add(name, sum(row_hash(table, row) - row_hash(table, rows.get(key)) for key, row in changed.get(name, {}).items()))
+        if self._on_change is not None:
+            self._on_change(batch, {name: {**read(name), **changed.get(name, {})} for name in self.tables})
+
+    def _update(self, batch: TickBatch, tick: Tick, changed: ChangedRows) -> None:
+        """Add the hash of each new row, and subtract that of the row which it replaces."""
+        for name, new_rows in changed.items():
+            table = self.tables[name]
+            # A pending change is not visible yet, so the table itself usually has the old row.
+            visible = self._machine.evaluator.read(name)
+            replaced = self._rows_before(name, tick) if name in self._filled_at_once or name in batch.changes else {}
+            for key, new_row in new_rows.items():
+                old_row = replaced[key] if key in replaced else visible.get(key)
+                self._add(name, row_hash(table, new_row) - row_hash(table, old_row))
+        if self._on_change is not None:
+            self._on_change(batch, changed)
+
+    def _rows_before(self, name: str, tick: Tick) -> dict[Key, PlainRow | None]:
+        """Return what the store had before a tick, for the keys of a table that have visibly changed in that tick."""
+        inserted, deleted = tick.changes_of((name,))
+        return {
+            **dict.fromkeys(self._by_key(name, inserted.get(name, ()))),
+            **self._by_key(name, deleted.get(name, ())),
+            **self._last_changes.get(name, {}),  # The store got these one tick before the table did.
+        }
+
+    def _add(self, name: str, amount: int) -> None:
+        if digest := (self._digests.pop(name, 0) + amount) % _MODULUS:
+            self._digests[name] = digest
+
+    def _is_at_rest(self) -> bool:
+        """Return whether only the log has pending changes. Any other pending change may still lead to a change of the state."""
+        evaluator = cast(LookaheadEvaluator, self._machine.evaluator)
+        return all(name.startswith(self._log_prefix) for name in evaluator.pending_collections())
+
+    def _make_checkpoint(self) -> None:
+        self._owes_checkpoint = False
+        applied = self.log_row("applied")
+        config = self.log_row("config")
+        if applied is None or config is None:  # The replica waits to be added, and has no state yet.
+            return
+        slot, _ = applied
+        _, members, _ = config
+        (founded,) = self.log_row("founded") or (0.0,)
+        self._on_checkpoint(Checkpoint(slot, founded, tuple(sorted(members)), dict(self._digests)))

@@ -1,0 +1,59 @@
+"""The digests follow the rows, cost only what has changed, and are the same in every process."""
+
+import os
+import subprocess
+import sys
+from random import Random
+
+import pytest
+
+from bloompy_paxos import SimulatedGroup
+from bloompy_paxos.comparison import state_digests
+from bloompy_paxos.comparison.state_digests import StateDigests
+from tests.paxos.comparison.programs import Spellings
+
+
+def digests_after(words: list[str]) -> tuple[dict[str, int], dict[str, int]]:
+    """Return the digests of a replica twice: kept up to date through these commands, and computed from its disk after a restart."""
+    group = SimulatedGroup(Spellings, members="a")
+    (replica,) = group.replicas
+    followed = []
+    restored = []
+    StateDigests(replica.program, followed.append)
+    for word in words:
+        group.ask("ann", "write", word)
+    replica.word.delete(words[-1])
+    replica.word.insert("by hand")
+    group.sim.run(for_s=2)
+    replica.crash()
+    replica.restart()
+    StateDigests(replica.program, restored.append)
+    group.elect()
+    return followed[-1].digests, restored[-1].digests
+
+
+def test_digests_that_follow_the_changes_equal_those_of_the_stored_rows() -> None:
+    random = Random(0)
+    followed, restored = digests_after(["".join(random.choices("ab", k=random.randrange(4))) for _ in range(60)])
+    assert followed == restored
+    assert followed.keys() == {"word", "longest", "letters", "by_length", "late", "spelling", "answered", "session"}
+
+
+@pytest.mark.slow
+def test_digests_are_the_same_under_another_hash_seed() -> None:
+    words = ["quick", "brown", "foxes"]
+    script = f"from tests.paxos.comparison.test_state_digests import *; print(sorted(digests_after({words})[0].items()))"
+    printed = subprocess.check_output([sys.executable, "-c", script], env=os.environ | {"PYTHONHASHSEED": "4711"}, text=True)
+    assert printed.strip() == str(sorted(digests_after(words)[0].items()))
+
+
+def test_a_write_hashes_as_many_rows_in_a_large_state_as_in_a_small_one(monkeypatch: pytest.MonkeyPatch) -> None:
+    hashed = []
+    monkeypatch.setattr(state_digests, "row_bytes", lambda row: hashed.append(row) or repr(row).encode())
+    group = SimulatedGroup(members="a")
+    counts = []
+    for key in range(50):
+        hashed.clear()
+        group.put("ann", key, "value")
+        counts.append(len(hashed))
+    assert counts[1] == counts[-1] > 0
