@@ -61,7 +61,7 @@ NAMES_FULL = "the disk of the NameNode is nearly full, so nothing can be added; 
 _MESSAGES = {
     "EAGAIN": "no live DataNode can store it",
     "ESTALE": "the request is older than the last one that this client acknowledged",
-    "ENOSYS": "the NameNode does not know this operation",
+    "ENOSYS": "the NameNode does not know this operation; start it with the version or the class that has it",
     "ENOTSUP": "members can only change where several NameNodes form one partition",
     "EDOM": (
         "the NameNodes can change only if the log's write_quorum is a majority, both before and after the change; "
@@ -75,7 +75,7 @@ _MESSAGES = {
     "EHOSTDOWN": "a partition that is needed for this did not answer; nothing was changed",
     "EXDEV": (
         "the other partition cannot take the rows that a subclass of the NameNode has for this file, so nothing was changed; "
-        "run the same class and version at all partitions, and put only plain values into `belonging`"
+        "run the same class and version at all partitions, and give the rows only values that can be sent"
     ),
     "EFBIG": "the file has too many chunks or other rows to move to another partition; copy it, or rename its directory",
 }

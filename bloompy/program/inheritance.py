@@ -6,7 +6,8 @@ So stricter rules apply:
 - A subclass may override a rule method or a param, but only with a declaration of the same kind.
 - A rule method that calls `super().name()` keeps the method of the next class in the MRO.
 - A subclass may replace a module by a subclass of that module. The new declaration inherits the params of the old one.
-- Several classes may declare the same collection, but the declarations must be equal.
+- Several classes may declare the same collection, but the declarations must be equal. The exception is a collection that bloompy
+  has added to one of its classes and marked with `_is_replaceable`, because a subclass of an earlier release may have that name.
 - If two unrelated base classes have different rule methods, params or modules with the same name, the subclass must override that name.
   It need not if `super()` leads from one of the methods to the other.
 
@@ -129,7 +130,7 @@ def _check_may_lose(cls: type, name: str, loser: Definition, winner: Definition,
     """Raise InheritanceConflict unless `winner` equals `loser`, or some subclass has overridden `loser` on purpose."""
     old = loser.declaration
     new = winner.declaration
-    if _are_equal(old, new):
+    if _are_equal(old, new) or (isinstance(old, Collection) and "_is_replaceable" in vars(old)):
         return
     is_overridden = any(rival is not loser and issubclass(rival.owner, loser.owner) for rival in rivals)
     if isinstance(old, ModuleDeclaration) and isinstance(new, ModuleDeclaration):

@@ -62,6 +62,7 @@ class Client(BlockingClient[AsyncClient]):
     recover = blocking_method(AsyncClient.recover)
     summary = blocking_method(AsyncClient.summary)
     set_quota = blocking_method(AsyncClient.set_quota)
+    call = blocking_method(AsyncClient.call)
 
     # data
     chunks = blocking_method(AsyncClient.chunks)

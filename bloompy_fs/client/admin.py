@@ -50,7 +50,7 @@ class AdminOperations(ClientConnection):
             versions: ask each DataNode for its `version`. With TLS, this requires a server's certificate.
         """
         members: dict[str, Member] = {}
-        for rows in await self._metadata.ask_all("datanodes"):
+        for rows in await self._metadata.ask_all("datanodes", writes=False):
             for member in (Member(*row) for row in rows):
                 # Partitions can disagree. A DataNode is "dead" only if all partitions say so. It is "left" only if no partition still needs
                 # it.
@@ -94,7 +94,7 @@ class AdminOperations(ClientConnection):
         """
         if threshold is not None:
             await self._metadata.ask_all("balance", threshold_of(threshold))
-        thresholds, furthest, moving = zip(*await self._metadata.ask_all("balancer"), strict=True)
+        thresholds, furthest, moving = zip(*await self._metadata.ask_all("balancer", writes=False), strict=True)
         return Balance(max(thresholds) if max(thresholds) >= 0 else None, max(furthest), sum(moving))
 
     async def safe_mode(self, on: bool | None = None) -> bool:
@@ -130,7 +130,7 @@ class AdminOperations(ClientConnection):
 
     async def health(self) -> Health:
         """Return how many chunks are missing or under-replicated, and whether the file system is read-only."""
-        return Health(*await self._metadata.ask("health", "/"))
+        return Health(*await self._metadata.ask("health", "/", writes=False))
 
     async def short_files(self, limit: int | None = None, *, lost: bool = False) -> list[ShortFile]:
         """List the files with missing or under-replicated chunks, sorted by path.
@@ -140,7 +140,9 @@ class AdminOperations(ClientConnection):
             lost: return only files with missing chunks. A missing chunk has no correct replica on any live DataNode.
         """
         limit = None if limit is None else whole_number("limit", limit, 0, 2**63, ", or None for all")
-        return await self._collect_pages(ShortFile, lambda after: self._metadata.ask_all("short", after, PATHS_LIMIT, lost), limit)
+        return await self._collect_pages(
+            ShortFile, lambda after: self._metadata.ask_all("short", after, PATHS_LIMIT, lost, writes=False), limit
+        )
 
     async def fsck(self, path: str = "/") -> list[Finding]:
         """List the files at or below a path that need attention.
@@ -148,7 +150,7 @@ class AdminOperations(ClientConnection):
         These are the files with missing, under-replicated or corrupt chunks, and the files that are open for writing.
         """
         path = path_of(path)
-        return await self._collect_pages(Finding, lambda after: self._metadata.ask_all("fsck", path, after, PATHS_LIMIT))
+        return await self._collect_pages(Finding, lambda after: self._metadata.ask_all("fsck", path, after, PATHS_LIMIT, writes=False))
 
     async def _collect_pages(
         self, row_type: Callable[..., F], ask_page: Callable[[str], Awaitable[list[Any]]], limit: int | None = None

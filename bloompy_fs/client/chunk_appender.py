@@ -137,7 +137,7 @@ class ChunkAppender:
 
     async def wait(self) -> None:
         """Renew the lease at the NameNode, and tell the DataNodes that the writer is still alive."""
-        await self._ask("tend", self.path, self.lease)
+        await self._ask("tend", self.path, self.lease, writes=False)
         if (pipeline := self._pipeline) is not None:
             with suppress(*LOST):  # the next write will notice a broken connection, and recover
                 await pipeline.stream.used(pipeline.wait)
@@ -263,7 +263,7 @@ class ChunkAppender:
 
         The target omits any DataNode that the NameNode no longer knows.
         """
-        ticket, chain = await self._ask("ticket", self.path, place.chunk, tuple(node for node, _ in place.chain), self.lease)
+        ticket, chain = await self._ask("ticket", self.path, place.chunk, tuple(node for node, _ in place.chain), self.lease, writes=False)
         if not chain:
             raise ConnectionError("the NameNode has lost contact with all DataNodes of this chunk")
         return ticket, evolve(place, chain=chain)

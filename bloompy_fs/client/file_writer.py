@@ -241,7 +241,7 @@ class NewFileWriter(AsyncFileWriter):
         await appender.settle(more=False)
         if self.position:
             # An unfinished file is hidden unless the request includes the file's lease.
-            fields = await self._client._metadata.ask("stat", self._temporary, appender.lease)
+            fields = await self._client._metadata.ask("stat", self._temporary, appender.lease, writes=False)
             _check_length(Status(self._temporary, *fields), self.position)
         await self._client.mv(self._temporary, self.path, into=False, replace=self._replace)
 

@@ -14,7 +14,6 @@ from bloompy.runtime.clients.session import ClientRetryPolicy, ClientSession, Se
 from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
 from bloompy_fs.common.client_namenode_schemas import MESSAGES
-from bloompy_fs.common.operations import WRITES
 from bloompy_fs.common.session_names import session_name
 from bloompy_fs.common.tickets import WANTS_TICKETS
 from bloompy_fs.dataport.certificate_user import certified_user
@@ -24,6 +23,10 @@ PATIENCE = ClientRetryPolicy(silent_s=0.2, search_s=0.1, searches=20, slow_searc
 
 LOOK_S = 5.0
 """The client asks for the current list of NameNodes at most once in this many seconds. An idle client does not ask."""
+
+
+class _Read(tuple[Any, ...]):
+    """The content of a request that changes nothing."""
 
 
 class NameNodeSession(ClientSession):
@@ -64,21 +67,26 @@ class NameNodeSession(ClientSession):
         self._looked = -math.inf
         self._peer.listen("status", self._on_status)
 
-    async def ask(self, op: str, path: str, *args: Any) -> Any:
+    async def ask(self, op: str, path: str, *args: Any, writes: bool = True) -> Any:
         """Send an operation, and return its result. The NameNode applies the operation once, however often it is retried.
+
+        If the operation `writes`, the error for a timeout says that it may have been applied.
 
         Raises:
             FsError: the NameNode answered with an error, or did not answer in time (FsTimeout). The errno is EACCES if no NameNode accepts
                 this client's secret.
         """
-        code, result = await self.answer(op, path, args)
+        code, result = await self.answer(op, path, args, writes=writes)
         if code:
             raise error_of(code, path, None, result)
         return result
 
-    async def answer(self, op: str, path: str, args: tuple[Any, ...], timeout_s: float | None = None) -> tuple[str, Any]:
+    async def answer(
+        self, op: str, path: str, args: tuple[Any, ...], timeout_s: float | None = None, *, writes: bool = True
+    ) -> tuple[str, Any]:
         """Like `ask`, but return (error code, result) instead of raising the NameNode's error. The code is "" on success."""
-        answer = await self.converse((op, path, args), timeout_s=timeout_s)
+        content = (op, path, args)
+        answer = await self.converse(content if writes else _Read(content), timeout_s=timeout_s)
         return answer.code, answer.result
 
     # -- hooks that `ClientSession` calls
@@ -101,8 +109,8 @@ class NameNodeSession(ClientSession):
 
     def unanswered(self, request: SessionRequest) -> Exception:
         """Return the error for a request that timed out. For a write, the message says that the write may have been applied."""
-        op, path, _ = request.content
-        outcome = "; it may or may not have been done" if op in WRITES else ""
+        _, path, _ = request.content
+        outcome = "" if isinstance(request.content, _Read) else "; it may or may not have been done"
         troubles = self.troubles()
         problem = f"the NameNode at {self.named()} did not answer in {self.timeout_s:g} s{troubles}"
         remedy = "use its fs:// address, not its http:// address" if "HTTP" in troubles else "is it running there, with the same secret?"
@@ -127,7 +135,7 @@ def leader_of(namenodes: Sequence[str], secret: Secret, timeout_s: float = 30.0)
 
     async def ask() -> str:
         async with NameNodeSession(namenodes, secret, timeout_s) as metadata:
-            await metadata.ask("health", "/")
+            await metadata.ask("health", "/", writes=False)
             return metadata.target
 
     from anyio.from_thread import start_blocking_portal  # imported late, because only servers call this function

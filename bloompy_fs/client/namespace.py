@@ -11,7 +11,7 @@ from typing import Any
 from bloompy_fs.client.backoff import DataNodeBackoff
 from bloompy_fs.client.namenode_connection import ClientConnection
 from bloompy_fs.common.argument_checks import actions_of, path_of, permission_of, replication_of, timestamp_of, whole_number
-from bloompy_fs.common.operations import LENGTH_LIMIT, PAGE_LIMIT
+from bloompy_fs.common.operations import LENGTH_LIMIT, PAGE_LIMIT, merged_summaries
 from bloompy_fs.common.paths import join, name_of, parent_of
 from bloompy_fs.errors import FsError, FsExists, FsIsADirectory, FsNotADirectory, FsNotFound, FsTimeout
 from bloompy_fs.files import Status, Summary
@@ -118,7 +118,7 @@ class NamespaceOperations(ClientConnection):
         entries: list[Status] = []
         directory_ids = set[int]()
         while True:
-            fid, page = await self._metadata.ask("ls", path, entries[-1].name if entries else "", PAGE_LIMIT)
+            fid, page = await self._metadata.ask("ls", path, entries[-1].name if entries else "", PAGE_LIMIT, writes=False)
             directory_ids.add(fid)
             if len(directory_ids) > 1:
                 return None
@@ -140,11 +140,11 @@ class NamespaceOperations(ClientConnection):
     async def stat(self, path: str) -> Status:
         """Return the details of a file or directory."""
         path = path_of(path)
-        return Status(path, *await self._metadata.ask("stat", path))
+        return Status(path, *await self._metadata.ask("stat", path, writes=False))
 
     async def exists(self, path: str) -> bool:
         """Return whether there is a file or directory at a path."""
-        (does_exist,) = await self._metadata.ask("exists", path_of(path))
+        (does_exist,) = await self._metadata.ask("exists", path_of(path), writes=False)
         return bool(does_exist)
 
     async def check_access(self, path: str, actions: str = "r") -> None:
@@ -157,7 +157,7 @@ class NamespaceOperations(ClientConnection):
         Raises:
             FsError: EACCES, if access is denied.
         """
-        await self._metadata.ask("access", path_of(path), actions_of(actions))
+        await self._metadata.ask("access", path_of(path), actions_of(actions), writes=False)
 
     # -- attributes, lengths, leases and quotas
 
@@ -216,7 +216,7 @@ class NamespaceOperations(ClientConnection):
     async def _has_lease(self, path: str, lease: int) -> bool:
         """Return whether a file is still open under this lease."""
         try:
-            await self._metadata.ask("tend", path, lease)
+            await self._metadata.ask("tend", path, lease, writes=False)
         except FsError as error:
             if error.errno != errno.EBADF:
                 raise
@@ -226,15 +226,10 @@ class NamespaceOperations(ClientConnection):
     async def summary(self, path: str) -> Summary:
         """Count the files, directories and bytes at a path and below."""
         path = path_of(path)
-        summary = Summary(*await self._metadata.ask("summary", path))
+        summary = Summary(*await self._metadata.ask("summary", path, writes=False))
         if not summary.directories or len(self._metadata.groups) == 1:
             return summary
-        # Every partition has all directories, but only some of the files. So add up everything except the directories.
-        parts = [Summary(*part) for part in await self._metadata.ask_all("summary", path=path)]
-        files, length, space, unfinished = (
-            sum(getattr(part, name) for part in parts) for name in ("files", "length", "space", "unfinished")
-        )
-        return Summary(summary.directories, files, length, space, unfinished=unfinished)
+        return Summary(*merged_summaries(await self._metadata.ask_all("summary", path=path, writes=False)))
 
     async def set_quota(self, path: str, names: int | None = None, space: int | None = None) -> None:
         """Set the quotas of a directory.
@@ -247,3 +242,27 @@ class NamespaceOperations(ClientConnection):
         path = path_of(path)
         limits = [-1 if limit is None else whole_number("quota", limit, 0, 2**63) for limit in (names, space)]
         await self._metadata.ask("quota", path, *limits)
+
+    async def call(self, operation: Any, /, path: str = "/", **arguments: Any) -> Any:
+        """Use an operation that a subclass of the NameNode declares with `write` or `read` of `bloompy_fs.extending`.
+
+        ```
+        fs.call(Tags.to_tag, "/a", word="red")
+        ```
+
+        Args:
+            operation: the attribute of the class that declares it.
+            path: the file or directory. Leave it out for an operation at `EVERYWHERE`.
+            **arguments: the operation's arguments, by name.
+
+        Returns:
+            the value that the rules put into `result`, or None for a write without a result.
+
+        Raises:
+            WrongArgument: an argument is missing, unknown or invalid, or the partitions' results need `merge=`.
+            FsError: the NameNode has refused the request. The errno is ENOSYS if a NameNode lacks the operation, and EAGAIN until all its
+                replicas have it. It is ENODATA if a read has no result, and EBADMSG if a result cannot be sent.
+        """
+        from bloompy_fs.client.declared_calls import call_declared  # Imported late, because other clients need no declarations.
+
+        return await call_declared(self._metadata, operation, path, arguments)

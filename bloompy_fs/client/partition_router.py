@@ -17,7 +17,7 @@ from bloompy.transports.credentials import Secret
 from bloompy_fs.client.namenode_session import NameNodeSession
 from bloompy_fs.common.client_namenode_schemas import REMOTE
 from bloompy_fs.common.namenode_addresses import Groups
-from bloompy_fs.common.operations import WRITES
+from bloompy_fs.common.operations import NO_RESULT
 from bloompy_fs.common.paths import ROOT, join, parent_of
 from bloompy_fs.errors import FsError, FsTimeout, error_of
 from bloompy_fs.placement import COORDINATOR, partition_of
@@ -80,8 +80,10 @@ class PartitionRouter:
         """The addresses of each partition's NameNodes, including members that the client has learned of."""
         return tuple(tuple(partition.replicas) for partition in self._partitions)
 
-    async def ask(self, op: str, path: str, *args: Any) -> Any:
+    async def ask(self, op: str, path: str, *args: Any, writes: bool = True) -> Any:
         """Send an operation to the right partition, and return its result. It is applied once, despite retries and redirects.
+
+        If the operation `writes`, the error for a timeout says that it may have been applied.
 
         Raises:
             FsError: the NameNode answered with an error, or did not answer in time (FsTimeout). The errno is EREMOTE if the given addresses
@@ -89,7 +91,7 @@ class PartitionRouter:
         """
         if op == "health":
             return await self._health()
-        code, result = await self._answer(op, path, args)
+        code, result = await self._answer(op, path, args, writes)
         if code:
             raise error_of(code, path, args[0] if op == "rename" else None, result)
         # Current NameNodes begin these results with the file's inode number. Earlier versions sent only the page of entries.
@@ -98,11 +100,11 @@ class PartitionRouter:
         self._learn_from(op, path, result)
         return result
 
-    async def _answer(self, op: str, path: str, args: tuple[Any, ...]) -> tuple[str, Any]:
+    async def _answer(self, op: str, path: str, args: tuple[Any, ...], writes: bool) -> tuple[str, Any]:
         """Send an operation, follow the redirects, and return (error code, result). The code is "" on success."""
         number = self._guess(op, path, args)
         for _ in range(HOPS):
-            code, result = await self._answer_of(number, op, path, args)
+            code, result = await self._answer_of(number, op, path, args, writes)
             if code != REMOTE:
                 return code, result
             asked = number
@@ -117,37 +119,48 @@ class PartitionRouter:
             path,
         )
 
-    async def _answer_of(self, number: int, op: str, path: str, args: tuple[Any, ...]) -> tuple[str, Any]:
+    async def _answer_of(self, number: int, op: str, path: str, args: tuple[Any, ...], writes: bool) -> tuple[str, Any]:
         """Ask one partition, and return (error code, result). If the request fails because partitions are down, the error names them."""
         partition = self._partitions[number]
         try:
-            code, result = await partition.answer(op, path, args)
+            code, result = await partition.answer(op, path, args, writes=writes)
         except FsTimeout as error:
             if silent := await self._describe_unresponsive():
-                outcome = "; it may or may not have been done" if op in WRITES else ""
+                outcome = "; it may or may not have been done" if writes else ""
                 raise FsTimeout(errno.ETIMEDOUT, f"{silent}{outcome}", path) from error
             raise
         if code == "EHOSTDOWN" and (silent := await self._describe_unresponsive()):
             raise FsError(errno.EHOSTDOWN, f"{silent}, which is needed for this; nothing was changed", path)
         if self._partition_by_address.get(partition.answered_by, number) != number:
-            raise self._split_replicas_error(number, partition.answered_by, path, op in WRITES and not code)
+            raise self._split_replicas_error(number, partition.answered_by, path, writes and not code)
         return code, result
 
-    async def ask_all(self, op: str, *args: Any, path: str = "/") -> list[Any]:
+    async def ask_all(self, op: str, *args: Any, path: str = "/", writes: bool = True) -> list[Any]:
         """Send an operation to every partition, and return the results in the order of the partitions' numbers."""
         results = []
         for number in range(len(self._partitions)):
-            code, result = await self._answer_of(number, op, path, args)
+            code, result = await self._answer_of(number, op, path, args, writes)
             if code:
                 raise error_of(code, path, None, result)
             results.append(result)
         return results
 
+    async def ask_those_concerned(self, op: str, path: str, args: tuple[Any, ...], writes: bool) -> list[Any]:
+        """Return the results of all partitions that have something at or below a path. Leave out those whose rules have no result."""
+        answers = [await self._answer_of(number, op, path, args, writes) for number in range(len(self._partitions))]
+        if any(code == REMOTE for code, _ in answers):
+            # The path is not a directory, so only one partition can answer.
+            answers = [await self._answer(op, path, args, writes)]
+        for code, result in answers:
+            if code not in ("", NO_RESULT):
+                raise error_of(code, path, None, result)
+        return [result for code, result in answers if not code]
+
     async def _health(self) -> tuple[int, int, int, bool, bool, int, bool]:
         """Return the health of all partitions combined, as the fields of `Health`."""
         # An older NameNode sends fewer fields, and a newer one may send more. So pad or truncate each answer to the length that this client
         # expects.
-        answers = [(*fields, *_EMPTY_HEALTH[len(fields) :])[: len(_EMPTY_HEALTH)] for fields in await self.ask_all("health")]
+        answers = [(*fields, *_EMPTY_HEALTH[len(fields) :])[: len(_EMPTY_HEALTH)] for fields in await self.ask_all("health", writes=False)]
         chunks, short, lost, safe_mode, read_only, orphans, full = zip(*answers, strict=True)
         return sum(chunks), sum(short), sum(lost), any(safe_mode), any(read_only), sum(orphans), any(full)
 
@@ -161,7 +174,7 @@ class PartitionRouter:
 
         async def probe(number: int) -> None:
             try:
-                await self._partitions[number].answer("exists", "/", (), PROBE_S)
+                await self._partitions[number].answer("exists", "/", (), PROBE_S, writes=False)
             except FsError:
                 silent.append(number)
 

@@ -90,7 +90,7 @@ class ReadOperations(AdminOperations, NamespaceOperations):
         backoff = DataNodeBackoff(self._timeout_s, f"no DataNode tells the length of {path}")
         while True:
             try:
-                return await self._metadata.ask("chunks", path, first, PAGE_LIMIT)
+                return await self._metadata.ask("chunks", path, first, PAGE_LIMIT, writes=False)
             except FsError as error:
                 if error.errno != errno.EAGAIN:
                     raise
@@ -146,7 +146,7 @@ class ReadOperations(AdminOperations, NamespaceOperations):
         async def suspect(holder: Holder) -> None:
             """Tell the NameNode that this DataNode's replica may be corrupt."""
             with suppress(FsError):
-                await self._metadata.ask("suspect", layout.path, chunk.number, holder.node)
+                await self._metadata.ask("suspect", layout.path, chunk.number, holder.node, writes=False)
 
         wait = self._make_retry_pause(layout.path, chunk)
         length_at_last_failure = length
@@ -235,7 +235,7 @@ class ReadOperations(AdminOperations, NamespaceOperations):
                 # Check safe mode before asking for the holders. If safe mode was already off, the DataNodes' reports have arrived, and an
                 # empty list of holders is final.
                 in_safe_mode = (await self.health()).safe_mode
-                holders = tuple(map(holder_of, await self._metadata.ask("locations", layout.path, chunk.number)))
+                holders = tuple(map(holder_of, await self._metadata.ask("locations", layout.path, chunk.number, writes=False)))
                 if not in_safe_mode:
                     break
                 await anyio.sleep(_PAUSE_S)

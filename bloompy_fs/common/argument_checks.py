@@ -13,7 +13,8 @@ from functools import lru_cache
 from typing import Any
 
 from bloompy.errors import UsageError
-from bloompy_fs.common.operations import LATEST_S, LENGTH_LIMIT, PERMISSION_LIMIT, REPLICATION_LIMIT, TEXT_LIMIT, arguments_fault
+from bloompy_fs.common.argument_types import are_actions
+from bloompy_fs.common.operations import LATEST_S, LENGTH_LIMIT, PERMISSION_LIMIT, REPLICATION_LIMIT, TEXT_LIMIT
 from bloompy_fs.common.paths import normal, path_fault
 from bloompy_fs.common.session_names import is_user_name, session_name
 from bloompy_fs.errors import error_of
@@ -105,7 +106,7 @@ def timestamp_of(name: str, value: float | None) -> float:
 
 def actions_of(value: str) -> str:
     """Check and return the actions of an access check, such as "r" or "rw". "" only asks whether the path can be reached."""
-    if not isinstance(value, str) or arguments_fault("access", "/", (value,)):
+    if not isinstance(value, str) or not are_actions(value):
         raise WrongArgument(
             f"actions={value!r:.200}", hint='combine the letters of "rwx": "r" to read, "w" to write, "x" to enter a directory'
         )

@@ -4,19 +4,30 @@ from __future__ import annotations
 
 import attrs
 
+from bloompy import Bloom
 from bloompy.analysis.dependencies import references
 from bloompy.ir.equality_condition_classes import equalities
 from bloompy.ir.nodes import Const, Field, Program, RowVariable, Rule, Select
-from bloompy_fs.common.two_phase_messages import ANY_TABLE, BELONGINGS
+from bloompy_fs.common.log_entry_compatibility import EARLIER_TABLES
+from bloompy_fs.common.operation_catalog import feature_of_class
+from bloompy_fs.common.two_phase_messages import ANY_TABLE
 
 
-def listing_added_tables(program: Program) -> Program:
-    """Add rules that fill `added_table` with each table beyond `BELONGINGS` whose rows a rule takes from `arriving`. This is a stage."""
-    tables = {table for rule in program.rules for table in _arriving_tables(rule)}
+def listing_added_tables(cls: type[Bloom], program: Program) -> Program:
+    """Add rules that fill `added_table` with each table beyond `EARLIER_TABLES` whose rows a rule takes from `arriving`.
+
+    This is a stage. Each table comes with the feature of the class that declares the collection which gets the rows.
+    """
+    tables = {
+        (table, feature_of_class(cls._owners.get(rule.head, Bloom)))
+        for rule in program.rules
+        for table in _arriving_tables(rule)
+        if table not in EARLIER_TABLES
+    }
     span = program.by_name["added_table"].span
+    queries = [Select((Const(table, span), Const(feature, span)), (), span) for table, feature in sorted(tables)]
     rules = [
-        Rule("Moving.listing_added_tables", number, "rule", "added_table", "<=", Select((Const(table, span),), (), span), span=span)
-        for number, table in enumerate(sorted(tables - BELONGINGS.keys()))
+        Rule("Moving.listing_added_tables", number, "rule", "added_table", "<=", query, span=span) for number, query in enumerate(queries)
     ]
     return attrs.evolve(program, rules=(*program.rules, *rules))
 

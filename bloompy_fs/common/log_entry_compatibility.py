@@ -1,11 +1,9 @@
-"""Compatibility of log entries between versions: which entries this version understands, and how to write them for version 0.1.0."""
+"""Compatibility of log entries between versions: what earlier versions understand, and how to write entries for version 0.1.0."""
 
 from __future__ import annotations
 
 from typing import Any
 
-from bloompy_fs.common.internal_proposals import OWN_OPERATIONS
-from bloompy_fs.common.operations import ARGUMENTS
 from bloompy_fs.common.quotas import UNCHANGED
 
 PIPELINES = "hdfs-pipelines"
@@ -14,19 +12,21 @@ PIPELINES = "hdfs-pipelines"
 FEATURES = (PIPELINES,)
 """The features that this version understands.
 
-Add a name whenever you change log entries so that an earlier version would apply them differently, or not at all.
+Add a name whenever you change log entries so that an earlier version would apply them differently. A new write needs no name here,
+because it becomes a feature by itself.
 """
 
-_ARGUMENTS_BEFORE_PIPELINES = {"addchunk": ARGUMENTS["addchunk"].index("full"), "renumber": ARGUMENTS["renumber"].index("nodes")}
+EARLIER_WRITES = frozenset({
+    "abandon", "addchunk", "announce", "append", "balance", "begin", "chmod", "chown", "close", "commit", "concat", "create",
+    "decommission", "disown", "give", "members", "mkdir", "quota", "recover", "rename", "renumber", "reserve", "rm", "safemode", "setrep",
+    "take", "truncate", "utime",
+})  # fmt: skip
+"""The writes of version 0.2.0, which need no feature of their own. Never add to this set."""
+EARLIER_TABLES = frozenset({"accessed", "chunk_bytes", "lease", "modified", "rights", "truncated"})
+"""The per-file tables of version 0.2.0. Every partition takes their rows, without naming them in its vote. Never add to this set."""
+
+_ARGUMENTS_BEFORE_PIPELINES = {"addchunk": 4, "renumber": 3}
 """How many arguments these operations have in version 0.1.0. That version fails if it gets more."""
-
-
-def is_known(op: str, args: tuple[Any, ...]) -> bool:
-    """Return whether this version knows an operation, and all of its arguments."""
-    # Check the internal operations first. "access" is also the name of a client's read operation, which has different arguments.
-    if op in OWN_OPERATIONS:
-        return True
-    return op in ARGUMENTS and len(args) <= len(ARGUMENTS[op])
 
 
 def without_pipelines(op: str, args: tuple[Any, ...]) -> tuple[Any, ...]:

@@ -1,76 +1,158 @@
-"""Generates the rules that give each operation its own collection, with its arguments as named columns.
+"""Turns the declarations of a class of the NameNode into rules. Above all, each operation gets its requests with named columns.
 
-In messages, in the log and in tables, a request is just `op, path, args`. To get named columns instead, a class of rules declares a scratch
-(a collection that lasts for one tick). Its name is `to_` plus the name of the operation:
+In messages, in the log and in tables, a request is just `op, path, args`. An *attempt* is a request that the NameNode tries to carry out in
+this tick. The collection `attempt` holds all attempts. `to_rename = write(…)` declares a scratch that gets only the attempts to rename.
 
-    to_rename = scratch("session, reqid -> path, target, into, replace")
+A plain scratch of such a name is filled, too. Each of its columns must be `user`, a column of `attempt`, or an argument of the operation:
 
-An *attempt* is a request that the NameNode tries to carry out in this tick. The collection `attempt` holds all attempts, and `to_rename`
-receives only the attempts to rename. Each column of `to_rename` must be a column of `attempt`, or an argument of the operation.
-`operations.py` lists the arguments of each operation, in their order.
+    to_mkdir = scratch("session, reqid -> path, permission")
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Mapping
+from pkgutil import resolve_name
+from typing import Any, ClassVar
+
 import attrs
 
-from bloompy import Bloom
+from bloompy.analysis.dependencies import references
 from bloompy.base.human_readable_text import did_you_mean
 from bloompy.errors import DeclarationError
 from bloompy.ir.equality_condition_classes import equal
-from bloompy.ir.nodes import Collection, Const, Expression, Field, Program, Python, RowVariable, Rule, Scan, Select
-from bloompy_fs.common.operations import ARGUMENTS
+from bloompy.ir.nodes import Collection, Const, Expression, Field, Get, Method, Program, Python, RowVariable, Rule, Scan, Select
+from bloompy_fs.common.catalog_folding import folded
+from bloompy_fs.common.declarations import operation_of
+from bloompy_fs.common.internal_proposals import TRANSACTIONS
+from bloompy_fs.common.operation_catalog import OperationCatalog, catalog_of, feature_of_class
+from bloompy_fs.common.operation_description import Operation
+from bloompy_fs.common.operations import PREFIX as PREFIX
+from bloompy_fs.common.session_names import user_of
+from bloompy_paxos.state_tables import StateTables
 
 FROM = "attempt"
 """The scratch that holds the attempts of all operations."""
-PREFIX = "to_"
-"""The prefix of the scratches that hold the attempts of one operation."""
 KEY = ("session", "reqid")
-"""The key of these scratches. A collection with a different key gets no generated rule, even if its name has the prefix."""
+"""The key of the operations' scratches. A collection with a different key gets no generated rule, even if its name has the prefix."""
+
+_OPTIONAL_VIEWS = ("checked_request", "write_outcome")
+"""These collections exist for subclasses. They are filled only if a rule reads them."""
 
 
-def naming(program: Program) -> Program:
+def __getattr__(name: str) -> Any:
+    """Provide `ARGUMENTS`, which programs may still import: the names of the arguments of each of bloompy's operations."""
+    if name != "ARGUMENTS":
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return {op: operation.names for op, operation in _own_operations().items()}
+
+
+def _own_operations() -> Mapping[str, Operation]:
+    """Return all of bloompy's operations. Their classes import this module, so we import them late."""
+    return catalog_of(resolve_name("bloompy_fs.rules.several.moving:Moving")).operations
+
+
+def naming(program: Program, operations: Mapping[str, Operation] | None = None) -> Program:
     """Add a rule that fills each scratch `to_<operation>`, and return the new program.
 
     This function is a *stage*: a transformation that runs on the program of a class when the class is defined.
+    It knows `operations`, and all of bloompy's own.
     """
     scratches = [
         collection for collection in program.collections if collection.name.startswith(PREFIX) and collection.schema.key_names == KEY
     ]
-    rules = (_dispatch_rule(scratch, number, program.by_name[FROM]) for number, scratch in enumerate(scratches))
+    rules = (_dispatch_rule(scratch, number, program, operations or {}) for number, scratch in enumerate(scratches))
     return attrs.evolve(program, rules=(*program.rules, *rules))
 
 
-class Operations(Bloom, stages=[naming]):
-    """A base class that generates a rule to fill each `to_<operation>` scratch of its subclasses. For `to_rename`, the generated rule is:
+def declared(cls: type[Operations], program: Program) -> Program:
+    """The stage of `Operations`: add the rules that follow from the declarations, and drop those that the class does not need."""
+    catalog = catalog_of(cls)
+    unread = _unread_views(cls)
+    needed = (folded(rule, catalog) for rule in naming(program, catalog.operations).rules if rule.head not in unread)
+    of_tables = (rule for table in catalog.per_file.values() for rule in table.rules(program))
+    return attrs.evolve(program, rules=(*filter(None, needed), *of_tables))
+
+
+def _unread_views(cls: type[Operations]) -> set[str]:
+    """Return the collections that bloompy declares for subclasses, but that no rule or invariant of this class reads."""
+    views = {name for name, declaration in cls._declared.items() if vars(declaration).get("_is_replaceable")}
+    methods = (method for base in cls.__mro__ if "_own_rules" in vars(base) for method in base._own_rules.values())  # type: ignore[attr-defined]
+    read = {reference.collection for method in methods for rule in method.rules for reference in references(rule, {})}
+    return views.union(_OPTIONAL_VIEWS) - read
+
+
+class Operations(StateTables, stages=[classmethod(declared)]):
+    """A base class that collects the catalog of each subclass, and generates its rules. For `to_rename`, the generated rule is:
 
         self.to_rename <= (row(a, target=a.args[0], into=a.args[1], replace=a.args[2]) for a in self.attempt(op="rename"))
 
-    Defining a subclass raises DeclarationError if an operation does not exist. It also raises that error if a column is neither an argument
-    nor a column of `attempt`.
+    Defining a subclass raises DeclarationError if the operation of a scratch does not exist. It also raises that error if a column is
+    neither an argument nor a column of `attempt`.
     """
 
+    _ops: ClassVar[OperationCatalog] = OperationCatalog(StateTables)
 
-def _dispatch_rule(scratch: Collection, number: int, attempt: Collection) -> Rule:
+    def __init_subclass__(cls, *, state: Iterable[str] = (), **options: Any) -> None:
+        cls._ops = OperationCatalog(cls)
+        if not feature_of_class(cls):
+            for member in vars(cls).values():
+                # Earlier versions had no scratch for these operations. So a subclass may have declared its own, with other columns.
+                if operation_of(member) is not None and "user" in member.schema.names:
+                    vars(member)["_is_replaceable"] = True
+        named = [*state] if isinstance(state, Iterable) and not isinstance(state, str) else [state]
+        super().__init_subclass__(state=[*named, *cls._ops.per_file], **options)
+
+    # The generated rules call the following methods.
+
+    def _user_of_attempt(self, session: str, args: tuple[Any, ...], superuser: str) -> str:
+        """Return the name of the user who has asked. A share of a transaction has that user's session as its last argument."""
+        return user_of(args[-1] if session == TRANSACTIONS else session) or superuser
+
+    def _decoded_argument(self, op: str, args: tuple[Any, ...], name: str) -> Any:
+        return self._ops.named_arguments(op, args)[name]
+
+    def _packed_belonging(self, table: str, *values: Any) -> tuple[Any, ...]:
+        return self._ops.per_file[table].packed(values)
+
+    def _unpacked_belonging(self, table: str, values: tuple[Any, ...]) -> tuple[Any, ...]:
+        return self._ops.per_file[table].unpacked(values)
+
+
+def _dispatch_rule(scratch: Collection, number: int, program: Program, operations: Mapping[str, Operation]) -> Rule:
     """Return the rule that fills a scratch with the attempts of its operation.
 
     `number` is the rule's position among the generated rules.
     """
     span = scratch.span
+    attempt = program.by_name[FROM]
     op = scratch.name.removeprefix(PREFIX)
-    if op not in ARGUMENTS:
-        raise DeclarationError(f"there is no operation {op}", span, hint=did_you_mean(op, list(ARGUMENTS), "name it in operations.py"))
-    arguments = ARGUMENTS[op]
+    operation = operations.get(op) or _own_operations().get(op)
+    if operation is None:
+        hint = did_you_mean(op, [*operations, *_own_operations()], "declare it with write(…) or read(…) of bloompy_fs.extending")
+        raise DeclarationError(f"there is no operation {op}", span, hint=hint)
+    arguments = operation.names
+    encoded = [argument.name for argument in operation.parameters if argument.exact_type is None]
 
     def column(name: str) -> Expression:
-        """Return the expression for one column: a field of the attempt `a`, or an item of its `args`."""
+        """Return the expression for one column: a field of the attempt `a`, its user, or an item of its `args`."""
         if name in attempt.schema.names:
             return Field(RowVariable("a", FROM, span), name, attempt.schema.names.index(name), span)
+        # In the text of a `Python` node, `_0` stands for its first operand, and so on.
+        if name == "user":
+            return Python("_0(_1, _2, _3)", (Method("_user_of_attempt", span), column("session"), column("args"), superuser()), span)
         if name not in arguments:
             hint = f"they are {', '.join(arguments)}" if arguments else "it has none"
             raise DeclarationError(f"{name} is not an argument of the operation {op}", span, hint=hint)
-        # In the text of a `Python` node, `_0` stands for its first operand.
+        if name in encoded:
+            return Python("_0(_1, _2, _3)", (Method("_decoded_argument", span), column("op"), column("args"), Const(name, span)), span)
         return Python(f"_0[{arguments.index(name)}]", (column("args"),), span)
+
+    def superuser() -> Expression:
+        """Return the expression for `self.superuser.user`. A class without permissions has no such table."""
+        nobody = Const("", span)
+        if "superuser" not in program.by_name:
+            return nobody
+        return Field(Get("superuser", Python("()", (), span), Python("(_0,)", (nobody,), span), span), "user", 0, span)
 
     has_operation = equal(column("op"), Const(op, span), span)
     query = Select(tuple(map(column, scratch.schema.names)), (Scan("a", FROM, span), has_operation), span)

@@ -1,4 +1,4 @@
-"""Defines the access that each operation needs, checks it against permission bits, and builds the error messages.
+"""Defines the kinds of access that an operation can need, checks them against permission bits, and builds the error messages.
 
 The checks are those of HDFS.
 
@@ -14,9 +14,8 @@ from __future__ import annotations
 
 import errno
 import stat
-from typing import Any
 
-from bloompy_fs.common.operations import AS_EVER, MAKING, argument
+from bloompy_fs.common.operations import AS_EVER
 from bloompy_fs.common.session_names import SUPERGROUP, user_of
 
 FILE_PERMISSION = 0o644
@@ -39,56 +38,32 @@ _NAMES = {bits: access for access, bits in _BITS.items()}
 STICKY = "STICKY"
 """Removing another user's entry from a sticky directory."""
 OWNER = "OWNER"
-"""Changing the permission, owner or group of another user's file."""
+"""Using an operation that is only for the owner, such as `chmod`, on another user's file."""
 GIVE = "GIVE"
 """Making another user the owner of a file."""
 JOIN = "JOIN"
 """Assigning a file to a group that the user does not belong to."""
 
-NAMING = frozenset({"rm", "rename", "give", "take"}) | MAKING
-"""The operations that add a name to a directory, or remove one."""
-TAKING_OUT = frozenset({"rm", "rename", "give", "take"})
-"""The operations that may remove or replace an entry of a directory. The sticky bit restricts these operations."""
+# What else an operation can need.
+SUPERUSER = "SUPERUSER"
+"""Only the superuser and the members of the supergroup may use the operation."""
+ANYONE = "ANYONE"
+"""Everybody who can reach the path may use the operation."""
+WRITE_PARENT = "WRITE_PARENT"
+"""The operation adds a name to a directory or removes one, so it needs WRITE on that directory."""
+LEASE = "LEASE"
+"""A file's writer sends the operation, with the argument `lease`. It needs WRITE, unless the user holds that lease."""
+
 TELLING_PATHS = frozenset({"fsck", "short"})
 """The operations whose results list paths from anywhere in the tree."""
-FOR_SUPERUSER = frozenset({"quota", "safemode", "decommission", "disown", "balance", "members"})
-"""The operations that only the superuser may use."""
 
-_ON_PATH = {
-    "ls": READ_EXECUTE,
-    **dict.fromkeys(("chunks", "locations", "suspect"), READ),
-    **dict.fromkeys(("truncate", "concat", "recover", "setrep", "utime"), WRITE),
-}
-"""The access that an operation needs at its own path."""
 _ACTIONS = {"r": READ, "w": WRITE, "x": EXECUTE}
 """The access for each letter in the argument of the operation `access`."""
-_BELOW = {"rm": ALL, "summary": READ_EXECUTE}
-"""The access that an operation needs on each directory of its subtree."""
 
 
-def access_to(op: str, args: tuple[Any, ...]) -> tuple[str, ...]:
-    """Return the access that an operation needs at its own path, as a tuple with one item or none.
-
-    This function does not cover the requests that a file's writer sends, such as `addchunk`. For those requests, the rules demand WRITE
-    unless the user holds the file's lease.
-    """
-    if op == "access":
-        actions = args[0]
-        bits = sum(_BITS[_ACTIONS[letter]] for letter in actions)
-        return (_NAMES[bits],)
-    if op == "create" and argument("replace", op, args):
-        return (WRITE,)
-    return (_ON_PATH[op],) if op in _ON_PATH else ()
-
-
-def access_below(op: str) -> tuple[str, ...]:
-    """Return the access that an operation needs on each non-empty directory at or below its path, as a tuple with one item or none."""
-    return (_BELOW[op],) if op in _BELOW else ()
-
-
-def permission_asked(op: str, args: tuple[Any, ...]) -> int:
-    """Return the permission that a request wants for its new file or directory, in the stored form."""
-    return kept(argument("permission", op, args), op == "mkdir")
+def access_for(actions: str) -> str:
+    """Return the access that letters such as "rw" stand for."""
+    return _NAMES[sum(_BITS[_ACTIONS[letter]] for letter in actions)]
 
 
 def kept(permission: int, is_dir: bool) -> int:
@@ -135,7 +110,7 @@ def is_sticky(permission: int) -> bool:
 
 
 def code_of(access: str) -> str:
-    """Return the errno name for a denied access: "EPERM" for `chmod` and `chown`, and "EACCES" for everything else."""
+    """Return the errno name for a denied access: "EPERM" for what only owners may do, and "EACCES" for everything else."""
     return errno.errorcode[errno.EPERM if access in (OWNER, GIVE, JOIN) else errno.EACCES]
 
 

@@ -11,7 +11,7 @@ from typing import Any
 from bloompy.errors import WireError
 from bloompy.transports.decode_limits import MAX_PARTS, has_too_many_parts
 from bloompy.transports.value_codec import ENCODER, NESTING_LIMIT, pack
-from bloompy_fs.common.operations import SHARES, arguments_fault
+from bloompy_fs.common.operation_catalog import OperationCatalog
 
 PREPARE = 0
 DECIDE = 1
@@ -38,8 +38,6 @@ _CARGO_BYTES = 14 * 2**20
 _CARGO_PARTS = MAX_PARTS * 9 // 10
 _CARGO_DEPTH = NESTING_LIMIT // 2
 
-_SHARE_OPERATIONS = frozenset({"mkdir", "rm", "rename", "chmod", "chown", "utime", *SHARES})
-"""The operations that a participant can be asked to prepare."""
 _DECISION = (bool, float, tuple, str)
 """The types of the arguments of a decision: whether to commit, the time of the request, the cargo (see `CARGO`), and the error code of an
 abort.
@@ -49,23 +47,11 @@ CARGO = (int, int, float, tuple, tuple)
 
 A cargo consists of the file's id, replication, creation time, chunks and *belongings*. A chunk is (seq, id, length).
 The belongings are the file's other metadata, such as its lease and its times. Each belonging is a pair (table, values), which holds a
-row of the file in one of the tables of `BELONGINGS`, or in a table of a subclass.
-"""
-BELONGINGS: dict[str, tuple[type, ...]] = {
-    "lease": (int, str),
-    "rights": (str, str, int),
-    "modified": (float,),
-    "accessed": (float,),
-    "chunk_bytes": (int,),
-    "truncated": (int,),
-}
-"""The NameNode's own tables with per-file metadata, each with the types of its values.
-
-When a file moves to another partition, its rows in these tables move with it.
+row of the file in a per-file table.
 """
 
 
-def share_fault(number: int, op: str, path: str, args: tuple[Any, ...]) -> str:
+def share_fault(catalog: OperationCatalog, number: int, op: str, path: str, args: tuple[Any, ...]) -> str:
     """Return "" if an instruction of the coordinator is well formed, or else an errno name.
 
     A participant logs only well-formed instructions. This keeps its rules from failing later, when they apply the log entry.
@@ -78,8 +64,13 @@ def share_fault(number: int, op: str, path: str, args: tuple[Any, ...]) -> str:
         if not _have_types(args, _DECISION):
             return "EINVAL"
         _, _, cargo, _ = args
-        return "" if cargo == () or _is_cargo(unpacked(cargo)) else "EINVAL"
-    return arguments_fault(op, path, args) if op in _SHARE_OPERATIONS else "EINVAL"
+        return "" if cargo == () or _is_cargo(catalog, unpacked(cargo)) else "EINVAL"
+    return catalog.operations[op].arguments_fault(path, args) if op in catalog.shares else "ENOSYS"
+
+
+def with_words(code: str, result: tuple[Any, ...]) -> str:
+    """Return the code for a decision to abort: the errno name of a vote, then a space and the vote's message, if it has one."""
+    return " ".join((code, *map(str, result)))
 
 
 def sorted_belongings(belongings: Iterable[tuple[str, Any]]) -> tuple[tuple[str, Any], ...]:
@@ -87,9 +78,9 @@ def sorted_belongings(belongings: Iterable[tuple[str, Any]]) -> tuple[tuple[str,
     return tuple(sorted(belongings, key=repr))
 
 
-def cargo_fault(cargo: tuple[Any, ...]) -> str:
+def cargo_fault(catalog: OperationCatalog, cargo: tuple[Any, ...]) -> str:
     """Return "" if a decision can carry this cargo to another partition, or else an errno name."""
-    if not _is_cargo(cargo):
+    if not _is_cargo(catalog, cargo):
         return IMMOVABLE
     try:
         data = ENCODER.encode(pack(cargo, _CARGO_DEPTH))
@@ -101,15 +92,15 @@ def cargo_fault(cargo: tuple[Any, ...]) -> str:
     return TOO_LARGE if len(data) > _CARGO_BYTES or has_too_many_parts(data, _CARGO_PARTS) else ""
 
 
-def arrival_fault(cargo: tuple[Any, ...], added_tables: tuple[str, ...]) -> str:
+def arrival_fault(catalog: OperationCatalog, cargo: tuple[Any, ...], added_tables: tuple[str, ...]) -> str:
     """Return "" if a partition that has named `added_tables` in its vote can take a cargo, or else an errno name.
 
     A partition of an earlier version names no tables, and does not check a cargo that it gives.
     """
-    if fault := cargo_fault(unpacked(cargo)):
+    if fault := cargo_fault(catalog, unpacked(cargo)):
         return fault
     *_, belongings = unpacked(cargo)
-    has_all_tables = ANY_TABLE in added_tables or all(table in BELONGINGS or table in added_tables for table, _ in belongings)
+    has_all_tables = ANY_TABLE in added_tables or all(table in catalog.earlier_tables or table in added_tables for table, _ in belongings)
     return "" if has_all_tables else IMMOVABLE
 
 
@@ -137,22 +128,22 @@ def _fit_columns(values: Any, types: tuple[type, ...]) -> bool:
     return all(type(value) is expected or (type(value), expected) == (int, float) for value, expected in zip(values, types, strict=True))
 
 
-def _is_cargo(cargo: tuple[Any, ...]) -> bool:
+def _is_cargo(catalog: OperationCatalog, cargo: tuple[Any, ...]) -> bool:
     """Return whether a tuple has the form that `CARGO` describes, including its chunks and belongings."""
     if not _fit_columns(cargo, CARGO):
         return False
     *_, chunks, belongings = cargo
     has_valid_chunks = all(type(chunk) is tuple and _have_types(chunk, (int, int, int)) for chunk in chunks)
-    if not has_valid_chunks or not all(map(_is_belonging, belongings)):
+    if not has_valid_chunks or not all(_is_belonging(catalog, belonging) for belonging in belongings):
         return False
     # The file's id is the key of these tables, so a second row would be a conflict.
-    own_tables = [table for table, _ in belongings if table in BELONGINGS]
+    own_tables = [table for table, _ in belongings if table in catalog.earlier_tables]
     return len(own_tables) == len(set(own_tables))
 
 
-def _is_belonging(belonging: Any) -> bool:
-    """Return whether `belonging` is a pair (table, values). If `BELONGINGS` lists the table, the values must fit it."""
+def _is_belonging(catalog: OperationCatalog, belonging: Any) -> bool:
+    """Return whether `belonging` is a pair (table, values). If every partition has the table, the values must fit it."""
     if type(belonging) is not tuple or len(belonging) != 2 or type(belonging[0]) is not str:
         return False
     table, values = belonging
-    return table not in BELONGINGS or _fit_columns(values, BELONGINGS[table])
+    return table not in catalog.earlier_tables or _fit_columns(values, catalog.earlier_tables[table])

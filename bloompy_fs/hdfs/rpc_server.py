@@ -22,7 +22,7 @@ from bloompy.transports.connection_admission import AdmissionControl
 from bloompy.transports.descriptor_budget import accept_backlog, lengthen_queue
 from bloompy_fs.common.hdfs_tickets import Keys
 from bloompy_fs.common.java_exceptions import RemoteException, as_remote_exception
-from bloompy_fs.common.operations import WRITES
+from bloompy_fs.common.operation_catalog import catalog_of
 from bloompy_fs.common.session_names import is_user_name, session_name
 from bloompy_fs.dataport.block_tokens import BlockTickets
 from bloompy_fs.dataport.hdfs_messages import ANSWERED, ASKED, MESSAGES
@@ -144,7 +144,7 @@ class HdfsRpcServer:
     def ask(self, call: RpcCall, row: Row) -> None:
         """Submit a request to the rules. A write's number is derived from the call's number, so a retried write is applied once."""
         op, path, args = row
-        if op in WRITES:
+        if op in catalog_of(type(self.program)).writes:
             session = call.client.session
             number = call.next_number()
             acked = call.client.acked(number, asyncio.get_running_loop().time())

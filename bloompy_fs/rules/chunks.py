@@ -18,7 +18,10 @@ Until its first commit, it has the negative position `~seq` in the file, where `
 """
 
 from bloompy import agg, param, row, rule, scratch, table
-from bloompy_fs.common.operations import NO_ROOM, WRITING
+from bloompy_fs.common.argument_types import ChunkLength, Holders, Name, Names, PageSize
+from bloompy_fs.common.declarations import per_file, read, write
+from bloompy_fs.common.operations import FIELDS, FILE, LEASED, NO_ROOM, WRITING
+from bloompy_fs.common.permissions import LEASE, READ
 from bloompy_fs.rules.racks import Racks
 from bloompy_fs.rules.writers import Writers
 
@@ -27,23 +30,26 @@ class Chunks(Writers, Racks):
     """The operations `addchunk`, `commit`, `abandon`, `chunks`, `locations` and `suspect`."""
 
     # A request for a new chunk at the end of a file. `index` becomes its id, and `chain` has the DataNodes that the leader chose.
-    to_addchunk = scratch("session, reqid -> index, path, chain")
+    # `host` is the writer's machine, and `excluded` lists DataNodes to avoid. With `full`, the quotas must have room for a full chunk.
+    to_addchunk = write(FILE, needs=LEASE, host=Name, excluded=Names, adds=("chain",), optional={**LEASED, "full": False}, returns=FIELDS,
+                        columns="index, path, chain")
     # A request to set the length of a chunk. `stored` lists the DataNodes that have the chunk. With `ends`, the request also closes the
     # file.
-    to_commit = scratch("session, reqid -> path, chunk, length, stored, lease, ends")
+    to_commit = write(FILE, needs=LEASE, chunk=int, length=ChunkLength, stored=Holders, optional={**LEASED, "ends": False}, returns=None,
+                      columns="path, chunk, length, stored, lease, ends")
     # A request to drop a chunk that is not committed.
-    to_abandon = scratch("session, reqid -> path, chunk")
+    to_abandon = write(FILE, needs=LEASE, chunk=int, optional=LEASED, returns=None, columns="path, chunk")
     # A request for at most `limit` chunks of a file, starting at the position `first`.
-    to_chunks = scratch("session, reqid -> path, first, limit")
+    to_chunks = read(FILE, needs=READ, first=int, limit=PageSize, returns=FIELDS, columns="path, first, limit")
     # A request for the DataNodes that hold one chunk.
-    to_locations = scratch("session, reqid -> path, chunk")
+    to_locations = read(FILE, needs=READ, chunk=int, returns=FIELDS, columns="path, chunk")
     # A reader reports that it could not read a chunk from the DataNode `holder`.
-    to_suspect = scratch("session, reqid -> path, chunk, holder")
+    to_suspect = read(FILE, needs=READ, chunk=int, holder=str, returns=None, columns="path, chunk, holder")
 
     # The file `fid` has this chunk at the position `seq`. `length` is `WRITING` until the first commit.
     fchunk = table("fid: int, seq: int -> chunk: int, length: int", durable=True, packed=True)
     # The index of the log entry that last truncated this file, or 0 if it was never truncated.
-    truncated = table("fid: int -> index: int", durable=True, default=0)
+    truncated = per_file("fid: int -> index: int", default=0)
     # `successor` has replaced `chunk` in this file, but began with too few replicas. The replicas of `chunk` are kept until `successor` has
     # enough.
     outgrown = table("fid: int -> chunk: int, successor: int", durable=True)

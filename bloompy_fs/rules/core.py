@@ -5,33 +5,26 @@ It serves clients, but has no *wings*, which are the optional features in `wings
 """
 
 from bloompy import agg, row, rule, scratch
-from bloompy_fs.common.operations import OPERATIONS
+from bloompy_fs.common.argument_types import PageSize
+from bloompy_fs.common.declarations import read
+from bloompy_fs.common.operations import DIRECTORY, FIELDS, LEASED, SOMETHING
+from bloompy_fs.common.permissions import ANYONE, READ_EXECUTE
 from bloompy_fs.rules.replication import Replication
-
-ANSWERED = frozenset({
-    "create", "begin", "mkdir", "rm", "rename", "setrep", "exists", "ls", "stat", "addchunk", "commit", "abandon", "tend", "close",
-    "recover", "chunks", "locations", "suspect", "safemode", "decommission", "members",
-})  # fmt: skip
-"""The operations that the core implements."""
-OF_WINGS = OPERATIONS.keys() - ANSWERED
-"""The operations that need a wing."""
 
 
 class CoreNameNode(Replication):
     """The core rules, with simple versions of `ls` and `stat`. These report no owners, permissions or access times."""
 
     # A request for at most `limit` entries of a directory, starting after the name `after`.
-    to_ls = scratch("session, reqid -> path, after, limit")
+    to_ls = read(DIRECTORY, needs=READ_EXECUTE, after=str, limit=PageSize, optional={"signed": False}, returns=FIELDS,
+                 columns="path, after, limit")
+    # A request for the status of a path. To find an unfinished file, it must name the file's lease.
+    to_stat = read(SOMETHING, needs=ANYONE, optional=LEASED, returns=FIELDS)
 
     # The status of an inode. `told` is the tuple that clients get: (fid, is_dir, size, replication, creation time).
     about = scratch("fid -> parent, name, told")
     # An entry for the answer to an `ls`. `turn` is its rank by name, counted from 0.
     page = scratch("session, reqid, name -> told, turn, limit")
-
-    @rule
-    def refuse_what_wings_do(self) -> None:
-        # No rule here would answer these operations, so reject them.
-        self.unfit <= (row(r, order=1, code="ENOTSUP") for r in self.asked if r.op in OF_WINGS)
 
     @rule
     def look(self) -> None:

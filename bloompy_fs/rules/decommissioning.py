@@ -9,7 +9,11 @@ This module only keeps the list of retiring DataNodes. Other rules do the work:
 The command may name any DataNode, alive or not. It stays in effect until another command cancels it.
 """
 
-from bloompy import row, rule, scratch, table
+from bloompy import row, rule, table
+from bloompy_fs.common.argument_types import Name
+from bloompy_fs.common.declarations import write
+from bloompy_fs.common.operations import EVERYWHERE, Route
+from bloompy_fs.common.permissions import SUPERUSER
 from bloompy_fs.rules.heartbeats import Membership
 from bloompy_fs.rules.sessions import Sessions
 
@@ -18,7 +22,8 @@ class Decommissioning(Sessions, Membership):
     """The operation `decommission`."""
 
     # A request to decommission a DataNode (`leaves` is true), or to cancel that.
-    to_decommission = scratch("session, reqid -> index, node, leaves")
+    to_decommission = write(EVERYWHERE, needs=SUPERUSER, node=Name, leaves=bool, returns=None, route=Route.EACH,
+                            columns="index, node, leaves")
 
     # This DataNode is being decommissioned. `no` is the log index of the command.
     retiring = table("node: str -> no: int", durable=True)

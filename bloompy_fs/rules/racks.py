@@ -9,7 +9,7 @@ DataNodes into the log entry.
 """
 
 from bloompy import agg, param, row, rule, scratch
-from bloompy_fs.common.operations import NO_ROOM, REPLICATION_LIMIT, with_added
+from bloompy_fs.common.operations import NO_ROOM, REPLICATION_LIMIT
 from bloompy_fs.common.paths import ROOT, steps
 from bloompy_fs.placement import spread
 from bloompy_fs.rules.decommissioning import Decommissioning
@@ -100,9 +100,9 @@ class Racks(Namespace, Decommissioning):
         self.without_room <= (row(w) for w in self.growth if w not in self.chain and not self.roomy for d in self.located
                          if d.node not in w.excluded and d not in self.draining)
         # Propose the request, with its chain as a further argument.
-        self.proposal <= (row(w, args=with_added(w.op, w.args, tuple((node, data) for place, node, data in self.chain[w].nodes)))
+        self.proposal <= (row(w, args=self._ops.with_added(w.op, w.args, tuple((node, data) for place, node, data in self.chain[w].nodes)))
                           for w in self.growth if w not in self.without_room)
-        self.proposal <= (row(w, args=with_added(w.op, w.args, NO_ROOM)) for w in self.growth if w in self.without_room)
+        self.proposal <= (row(w, args=self._ops.with_added(w.op, w.args, NO_ROOM)) for w in self.growth if w in self.without_room)
 
     @rule
     def drain(self) -> None:

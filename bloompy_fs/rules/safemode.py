@@ -7,8 +7,11 @@ on all replicas and across restarts, until another command ends it.
 reports. Clients can still write meanwhile.
 """
 
-from bloompy import row, rule, scratch, table
-from bloompy_fs.common.operations import CHANGES
+from bloompy import row, rule, table
+from bloompy_fs.common.argument_types import SafeModeTurn
+from bloompy_fs.common.declarations import write
+from bloompy_fs.common.operations import EVERYWHERE, Route
+from bloompy_fs.common.permissions import SUPERUSER
 from bloompy_fs.rules.sessions import Sessions
 
 
@@ -16,7 +19,7 @@ class SafeMode(Sessions):
     """The operation `safemode`."""
 
     # A request to switch safe mode on or off. `turn` is "enter" or "leave".
-    to_safemode = scratch("session, reqid -> turn, time")
+    to_safemode = write(EVERYWHERE, needs=SUPERUSER, turn=SafeModeTurn, returns=None, route=Route.EACH, columns="turn, time")
 
     # Has a row while safe mode is switched on.
     readonly = table("-> since: float", durable=True)
@@ -29,5 +32,5 @@ class SafeMode(Sessions):
 
     @rule
     def refuse_changes(self) -> None:
-        # Every change to names or files fails. `safemode` itself is not in `CHANGES`, so an administrator can still end safe mode.
-        self.fault <= (row(a, order=1, code="EROFS") for r in self.readonly for a in self.attempt if a.op in CHANGES)
+        # Every change to names or files fails. `safemode` itself is not in `changes`, so an administrator can still end safe mode.
+        self.fault <= (row(a, order=1, code="EROFS") for r in self.readonly for a in self.attempt if a.op in self._ops.changes)

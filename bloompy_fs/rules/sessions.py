@@ -30,12 +30,22 @@ So if it meets such an id, the id must have been given out between the backup an
 
 from bloompy import agg, interface, param, periodic, row, rule, scratch, table
 from bloompy.declarations.params import start_param
+from bloompy_fs.common.argument_types import MemberChange, Name
+from bloompy_fs.common.declarations import write
 from bloompy_fs.common.internal_proposals import EXPIRE, OWN, OWN_SESSIONS
 from bloompy_fs.common.operation_dispatch import Operations
-from bloompy_fs.common.operations import MEMBERS, PLAIN, PREPARED, READS, SILENT, WRITES, as_asked, as_logged, paths_written, request_fault
+from bloompy_fs.common.operations import (
+    EVERYWHERE,
+    MEMBERS,
+    Route,
+)
 from bloompy_fs.common.paths import lineage, parent_of
+from bloompy_fs.common.permissions import SUPERUSER
 from bloompy_fs.common.start_values import draw_leap
 from bloompy_fs.protocol import ALONE, Protocol
+
+REFUSED = 1_000
+"""The `order` of a fault that comes from a subclass's `refused_request`. The NameNode's own faults go first."""
 
 
 def in_words(words: str) -> tuple[str, ...]:
@@ -47,8 +57,14 @@ class Sessions(Operations, Protocol):
     """Receives requests, passes writes through the log, and sends the responses. These rules are the same for all operations.
 
     The pair `session, reqid` identifies a request: `session` names the client, and `reqid` numbers its requests. `op`, `path` and `args`
-    say what the client wants; `bloompy_fs.common.operations` lists the operations.
+    say what the client wants; `self._ops` is the catalog of the operations that the class declares.
     """
+
+    # A request to add a NameNode to a group of replicas, or to remove one. Only `ReplicatedNameNode` can grant it.
+    to_members = write(EVERYWHERE, needs=SUPERUSER, change=MemberChange, address=Name, adds=(), returns=None, route=Route.EACH)
+
+    # Writes to unrelated paths share a tick. A subclass sets this if such writes can affect each other, for example through a counter.
+    ONE_WRITE_PER_TICK = False
 
     # -- from a request to the log
 
@@ -133,6 +149,8 @@ class Sessions(Operations, Protocol):
     allowed = scratch("session, reqid -> index, op, path, args, time")
     # The message for the client, in case the request fails with this `code`.
     reason = scratch("session, reqid, code -> words", default="")
+    # The message for the fault with the order `REFUSED`. `wings/extensions.py` fills it.
+    refusal_words = scratch("session, reqid -> words", default="")
     # The value that a successful request returns.
     result = scratch("session, reqid -> value")
     # The `result` of this request is incomplete. A feature in `wings/` completes it, for example with a length from DataNodes, and then
@@ -178,19 +196,21 @@ class Sessions(Operations, Protocol):
         # NameNode is not in a group of replicas.
         self.unfit <= (row(r, order=0, code="ESTALE") for r in self.asked if r.reqid < self.session[r].acked)
         self.unfit <= (row(r, order=1, code=code) for r in self.asked
-                       for code in [request_fault(r.session, r.reqid, r.acked, r.op, r.path, r.args)] if code)
+                       for code in [self._ops.request_fault(r.session, r.reqid, r.acked, r.op, r.path, r.args)] if code)
         self.unfit <= (row(r, order=1, code="ENOTSUP") for r in self.asked(op=MEMBERS) if not self.has_members())
         # A retry of an answered write does not go to the log again: the rule `verdicts` finds its stored answer.
-        self.fresh <= (row(r, args=as_asked(r.op, r.args)) for r in self.asked
-                       if r not in self.answered and not self.unfit(session=r.session, reqid=r.reqid))
+        # If a subclass rewrites requests, `wings/extensions.py` fills `fresh` instead.
+        if not self._ops.rewrites:
+            self.fresh <= (row(r, args=self._ops.as_asked(r.op, r.args)) for r in self.asked
+                           if r not in self.answered and not self.unfit(session=r.session, reqid=r.reqid))
         # Propose each new write, unless its entry is already in the log and waits there.
-        self.proposal <= (f for f in self.fresh if f.op in PLAIN and not self.waiting(session=f.session, reqid=f.reqid))
-        self.unprepared <= (f for f in self.fresh if f.op in PREPARED and not self.waiting(session=f.session, reqid=f.reqid))
+        self.proposal <= (f for f in self.fresh if f.op in self._ops.plain and not self.waiting(session=f.session, reqid=f.reqid))
+        self.unprepared <= (f for f in self.fresh if f.op in self._ops.prepared and not self.waiting(session=f.session, reqid=f.reqid))
 
     @rule
     def reads(self) -> None:
         # A single NameNode has applied every write that it has answered, so it can answer a read at once.
-        self.ready_read <= (row(f) for f in self.fresh if f.op in READS)
+        self.ready_read <= (row(f) for f in self.fresh if f.op in self._ops.reads)
 
     @rule
     def leap_ahead(self) -> None:
@@ -238,7 +258,8 @@ class Sessions(Operations, Protocol):
         # An entry that is alone in the queue cannot conflict, so it skips all checks.
         self.rivals <= (q for q in self.queue if any(o.index != q.index for o in self.queue))
         # An entry waits for an earlier entry that writes the same path.
-        self.writes <= (row(q, path=path, above=parent_of(path)) for q in self.rivals for path in paths_written(q.op, q.path, q.args))
+        self.writes <= (row(q, path=path, above=parent_of(path)) for q in self.rivals
+                        for path in self._ops.paths_written(q.op, q.path, q.args))
         self.first_write <= (row(w, index=agg.min(w.index)) for w in self.writes)
         self.blocked <= (row(w) for w in self.writes if self.first_write[w].index < w.index)
         # An entry also waits for an earlier entry that writes a directory above its path. Most writes of a tick share a few parent
@@ -257,14 +278,20 @@ class Sessions(Operations, Protocol):
         self.blocked <= ((max(q.index, g.index),) for g in self.given_up for q in self.rivals(session=g.session)
                          if g.reqid < q.acked and g.index != q.index)
         # Apply all other entries now. `waiting` is durable, so a blocked entry survives a crash.
-        self.decree <= (row(q, args=as_logged(q.op, q.args)) for q in self.queue if q not in self.blocked)
-        self.waiting <+ (q for q in self.queue if q in self.blocked)
+        if not self._ops.is_serial:
+            self.decree <= (row(q, args=self._ops.as_logged(q.op, q.args)) for q in self.queue if q not in self.blocked)
+            self.waiting <+ (q for q in self.queue if q in self.blocked)
+        # With `ONE_WRITE_PER_TICK`, apply only the earliest of them.
+        if self._ops.is_serial:
+            earliest = (row(index=agg.min(q.index)) for q in self.queue if q not in self.blocked)
+            self.decree <= (row(q, args=self._ops.as_logged(q.op, q.args)) for e in earliest for q in self.queue(e.index))
+            self.waiting <+ (q for q in self.queue if q.index not in self.decree)
         self.waiting <- (w for w in self.waiting if w.index in self.decree)
 
     @rule
     def attempts(self) -> None:
         # Attempt each write only once. Skip it if it already has an answer, or if its client has acknowledged it.
-        self.attempt <= (row(d) for d in self.decree if d.op in WRITES and d not in self.answered and d not in self.stale)
+        self.attempt <= (row(d) for d in self.decree if d.op in self._ops.writes and d not in self.answered and d not in self.stale)
         # A request number must identify only one request. So if a read has the same number as a decree, the read is ignored.
         self.attempt <= (row(r, index=0, time=self.now) for r in self.ready_read if not self.decree(session=r.session, reqid=r.reqid))
         self.allowed <= (a for a in self.attempt if not self.fault(session=a.session, reqid=a.reqid))
@@ -272,7 +299,9 @@ class Sessions(Operations, Protocol):
     @rule
     def verdicts(self) -> None:
         # A failed request gets the fault with the lowest order, and the message for that fault if there is one.
-        self.verdict <= (row(f, code=agg.argmin(f.code, f.order), result=agg.argmin(in_words(self.reason[f].words), f.order))
+        self.verdict <= (row(f, code=agg.argmin(f.code, f.order),
+                             result=agg.argmin(in_words(self.refusal_words[f].words if f.order == REFUSED else self.reason[f].words),
+                                               f.order))
                          for f in self.fault if f not in self.irrevocable)
         # A rejection is ignored if a decree or an attempt has the same request number. This is because a decree must have the same outcome
         # on all replicas, whatever other requests arrive in its tick.
@@ -282,7 +311,7 @@ class Sessions(Operations, Protocol):
         self.stale <= (row(d) for d in self.decree if d.reqid < self.session[d].acked)
         self.fault <= (row(x, order=0, code="ESTALE") for x in self.stale)
         # A successful request gets its result. Operations without a result return ().
-        self.result <= (row(a, value=()) for a in self.allowed if a.op in SILENT)
+        self.result <= (row(a, value=()) for a in self.allowed if a.op in self._ops.silent)
         self.verdict <= (row(r, code="", result=r.value) for r in self.result if r not in self.withheld)
         # A retry gets the stored answer.
         self.verdict <= (a for r in self.asked for a in self.answered(r) if not self.unfit(session=r.session, reqid=r.reqid))

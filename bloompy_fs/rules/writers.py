@@ -17,8 +17,11 @@ lease, whose number is the id of the file. If the writer dies before the rename,
 """
 
 from bloompy import agg, interface, param, periodic, row, rule, scratch, table
+from bloompy_fs.common.argument_types import ChunkSize, Permission, ReplicaCount
+from bloompy_fs.common.declarations import per_file, read, write
 from bloompy_fs.common.internal_proposals import FORSAKE, LAPSE
-from bloompy_fs.common.operations import ON_EXISTING, UNDER_LEASE, argument
+from bloompy_fs.common.operations import FIELDS, FILE, LEASED, MADE, NOTHING, Route
+from bloompy_fs.common.permissions import LEASE, WRITE, WRITE_PARENT
 from bloompy_fs.rules.namespace import Namespace
 from bloompy_fs.rules.safemode import SafeMode
 
@@ -30,11 +33,15 @@ class Writers(Namespace, SafeMode):
     """The operations `begin`, `tend`, `close` and `recover`, and the expiry of leases."""
 
     # A request to create an unfinished file.
-    to_begin = scratch("session, reqid -> index, path, replication, chunk_size, time")
+    to_begin = write(NOTHING, needs=WRITE_PARENT, replication=ReplicaCount, permission=Permission, chunk_size=ChunkSize, optional=MADE,
+                     returns=FIELDS, route=Route.PARENT, columns="index, path, replication, chunk_size, time")
     # A request of a writer to close its file.
-    to_close = scratch("session, reqid -> path")
-    # A request to take the lease away from the writer of a file, and to close the file.
-    to_recover = scratch("session, reqid -> index, path")
+    to_close = write(FILE, needs=LEASE, lease=int, returns=None, columns="path")
+    # A request to take the lease away from the writer of a file, and to close the file. It returns () if the file is closed
+    # now, or else the lease number of its recovery.
+    to_recover = write(FILE, needs=WRITE, returns=FIELDS, columns="index, path")
+    # A request of an idle writer to renew its lease.
+    to_tend = read(FILE, needs=LEASE, optional=LEASED, returns=None)
 
     # Another writer may take over a file whose writer has been silent for this time.
     soft_limit_s = param(60.0)
@@ -48,7 +55,7 @@ class Writers(Namespace, SafeMode):
     tending = periodic(tend_s)
 
     # The session `holder` may write to this file, under the lease `number`.
-    lease = table("fid: int -> number: int, holder: str", durable=True)
+    lease = per_file("fid: int -> number: int, holder: str")
     # The leader has heard nothing from the writer of this file for `looks` checks in a row.
     quiet = table("fid: int -> looks: int", default=0)
 
@@ -79,8 +86,8 @@ class Writers(Namespace, SafeMode):
         self.to_create <= self.to_begin
         self.unfinished <+ ((b.index,) for b in self.to_begin if b in self.allowed)
         # `create` grants a lease if the client asks for one. Its number is the log index, unless the client has chosen a number.
-        self.lease <+ ((a.index, argument("lease_no", a.op, a.args) or a.index, a.session)
-                       for a in self.allowed(op="create") if argument("lease", a.op, a.args))
+        self.lease <+ ((a.index, self._ops.argument("lease_no", a.op, a.args) or a.index, a.session)
+                       for a in self.allowed(op="create") if self._ops.argument("lease", a.op, a.args))
         # A file is open as long as it has a lease, explicit or implicit.
         self.holding <= (row(x) for x in self.lease)
         self.holding <= (row(u, number=u.fid) for u in self.unfinished)
@@ -89,8 +96,8 @@ class Writers(Namespace, SafeMode):
     @rule
     def faults_of_writers(self) -> None:
         # An `append` without a lease is not a request of the present writer: it asks for a new lease, and appears in `wanting`.
-        self.working <= (row(a, fid=self.found[a].fid, lease=lease) for a in self.attempt if a.op in UNDER_LEASE
-                         for lease in [argument("lease", a.op, a.args)] if lease or a.op != "append")
+        self.working <= (row(a, fid=self.found[a].fid, lease=lease) for a in self.attempt if a.op in self._ops.under_lease
+                         for lease in [self._ops.argument("lease", a.op, a.args)] if lease or a.op != "append")
         # EBADF: the request names a lease that has ended. This shuts out a writer that has lost its file.
         self.fault <= (row(w, order=5, code="EBADF") for w in self.working if w.lease and w.lease != self.holding[w].number)
         # ETXTBSY: the request names no lease, but the file has one. An unfinished file has no row in `lease`, so clients that know nothing
@@ -103,8 +110,8 @@ class Writers(Namespace, SafeMode):
     @rule
     def hide(self) -> None:
         # An unfinished file seems not to exist, unless the request names its implicit lease or is in `OF_WRITERS`.
-        self.fault <= (row(a, order=3, code="ENOENT") for a in self.attempt if a.op in ON_EXISTING and a.op not in OF_WRITERS
-                       for p in self.found(a.path) if p in self.unfinished and argument("lease", a.op, a.args, 0) != p.fid)
+        self.fault <= (row(a, order=3, code="ENOENT") for a in self.attempt if a.op in self._ops.on_existing and a.op not in OF_WRITERS
+                       for p in self.found(a.path) if p in self.unfinished and self._ops.argument("lease", a.op, a.args, 0) != p.fid)
 
     @rule
     def close(self) -> None:
@@ -116,16 +123,10 @@ class Writers(Namespace, SafeMode):
         # Renaming an unfinished file gives it its final name, which closes it.
         self.closed <= (u for r in self.to_rename if r in self.allowed for p in self.found(r) for u in self.unfinished(p))
         self.unfinished <- (row(self.found[r]) for r in self.to_rename if r in self.allowed)
-        # A lease ends when its file is closed or removed.
+        # A lease ends when its file is closed.
         self.lease <- self.closed
-        self.lease <- self.removed
+        # A file that is removed is no longer unfinished.
         self.unfinished <- self.removed
-
-    @rule
-    def move(self) -> None:
-        # The lease travels with a file that moves to another partition.
-        self.belonging <= (row(x, table="lease", values=(x.number, x.holder)) for f in self.leaving for x in self.lease(f))
-        self.lease <+ ((x.fid, number, holder) for x in self.arriving(table="lease") for number, holder in [x.values])
 
     @rule
     def tend(self) -> None:

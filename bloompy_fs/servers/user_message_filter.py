@@ -8,8 +8,9 @@ from __future__ import annotations
 from typing import Any
 
 from bloompy.transports.certificate_subjects import Subject
-from bloompy_fs.common.operations import OPERATIONS
+from bloompy_fs.common.operation_catalog import catalog_of
 from bloompy_fs.common.session_names import groups_of, user_of
+from bloompy_fs.rules.namenode import NameNode
 
 FOR_HDFS = frozenset({"announce", "renew", "renumber", "reserve"})
 """The operations that only the NameNode's own `hdfs://` server may request.
@@ -42,7 +43,8 @@ def _is_for_hdfs(op: str, args: tuple[Any, ...]) -> bool:
     With `lease_no`, an HDFS writer chooses the number of its lease. If users could set it, one user could choose the number of another
     user's lease. Letting that number expire would then end both leases.
     """
-    if op not in OPERATIONS:  # the rules will answer that the operation is unknown
+    operation = catalog_of(NameNode).operations.get(op)
+    if operation is None:  # A subclass declares it, or the rules will answer that it is unknown.
         return False
-    names = *OPERATIONS[op].arguments, *OPERATIONS[op].optional
+    names = *operation.arguments, *operation.optional
     return op in FOR_HDFS or bool(dict(zip(names, args, strict=False)).get("lease_no"))

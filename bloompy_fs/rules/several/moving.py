@@ -2,8 +2,8 @@
 
 For the namespace, `give` removes a file and `take` creates one. In two-phase commit, the old partition attaches the file's metadata to its
 vote. This *cargo* contains the inode, the list of chunks, and the file's *belongings*: its rows in other tables, such as its permissions.
-Each of these tables comes with rules that copy its rows to `belonging` when a file is `leaving`. Further rules insert the rows from
-`arriving` when a file arrives. A subclass can do the same for its own tables, with any number of rows for a file:
+`per_file` generates the rules that copy a table's rows to `belonging` when a file is `leaving`, and that insert the rows from `arriving`.
+A subclass can also write such rules by hand:
 
 ```
 self.belonging <= (row(t, table="tag", values=(t.word,)) for x in self.leaving for t in self.tag(fid=x.fid))
@@ -11,32 +11,40 @@ self.tag <+ ((x.fid, word) for x in self.arriving(table="tag") for (word,) in [x
 self.tag <- (t for x in self.removed for t in self.tag(fid=x.fid))
 ```
 
-The values must be plain, so take objects and named tuples apart. Otherwise the move fails with EXDEV, and changes nothing. It also fails
+Their values must be plain, so take objects and named tuples apart. Otherwise the move fails with EXDEV, and changes nothing. It also fails
 if the new partition has no rule for one of the tables.
 
 The chunks themselves stay on their DataNodes.
 """
 
-from bloompy import agg, row, rule, scratch
+from bloompy import agg, frozendict, row, rule, scratch
+from bloompy_fs.common.argument_types import OtherPath
 from bloompy_fs.common.arriving_tables import listing_added_tables
-from bloompy_fs.common.operations import WRITING
+from bloompy_fs.common.declarations import write
+from bloompy_fs.common.operations import ANYTHING, SOMETHING, WRITING, Route
 from bloompy_fs.common.paths import name_of, parent_of
+from bloompy_fs.common.permissions import WRITE_PARENT
+from bloompy_fs.common.session_names import user_of
 from bloompy_fs.common.two_phase_messages import cargo_fault, sorted_belongings
 from bloompy_fs.rules.several.partitioning import Partitioning
 
 
-class Moving(Partitioning, stages=[listing_added_tables]):
+class Moving(Partitioning, stages=[classmethod(listing_added_tables)]):
     """The operations `give` and `take`, which only transactions use."""
 
     # A request to receive the file that was at `origin`, and to store it at `path`. With `replace`, it may overwrite a file.
-    to_take = scratch("session, reqid -> path, origin, replace")
+    to_take = write(ANYTHING, needs=WRITE_PARENT, origin=OtherPath, replace=bool, returns=None, route=Route.INTERNAL,
+                    columns="path, origin, replace")
+    # A request to hand over the file at `path`, which another partition will store at `target`.
+    to_give = write(SOMETHING, needs=WRITE_PARENT, target=OtherPath, returns=None, route=Route.INTERNAL)
 
     # The chunks that travel with a leaving file, as (seq, chunk, length) for each.
     given_chunks = scratch("fid -> chunks", default=())
     # The cargo of a `give` on which this partition votes in this tick.
     offered_cargo = scratch("session, reqid -> cargo")
-    # A table of a subclass whose rows this partition takes from `arriving`. The stage of this class fills it.
-    added_table = scratch("table")
+    # A table of a subclass whose rows this partition takes from `arriving`, with the feature of that class.
+    # The stage of this class fills it.
+    added_table = scratch("table, feature")
     # A file that this partition hands over in this tick.
     given = scratch("fid")
     # The file that a committed `take` brings. `Transactions.rule_on` fills it.
@@ -56,7 +64,8 @@ class Moving(Partitioning, stages=[listing_added_tables]):
                                for x in packed for b in self.by_id(x))
         # The partition votes no if a decision could not carry the cargo. That is not a `fault`, so the share takes its locks until the
         # abort. Replicas of earlier versions lack this check, and must have the same locks.
-        self.verdict <= (row(o, code=code, result=() if code else o.cargo) for o in self.offered_cargo for code in [cargo_fault(o.cargo)])
+        self.verdict <= (row(o, code=code, result=() if code else o.cargo) for o in self.offered_cargo
+                         for code in [cargo_fault(self._ops, o.cargo)])
 
     @rule
     def give(self) -> None:
@@ -78,3 +87,13 @@ class Moving(Partitioning, stages=[listing_added_tables]):
             self.inode <+- row(x, parent=self.found[parent_of(x.path)].fid, name=name_of(x.path), is_dir=False)
             self.fchunk <+ ((x.fid, seq, chunk, length) for seq, chunk, length in x.chunks)
             self.arriving <= ((x.fid, table, values) for table, values in x.belongings)
+
+    @rule
+    def show_moves_to_subclasses(self) -> None:
+        # Both halves of a move appear as the rename that the client has asked for. So a subclass's check of renames covers moves, too.
+        # Only the partition that takes the file knows `replace`, and only there can a file be in the way.
+        self.checked_request <= (row(a, op="rename", target=target, arguments=frozendict(target=target, into=False, replace=False),
+                                     user=user_of(by) or self.superuser.user) for a in self.attempt(op="give") for target, by in [a.args])
+        self.checked_request <= (row(a, op="rename", path=origin, target=a.path, user=user_of(by) or self.superuser.user,
+                                     arguments=frozendict(target=a.path, into=False, replace=replace))
+                                 for a in self.attempt(op="take") for origin, replace, by in [a.args])

@@ -18,7 +18,7 @@ answers of all partitions.
 
 from bloompy import agg, invariant, row, rule, scratch, table
 from bloompy_fs.common.internal_proposals import OWN_SESSIONS
-from bloompy_fs.common.operations import ANYWHERE, WRITES, paths_sought
+from bloompy_fs.common.operations import paths_sought
 from bloompy_fs.common.paths import above, join, lineage, name_of, parent_of
 from bloompy_fs.placement import COORDINATOR, partition_of
 from bloompy_fs.protocol import REMOTE
@@ -77,7 +77,7 @@ class Partitioning(NameNode):
         self.peek <= self.ready_read
         self.peek <= self.delayed
         self.barred <= (row(r) for r in self.peek for over in lineage(r.path) if self.lock(path=over))
-        self.barred <= (row(r) for r in self.peek if r.op in ("ls", "stat") and r.path in self.lock_in)
+        self.barred <= (row(r) for r in self.peek if r.op in self._ops.at_contents and r.path in self.lock_in)
         self.delayed <+ (r for r in self.peek if r in self.barred)
         self.delayed <- (d for d in self.delayed if d not in self.barred)
 
@@ -85,7 +85,7 @@ class Partitioning(NameNode):
     def come(self) -> None:
         # The id for a new file or chunk is `index * partitions + partition`, so two partitions never give the same id.
         self.coming <= (row(d, index=d.index * len(self.partitions) + self.partition) for d in self.decree
-                        if d.op in WRITES and d.session not in OWN_SESSIONS and d not in self.answered and d not in self.stale)
+                        if d.op in self._ops.writes and d.session not in OWN_SESSIONS and d not in self.answered and d not in self.stale)
         # A request number must identify only one request. So if a read has the same number as a log entry of this tick, the read is
         # ignored.
         self.coming <= (row(r, index=0, time=self.now) for r in self.peek
@@ -117,7 +117,7 @@ class Partitioning(NameNode):
         for c in several:
             if c.op == "mkdir" and self.found[parent_of(c.path)].is_dir:
                 self.whole <= row(c)
-            if c.op in ("rm", "chmod", "chown", "utime") and c in self.on_directory:
+            if c.op in self._ops.on_all_partitions and c.op != "rename" and c in self.on_directory:
                 self.whole <= row(c)
             if c in self.on_directory:
                 self.whole <= (row(a) for a in self.aim(c) if self.found[parent_of(a.path)].is_dir)
@@ -131,13 +131,14 @@ class Partitioning(NameNode):
     def place_requests(self) -> None:
         # Transactions go to the coordinator. A request that concerns no path is handled by the partition that receives it.
         self.exception <= (row(j, partition=COORDINATOR, directory="") for j in self.joint)
-        self.exception <= (row(c, partition=self.partition, directory="") for c in self.coming if c.op in ANYWHERE)
-        # `ls` and `stat` of a directory go to the partition with its files. Only that partition knows how many files there are, and when
-        # they changed.
+        self.exception <= (row(c, partition=self.partition, directory="") for c in self.coming if c.op in self._ops.anywhere)
+        # Reads of a directory, like `ls`, go to the partition with its files. Only that partition knows how many files there are, and
+        # when they changed.
         self.exception <= (row(c, directory=c.path, partition=self.on_directory[c].partition)
-                           for c in self.coming if c.op in ("ls", "stat"))
-        # Each partition answers `summary` of a directory for its own files, and the client adds up the answers.
-        self.exception <= (row(c, partition=self.partition, directory="") for c in self.coming(op="summary") if c in self.on_directory)
+                           for c in self.coming if c.op in self._ops.at_contents)
+        # Each partition answers a read of a subtree, such as `summary`, for its own files. The client merges the answers.
+        self.exception <= (row(c, partition=self.partition, directory="") for c in self.coming
+                           if c.op in self._ops.at_each_partition and c in self.on_directory)
         # Renaming a directory fails if the destination has no parent directory. Only the partition of the destination can tell whether a
         # file is in the way, so that partition reports the error.
         self.exception <= (row(c, partition=self.nearest[self.aim[c].path].partition, directory="") for c in self.coming

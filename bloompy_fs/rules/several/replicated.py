@@ -18,13 +18,14 @@ A DataNode learns the current members with each heartbeat.
 A rule here that has the same name as a rule of `NameNode` overrides it.
 """
 
+from functools import wraps
 from math import inf
-from typing import Any
+from typing import Any, cast
 
-from bloompy import agg, channel, invariant, module, param, row, rule, scratch, table
+from bloompy import Bloom, agg, channel, invariant, module, param, row, rule, scratch, table
 from bloompy_fs.common.internal_proposals import ADOPT, FOUND, LEAP, OWN
-from bloompy_fs.common.log_entry_compatibility import FEATURES, PIPELINES, is_known
-from bloompy_fs.common.operations import MEMBERS, READS, UNKNOWN
+from bloompy_fs.common.log_entry_compatibility import FEATURES, PIPELINES
+from bloompy_fs.common.operations import MEMBERS, UNKNOWN
 from bloompy_fs.rules.several.upgrading import Upgrading, stop_beside
 from bloompy_paxos.multipaxos import MultiPaxos
 from bloompy_paxos.rules.wings.adoption import ADOPTION, Adoption, stop_at
@@ -34,9 +35,9 @@ from bloompy_paxos.snapshots import Snapshots
 class ReplicatedNameNode(
     Snapshots,
     Upgrading,
-    # These tables are the replicated state: a replica that is far behind gets them as a snapshot.
+    # These tables and those from `per_file` are the replicated state: a replica that is far behind gets them as a snapshot.
     state=(
-        *("inode", "fchunk", "truncated", "outgrown", "unfinished", "lease", "rights", "modified", "accessed", "chunk_bytes", "quota"),
+        *("inode", "fchunk", "outgrown", "unfinished", "quota"),
         *("answered", "session", "waiting", "reached", "cluster", "superuser", "readonly", "retiring", "balancing"),
         *("gap", "skipped", "disowned", "full", "reserved", "pipeline", "block_id", "adoption.adopted"),
     ),
@@ -44,7 +45,8 @@ class ReplicatedNameNode(
     """One of several NameNodes that work as one.
 
     Params: those of `NameNode`, and the following params of `MultiPaxos`: members, pulse_s, election_s, window, keep, keep_bytes, keep_s,
-    lease_s. The group uses the `cluster_id` of its first leader.
+    lease_s. The group uses the `cluster_id` of its first leader. `log_features` names further features that the group adopts once all
+    members have them, as for `ReplicatedState`. The NameNode adds its own features, and one for each new write.
     """
 
     # These attributes tell `bloompy ui` how to show a replica. The docstring of `Bloom` explains each of them.
@@ -73,11 +75,14 @@ class ReplicatedNameNode(
     # How long the leader may answer reads without asking a majority again. With 0, it always asks.
     lease_s = param(0.0)
 
+    # The features that this replica understands. `__init__` completes them.
+    log_features: tuple[str, ...] = param(())
+
     # The replicated log.
     log = module(MultiPaxos, members=members, pulse_s=pulse_s, election_s=election_s, window=window, keep=keep, lease_s=lease_s,
                  keep_bytes=keep_bytes, keep_s=keep_s)
     # Decides when the group begins to use a feature that earlier versions lack.
-    adoption = module(Adoption, features=FEATURES)
+    adoption = module(Adoption, features=log_features)
 
     # A request that a follower forwards to the leader.
     passed = channel("@nn: str, client: str, session: str, reqid: int -> acked: int, op: str, path: str, args: tuple")
@@ -102,6 +107,13 @@ class ReplicatedNameNode(
     # The last jump that this replica proposed: its ballot, and how many indexes had been skipped by then.
     sprung = table("-> ballot: tuple, skipped: int")
 
+    @wraps(Bloom.__init__, assigned=())
+    def __init__(self, *arguments: Any, **named: Any) -> None:
+        features = named.pop("log_features", cast(Any, type(self).log_features).default)
+        if isinstance(features, tuple):  # `Bloom` rejects any other value.
+            features = tuple(dict.fromkeys((*FEATURES, *self._ops.features, *features)))
+        super().__init__(*arguments, log_features=features, **named)
+
     def has_members(self) -> bool:
         """Return True: members can be added to this group, and removed from it."""
         return True
@@ -109,10 +121,10 @@ class ReplicatedNameNode(
     def understands(self, op: str, args: tuple[Any, ...]) -> bool:
         """Return whether this NameNode can apply a log entry. The NameNode stops at an entry that it cannot apply.
 
-        A subclass outside `bloompy_fs` may propose operations of its own, so for such a subclass this method accepts all entries.
+        A user's subclass that declares no operation may propose entries of its own, so for such a subclass this method accepts all entries.
         Override this method to accept only the operations that you know.
         """
-        return is_known(op, args) or not type(self).__module__.startswith("bloompy_fs.")
+        return self._ops.is_known(op, args) or (self._ops.is_extended and not self._ops.of_users)
 
     def unpacked(self, command: Any) -> tuple[int, str, str, tuple[Any, ...]]:
         """Return a log entry as (acked, op, path, args). Stop this NameNode if it does not understand the entry."""
@@ -178,6 +190,8 @@ class ReplicatedNameNode(
         self.adoption.adopt <= (d.args[0] for d in self.decree(op=ADOPT))
         # Until the adoption, the rules behave as version 0.1.0 does (see `upgrading.py`).
         self.before_pipelines <= self.adoption.pending(PIPELINES)
+        # New operations wait for their features (see `wings/extensions.py`).
+        self.unadopted_feature <= self.adoption.pending
 
     @invariant
     def no_member_is_too_old(self) -> None:
@@ -234,7 +248,7 @@ class ReplicatedNameNode(
     def reads(self) -> None:
         # Ask the log whether this replica still leads. All reads of a tick share one check, which has the number of the tick as its id.
         for f in self.fresh:
-            if f.op in READS:
+            if f.op in self._ops.reads:
                 self.log.read <= (self.step,)
                 self.look_now <= row(f, id=self.step, upto=UNKNOWN)
         self.look_now <= (k for k in self.looking if k not in self.fresh)

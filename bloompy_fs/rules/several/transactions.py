@@ -26,11 +26,26 @@ puts conflicting transactions into one order. At a participant, a transaction ca
 
 from bloompy import agg, channel, invariant, param, periodic, row, rule, scratch, table
 from bloompy_fs.common.internal_proposals import FORGET, OWN_BARRIERS, RETURNED, TRANSACTIONS
-from bloompy_fs.common.operations import as_logged, paths_sought, paths_written, said_for
+from bloompy_fs.common.log_entry_compatibility import EARLIER_WRITES
+from bloompy_fs.common.operations import paths_sought
 from bloompy_fs.common.paths import ROOT, TRASH, lineage, name_of, parent_of
-from bloompy_fs.common.two_phase_messages import CANCELLED, DECIDE, END, PREPARE, STEPS, UNREACHED, arrival_fault, share_fault, unpacked
+from bloompy_fs.common.session_names import user_of
+from bloompy_fs.common.two_phase_messages import (
+    CANCELLED,
+    DECIDE,
+    END,
+    PREPARE,
+    STEPS,
+    UNREACHED,
+    arrival_fault,
+    share_fault,
+    unpacked,
+    with_words,
+)
 from bloompy_fs.placement import COORDINATOR
 from bloompy_fs.rules.several.moving import Moving
+from bloompy_fs.rules.wings.extensions import not_adopted
+from bloompy_paxos.rules.wings.adoption import stop_at
 
 
 class Transactions(Moving):
@@ -94,6 +109,8 @@ class Transactions(Moving):
     oldest = scratch("-> tx")
     # A share that the coordinator sends to its partition in this tick.
     asking = scratch("tx, partition -> op, path, args")
+    # At a participant: the leader cannot put the share with this request number into its log. `result` has the message for the client.
+    unloggable_share = scratch("number, code, result")
 
     # -- deciding and ending it
 
@@ -126,8 +143,8 @@ class Transactions(Moving):
     def locks(self) -> None:
         # Locks follow from durable tables, so they survive a crash. A participant locks the paths of its share, and the coordinator locks
         # the paths of the whole request.
-        self.lock <= ((path, p.index) for p in self.prepared for path in paths_written(p.op, p.path, p.args))
-        self.lock <= ((path, t.index) for t in self.transaction for path in paths_written(t.op, t.path, t.args))
+        self.lock <= ((path, p.index) for p in self.prepared for path in self._ops.paths_written(p.op, p.path, p.args))
+        self.lock <= ((path, t.index) for t in self.transaction for path in self._ops.paths_written(t.op, t.path, t.args))
         self.lock_need <= (row(k, path=over) for k in self.lock for over in lineage(k.path))
         # While there are locks, even an entry that is alone in the queue must be checked.
         self.rivals <= (q for q in self.queue if self.lock)
@@ -164,14 +181,14 @@ class Transactions(Moving):
         self.begins <= (row(c, tx=c.index, index=c.index // len(self.partitions)) for c in self.coming
                         if self.partition == COORDINATOR and c in self.joint)
         # For a change to a directory, each partition gets the request itself as its share. The share names the user who asked.
-        self.part <= (row(b, partition=number, args=said_for(b.op, b.args, b.session))
+        self.part <= (row(b, partition=number, args=self._ops.said_for(b.op, b.args, b.session))
                       for b in self.begins if b in self.whole for number in range(len(self.partitions)))
         # For a file that moves, the old partition gets a `give`, and the new one a `take`.
         moves = (row(b, goal=a.path, replace=a.replace) for b in self.begins if b in self.crossing for a in self.aim(b))
-        self.part <= (row(m, partition=self.nearest[m.path].partition, op="give", args=said_for("give", (m.goal, ""), m.session))
+        self.part <= (row(m, partition=self.nearest[m.path].partition, op="give", args=self._ops.said_for("give", (m.goal, ""), m.session))
                       for m in moves)
         self.part <= (row(m, partition=self.nearest[m.goal].partition, op="take", path=m.goal,
-                          args=said_for("take", (m.path, m.replace, ""), m.session)) for m in moves)
+                          args=self._ops.said_for("take", (m.path, m.replace, ""), m.session)) for m in moves)
         # The coordinator checks its own share at once, without a further log entry.
         self.trial <= (row(p, session=TRANSACTIONS, reqid=STEPS * p.tx + PREPARE, index=b.index, time=b.time)
                        for b in self.begins for p in self.part((b.tx, self.partition)))
@@ -182,6 +199,8 @@ class Transactions(Moving):
         self.fault <= (row(b, h) for h in self.hopeless for b in self.begins(h))
         self.reason <= (row(b, code=w.code, words=w.words) for h in self.hopeless for b in self.begins(h)
                         for w in self.reason((TRANSACTIONS, STEPS * h.tx + PREPARE, h.code)))
+        self.refusal_words <= (row(b, words=w.words) for h in self.hopeless for b in self.begins(h)
+                               for w in self.refusal_words((TRANSACTIONS, STEPS * h.tx + PREPARE)))
 
     @rule
     def write_down(self) -> None:
@@ -214,7 +233,8 @@ class Transactions(Moving):
         # The leader proposes each well-formed instruction, unless it is answered, forgotten, or already waiting in the log.
         # It also skips a prepare if the transaction's decision has already been applied. The decision has the next request number.
         self.proposal <= (row(i, session=TRANSACTIONS, reqid=i.number, acked=0) for i in self.instruct
-                          if self.leads and not share_fault(i.number, i.op, i.path, i.args)
+                          if self.leads and not share_fault(self._ops, i.number, i.op, i.path, i.args)
+                          and not self.unloggable_share(number=i.number)
                           and (TRANSACTIONS, i.number) not in self.answered and i.number >= STEPS * self.horizon.tx
                           and not self.waiting(session=TRANSACTIONS, reqid=i.number)
                           and (i.op == "decide" or (TRANSACTIONS, i.number + 1) not in self.answered))
@@ -223,6 +243,22 @@ class Transactions(Moving):
         self.trial <= (row(d, tx=d.reqid // STEPS) for d in self.decree(session=TRANSACTIONS)
                        if d.reqid % STEPS == PREPARE and d not in self.answered
                        and (TRANSACTIONS, d.reqid + 1) not in self.answered and d.reqid >= STEPS * self.horizon.tx)
+
+    @rule
+    def vote_against_unknown_shares(self) -> None:
+        # A partition votes no if it lacks the operation, declares other arguments, or has replicas that may lack it.
+        for i in self.instruct:
+            if i.op not in EARLIER_WRITES and i.number % STEPS == PREPARE and self.leads and (TRANSACTIONS, i.number) not in self.answered:
+                if i.op not in self._ops.shares or len(i.args) != len(self._ops.operations[i.op].sent):
+                    self.unloggable_share <= row(i, code="ENOSYS", result=())
+                else:
+                    self.unloggable_share <= (row(i, code=code, result=())
+                                              for code in [share_fault(self._ops, i.number, i.op, i.path, i.args)] if code)
+                    self.unloggable_share <= (row(i, code="EAGAIN", result=(not_adopted(i.op),))
+                                              for feature in self._ops.features_of(i.op) if feature in self.unadopted_feature)
+        # This vote is not in the log, so the partition may still vote yes later. That is safe: an abort goes to all participants.
+        self.instructed <~ (row(u, address=address, partition=self.partition) for u in self.unloggable_share
+                            for address in self.partitions[COORDINATOR])
 
     @rule
     def speak_for_others(self) -> None:
@@ -240,9 +276,9 @@ class Transactions(Moving):
             self.prepared <+ row(t)
             # A yes to a `give` has the file that moves (`Moving.pack`). A yes to a `take` names the added tables that the file may bring.
             if t.op not in ("give", "take"):
-                self.result <= row(t, value=())
+                self.verdict <= row(t, code="", result=())
             if t.op == "take":
-                self.result <= row(t, value=tuple(sorted(a.table for a in self.added_table)))
+                self.result <= row(t, value=tuple(sorted({a.table for a in self.added_table if a.feature not in self.unadopted_feature})))
         # Send each outcome to the coordinator, for a prepare and for a decision alike. A repeated instruction gets the stored answer.
         self.instructed <~ (row(v, address=address, number=v.reqid, partition=self.partition) for v in self.verdict(session=TRANSACTIONS)
                             if self.leads and self.partition != COORDINATOR for address in self.partitions[COORDINATOR])
@@ -255,7 +291,9 @@ class Transactions(Moving):
     def count(self) -> None:
         # Collect the votes: those from earlier ticks, those that arrive now, and the coordinator's own.
         self.counted <= self.ballot
-        self.counted <= (row(s, code=i.code, cargo=i.result) for i in self.instructed if i.number % STEPS == PREPARE
+        # If a partition's no and its later yes arrive together, the no counts.
+        self.counted <= (row(s, code=agg.max(i.code), cargo=agg.argmax(i.result, i.code))
+                         for i in self.instructed if i.number % STEPS == PREPARE
                          for s in self.share((i.number // STEPS, i.partition)) if s in self.transaction and s not in self.ballot)
         self.counted <= (row(t, partition=self.partition, code=a.code, cargo=a.result)
                          for t in self.transaction for a in self.answered((TRANSACTIONS, STEPS * t.tx + PREPARE)))
@@ -263,11 +301,13 @@ class Transactions(Moving):
         self.ballot <- (b for b in self.ballot if b not in self.transaction)
         self.missing <= (row(s) for s in self.share if s in self.transaction and s not in self.counted)
         # If several partitions object, prefer the error of a `give` to that of a `take`. After that, prefer the lowest partition.
-        self.objection <= (row(c, code=agg.argmin(c.code, (self.share[c].op == "take", c.partition))) for c in self.counted if c.code)
+        # A subclass's message must reach the client. Earlier versions do not expect one in a decision, but they cannot adopt a class.
+        self.objection <= (row(c, code=agg.argmin(code, (self.share[c].op == "take", c.partition))) for c in self.counted if c.code
+                           for code in [with_words(c.code, c.cargo) if self._ops.is_extended and not self.unadopted_feature else c.code])
         self.freight <= (row(c) for c in self.counted(code="") if self.share[c].op == "give")
         # Both partitions of a move have voted yes, but the new one has not seen the cargo. So the coordinator checks that it can take it.
         self.objection <= (row(f, code=code) for f in self.freight for c in self.counted(tx=f.tx, code="") if self.share[c].op == "take"
-                           for code in [arrival_fault(f.cargo, c.cargo)] if code)
+                           for code in [arrival_fault(self._ops, f.cargo, c.cargo)] if code)
 
     @rule
     def decide(self) -> None:
@@ -299,7 +339,7 @@ class Transactions(Moving):
         for r in self.ruling(commit=True):
             for p in self.prepared(r):
                 self.lookup <= ((path, parent_of(path), name_of(path)) for path in paths_sought(p.op, p.path, p.args))
-                self.attempt <= row(r, index=r.tx, op=p.op, path=p.path, args=as_logged(p.op, p.args))
+                self.attempt <= row(r, index=r.tx, op=p.op, path=p.path, args=self._ops.as_logged(p.op, p.args))
             # A subclass may have checks that no lock keeps true, such as a limit on all files. The other partitions commit regardless.
             self.irrevocable <= row(r)
             if self.prepared(r, op="take"):
@@ -325,13 +365,28 @@ class Transactions(Moving):
         for c in concluded:
             self.transaction <- row(c)
             if not c.commit:
-                self.fault <= row(c, order=0)
+                code, _, words = c.code.partition(" ")
+                self.fault <= row(c, order=0, code=code)
+                if words:
+                    self.reason <= row(c, code=code, words=words)
             if c.commit:
                 # A move returns the new path of the file. Any other request returns the result of the coordinator's own share.
                 self.result <= (row(c, value=(s.path,)) for s in self.share(tx=c.tx, op="take"))
-                if not self.share(tx=c.tx, op="take"):
+                if c.op in self._ops.with_checked_result:
+                    self.verdict <= (row(c, code=r.code, result=r.result) for r in self.checked_result((TRANSACTIONS, c.step)))
+                elif not self.share(tx=c.tx, op="take"):
                     self.result <= row(c, value=self.result[TRANSACTIONS, c.step].value)
             self.answered <+ (v for v in self.verdict(c))
+
+    @rule
+    def show_transactions_to_subclasses(self) -> None:
+        # A write that needs a transaction ends at the coordinator: at once if it is hopeless, or else with the decision.
+        self.write_outcome <= (row(b, index=b.tx, code=v.code, arguments=self._ops.named_arguments(b.op, b.args),
+                                   user=user_of(b.session) or self.superuser.user)
+                               for b in self.begins if b not in self.begun for v in self.verdict(b))
+        self.write_outcome <= (row(t, index=t.tx, code=v.code, arguments=self._ops.named_arguments(t.op, self._ops.as_logged(t.op, t.args)),
+                                   user=user_of(t.session) or self.superuser.user)
+                               for r in self.ruling for t in self.transaction(r) for v in self.verdict(t))
 
     @rule
     def say_decide(self) -> None:
@@ -381,6 +436,11 @@ class Transactions(Moving):
         # The stored vote for a `give` is the cargo, which begins with the id of the file.
         self.outgoing <= ((a.result[0],) for p in self.prepared(op="give")
                           for a in self.answered((TRANSACTIONS, STEPS * p.tx + PREPARE), code=""))
+
+    @invariant
+    def it_can_apply_what_it_has_prepared(self) -> None:
+        """Stop a partition that has voted for an operation, and was then started without its class. It would skip a committed write."""
+        (p for p in self.prepared if p.op not in self._ops.shares and stop_at(f"a transaction with the operation {p.op}"))
 
     @invariant
     def what_is_committed_was_prepared(self) -> None:

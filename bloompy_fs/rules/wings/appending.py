@@ -15,7 +15,10 @@ The base may have far fewer replicas than a new chunk would get. In that case th
 """
 
 from bloompy import agg, row, rule, scratch
-from bloompy_fs.common.operations import NONE, WRITING, with_added
+from bloompy_fs.common.argument_types import Name, Names
+from bloompy_fs.common.declarations import write
+from bloompy_fs.common.operations import FIELDS, FILE, LEASED, NAMED, NONE, WRITING
+from bloompy_fs.common.permissions import LEASE
 from bloompy_fs.placement import heirs_of, spread
 from bloompy_fs.rules.chunks import Chunks
 
@@ -26,7 +29,8 @@ class Appending(Chunks):
     # A request to append. The leader has added three values: the id `base`, the DataNodes in `chain`, and `silent`, which is an expired
     # lease that the request may take over. `lease` is the lease that the writer already has, or 0. `lease_no` is the number that it wants
     # for a new lease, or 0.
-    to_append = scratch("session, reqid -> index, path, base, chain, silent, lease, lease_no")
+    to_append = write(FILE, needs=LEASE, host=Name, excluded=Names, adds=("base", "chain", "silent"), optional={**LEASED, **NAMED},
+                      returns=FIELDS, columns="index, path, base, chain, silent, lease, lease_no")
 
     # -- at the leader, before the proposal
 
@@ -73,7 +77,7 @@ class Appending(Chunks):
                        for r in self.resumed)
         # Only the leader knows whether the present writer is silent, so that fact goes into the log entry, too.
         self.replaced <= (row(r, self.holding[r]) for r in self.resumed if r in self.recoverable)
-        self.proposal <= (row(f, args=with_added(f.op, f.args, self.base[f].chunk, self.heirs[f].chain, self.replaced[f].number))
+        self.proposal <= (row(f, args=self._ops.with_added(f.op, f.args, self.base[f].chunk, self.heirs[f].chain, self.replaced[f].number))
                           for f in self.unprepared(op="append"))
 
     @rule

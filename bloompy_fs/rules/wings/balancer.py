@@ -12,7 +12,11 @@ considered for each chunk.
 from typing import Any
 
 from bloompy import agg, row, rule, scratch, table
+from bloompy_fs.common.argument_types import Threshold
+from bloompy_fs.common.declarations import read, write
 from bloompy_fs.common.internal_proposals import BALANCED
+from bloompy_fs.common.operations import EVERYWHERE, FIELDS, Route
+from bloompy_fs.common.permissions import ANYONE, SUPERUSER
 from bloompy_fs.placement import spread
 from bloompy_fs.rules.wings.patrol import Patrol
 
@@ -34,7 +38,9 @@ class Balancer(Patrol):
 
     # A request to balance until the usage of each disk is within `threshold` of the mean. `threshold` is a fraction of the disk's size.
     # A negative value stops the balancer.
-    to_balance = scratch("session, reqid -> index, threshold")
+    to_balance = write(EVERYWHERE, needs=SUPERUSER, threshold=Threshold, returns=None, route=Route.EACH, columns="index, threshold")
+    # A request for the progress of the balancer.
+    to_balancer = read(EVERYWHERE, needs=ANYONE, returns=FIELDS)
 
     # Has a row while the balancer runs. `no` is the index of the log entry that started this run.
     balancing = table("-> threshold: float, no: int", durable=True)

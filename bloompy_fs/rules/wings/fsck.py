@@ -4,7 +4,11 @@ A file is *flawed* if it has missing or under-replicated chunks, has corrupt rep
 """
 
 from bloompy import agg, row, rule, scratch
+from bloompy_fs.common.argument_types import OtherPath, PageSize
+from bloompy_fs.common.declarations import read
+from bloompy_fs.common.operations import EVERYWHERE, FIELDS
 from bloompy_fs.common.paths import is_under
+from bloompy_fs.common.permissions import ANYONE
 from bloompy_fs.rules.wings.shortages import Shortages
 
 
@@ -12,7 +16,7 @@ class Fsck(Shortages):
     """The operation `fsck`."""
 
     # A request for at most `limit` flawed files at or below the path `below`, starting after the path `after`.
-    to_fsck = scratch("session, reqid -> below, after, limit")
+    to_fsck = read(EVERYWHERE, needs=ANYONE, below_=OtherPath, after=str, limit=PageSize, returns=FIELDS, columns="below, after, limit")
 
     # One problem of a file. `kind` is "short" (under-replicated), "lost" (missing), "corrupt" or "writing".
     flaw = scratch("fid, kind, chunk, node")

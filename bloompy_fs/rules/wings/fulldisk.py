@@ -11,7 +11,6 @@ so all replicas reject the same requests. A new leader with enough free space sw
 
 from bloompy import interface, row, rule, table
 from bloompy_fs.common.internal_proposals import ROOM
-from bloompy_fs.common.operations import CHANGES
 from bloompy_fs.rules.safemode import SafeMode
 
 SPARING = frozenset({"rm", "truncate", "setrep", "rename", "give", "commit", "announce", "abandon", "close", "recover"})
@@ -45,4 +44,4 @@ class FullDisk(SafeMode):
     def take_nothing_in(self) -> None:
         # In safe mode the request fails with EROFS instead. Both faults have order 1, so only one of them may be derived.
         self.fault <= (row(a, order=1, code="ENOSPC") for f in self.full for a in self.attempt
-                       if a.op in CHANGES and a.op not in SPARING and not self.readonly)
+                       if a.op in self._ops.changes and a.op not in SPARING and not self.readonly)

@@ -10,7 +10,10 @@ HDFS clients name no path in these requests. The id of the chunk and the number 
 """
 
 from bloompy import row, rule, scratch, table
-from bloompy_fs.common.operations import NONE
+from bloompy_fs.common.argument_types import Names
+from bloompy_fs.common.declarations import read, write
+from bloompy_fs.common.operations import EVERYWHERE, FIELDS, NONE, Route
+from bloompy_fs.common.permissions import ANYONE
 from bloompy_fs.common.session_names import user_of
 from bloompy_fs.rules.wings.permissions import Permissions
 
@@ -19,9 +22,12 @@ class Generations(Permissions):
     """The operations `renew`, `reserve` and `renumber`."""
 
     # A request for a new id for this chunk. The log index of the request becomes that id.
-    to_reserve = scratch("session, reqid -> index, chunk, lease")
+    to_reserve = write(EVERYWHERE, needs=ANYONE, chunk=int, lease=int, returns=FIELDS, route=Route.EACH, columns="index, chunk, lease")
     # A request to replace the id `chunk` by the reserved id `successor`. `nodes` are the DataNodes of the new pipeline.
-    to_renumber = scratch("session, reqid -> chunk, lease, successor, nodes")
+    to_renumber = write(EVERYWHERE, needs=ANYONE, chunk=int, successor=int, lease=int, nodes=Names, optional={"nodes": ()}, returns=None,
+                        route=Route.EACH, columns="chunk, lease, successor, nodes")
+    # A request to renew the lease of all files that have this lease number.
+    to_renew = read(EVERYWHERE, needs=ANYONE, lease=int, returns=None)
 
     # This id is reserved for a chunk of the file `fid`.
     reserved = table("chunk: int -> fid: int", durable=True)

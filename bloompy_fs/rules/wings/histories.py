@@ -10,7 +10,9 @@ because the old and the new chunk would share one file on disk. And it does not 
 """
 
 from bloompy import agg, row, rule, scratch
-from bloompy_fs.common.operations import with_added
+from bloompy_fs.common.declarations import write
+from bloompy_fs.common.operations import EVERYWHERE, Route
+from bloompy_fs.common.permissions import SUPERUSER
 from bloompy_fs.placement import SOON, index_of, is_given
 from bloompy_fs.rules.replication import Replication
 from bloompy_fs.rules.wings.appending import Appending
@@ -20,7 +22,7 @@ class Histories(Appending, Replication):
     """Recognizes orphaned chunks, and implements the operation `disown`."""
 
     # A request to give up all orphaned chunks. The leader has added `upto`, the highest log index among them.
-    to_disown = scratch("session, reqid -> upto")
+    to_disown = write(EVERYWHERE, needs=SUPERUSER, adds=("upto",), returns=None, route=Route.EACH, columns="upto")
 
     # All ranges of indexes that the log has skipped, as one sorted tuple of (after, upto).
     gaps = scratch("-> all", default=())
@@ -52,6 +54,6 @@ class Histories(Appending, Replication):
         # Orphans are known from block reports, which differ between NameNodes. So the leader writes the highest index of the orphans into
         # the log entry.
         latest = max((index_of(u.chunk, len(self.partitions)) for u in self.orphan), default=0)
-        self.proposal <= (row(f, args=with_added(f.op, f.args, latest)) for f in self.unprepared(op="disown"))
+        self.proposal <= (row(f, args=self._ops.with_added(f.op, f.args, latest)) for f in self.unprepared(op="disown"))
         # Chunks up to that index are no longer orphaned, and are deleted like other garbage.
         self.disowned <+- ((max(d.upto, self.disowned.upto),) for d in self.to_disown if d in self.allowed)

@@ -7,7 +7,10 @@ length, under a new id.
 """
 
 from bloompy import agg, row, rule, scratch
-from bloompy_fs.common.operations import WRITING
+from bloompy_fs.common.argument_types import FileSize, Sources
+from bloompy_fs.common.declarations import write
+from bloompy_fs.common.operations import FILE, WRITING
+from bloompy_fs.common.permissions import WRITE
 from bloompy_fs.rules.chunks import Chunks
 
 
@@ -29,9 +32,9 @@ class Lengths(Chunks):
     """The operations `truncate` and `concat`."""
 
     # A request to shorten a file to `size` bytes.
-    to_truncate = scratch("session, reqid -> index, path, size")
+    to_truncate = write(FILE, needs=WRITE, size=FileSize, returns=None, columns="index, path, size")
     # A request to move the chunks of the files `sources` to the end of the file at `path`, and to remove those files.
-    to_concat = scratch("session, reqid -> path, sources")
+    to_concat = write(FILE, needs=WRITE, sources=Sources, returns=None, columns="path, sources")
 
     # An allowed truncation, with (seq, length) for each committed chunk of its file.
     stretch = scratch("session, reqid -> fid, size, chunks")
@@ -62,10 +65,6 @@ class Lengths(Chunks):
         self.still_read <+- (row(self.fchunk[s.fid, s.seq]) for s in self.shortened if not s.length and s in self.reading)
         # Record the truncation. Readers use it to notice that the file has lost bytes.
         self.truncated <+- (row(t, p) for t in self.to_truncate if t in self.allowed for p in self.found(t) if t.size < self.fsize[p].size)
-        self.truncated <- self.removed
-        # That record travels with a file that moves to another partition.
-        self.belonging <= (row(t, table="truncated", values=(t.index,)) for x in self.leaving for t in self.truncated(x))
-        self.truncated <+ ((x.fid, index) for x in self.arriving(table="truncated") for (index,) in [x.values])
 
     @rule
     def concat(self) -> None:

@@ -2,10 +2,12 @@
 
 from operator import itemgetter
 
-from bloompy import agg, aggregate, row, rule, scratch, table
-from bloompy_fs.common.operations import CHUNK_BYTES, argument
+from bloompy import agg, aggregate, row, rule, scratch
+from bloompy_fs.common.argument_types import PageSize
+from bloompy_fs.common.declarations import per_file, read
+from bloompy_fs.common.operations import CHUNK_BYTES, DIRECTORY, FIELDS, LEASED, SOMETHING
 from bloompy_fs.common.paths import signed_key
-from bloompy_fs.common.permissions import permission_of
+from bloompy_fs.common.permissions import ANYONE, READ_EXECUTE, permission_of
 from bloompy_fs.common.session_names import SUPERGROUP
 from bloompy_fs.rules.wings.permissions import Permissions
 from bloompy_fs.rules.wings.times import Times
@@ -31,10 +33,14 @@ class Listings(Permissions, Times):
     """The operations `ls` and `stat`."""
 
     # A request for at most `limit` entries of a directory. Only names that sort after `after` are returned.
-    to_ls = scratch("session, reqid -> path, after, limit")
+    # With `signed`, names are compared as signed bytes, as HDFS does.
+    to_ls = read(DIRECTORY, needs=READ_EXECUTE, after=str, limit=PageSize, optional={"signed": False}, returns=FIELDS,
+                 columns="path, after, limit")
+    # A request for the status of a path. To find an unfinished file, it must name the file's lease.
+    to_stat = read(SOMETHING, needs=ANYONE, optional=LEASED, returns=FIELDS)
 
     # The chunk size of a file. Files with the default size have no row.
-    chunk_bytes = table("fid: int -> size: int", durable=True, default=CHUNK_BYTES)
+    chunk_bytes = per_file("fid: int -> size: int", default=CHUNK_BYTES)
     # The writer of this file has announced `size` bytes beyond the committed ones. `Pipelines` fills it.
     uncommitted = scratch("fid -> size", default=0)
     # How many entries a directory has, including unfinished files.
@@ -54,7 +60,7 @@ class Listings(Permissions, Times):
 
     def is_extended(self) -> bool:
         """Return whether this is a user's subclass, and not one of our own NameNodes."""
-        return not type(self).__module__.startswith("bloompy_fs.")
+        return self._ops.is_extended
 
     @rule
     def count_children(self) -> None:
@@ -63,12 +69,8 @@ class Listings(Permissions, Times):
 
     @rule
     def sizes_of_chunks(self) -> None:
-        # Record the chunk size of a new file, unless it is the default. The row is deleted with the file, and follows the file to another
-        # partition.
+        # Record the chunk size of a new file, unless it is the default.
         self.chunk_bytes <+ ((c.index, c.chunk_size) for c in self.to_create if c.chunk_size not in (0, CHUNK_BYTES) and c in self.allowed)
-        self.chunk_bytes <- self.removed
-        self.belonging <= (row(c, table="chunk_bytes", values=(c.size,)) for x in self.leaving for c in self.chunk_bytes(x))
-        self.chunk_bytes <+ ((x.fid, size) for x in self.arriving(table="chunk_bytes") for (size,) in [x.values])
 
     @rule
     def tell(self) -> None:
@@ -87,7 +89,7 @@ class Listings(Permissions, Times):
     @rule
     def look(self) -> None:
         # Sort the entries after `after`, in the order that the client wants. Unfinished files are hidden.
-        self.signed_order <= (row(a) for a in self.allowed(op="ls") if argument("signed", a.op, a.args))
+        self.signed_order <= (row(a) for a in self.allowed(op="ls") if self._ops.argument("signed", a.op, a.args))
         self.sorted_names <= (row(a, parent=i.parent, entries=by_name(i.name, i.fid)) for a in self.to_ls if a in self.allowed
                               and a not in self.signed_order
                               for i in self.inode(parent=self.found[a].fid) if i.name > a.after and i not in self.unfinished)

@@ -10,12 +10,18 @@ A DataNode that is being decommissioned can be stopped when all of these conditi
 """
 
 from bloompy import agg, row, rule, scratch
+from bloompy_fs.common.declarations import read
+from bloompy_fs.common.operations import EVERYWHERE, FIELDS
+from bloompy_fs.common.permissions import ANYONE
 from bloompy_fs.rules.replication import Replication
 from bloompy_fs.rules.wings.appending import Appending
 
 
 class Members(Appending, Replication):
     """The operation `datanodes`, and the end of decommissioning."""
+
+    # A request for the list of DataNodes.
+    to_datanodes = read(EVERYWHERE, needs=ANYONE, returns=FIELDS)
 
     # How many chunks of a decommissioning DataNode still have too few replicas elsewhere.
     needed = scratch("node -> chunks", default=0)

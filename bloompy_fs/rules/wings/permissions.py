@@ -2,7 +2,7 @@
 
 A new file belongs to the user who creates it, and to the group of its directory. To reach a path, a user needs EXECUTE on all directories
 above it. To add or remove a name, a user needs WRITE on its directory. In a sticky directory, only the owner of an entry or of the
-directory may remove the entry. `bloompy_fs.common.permissions` lists what else each operation needs.
+directory may remove the entry. The declaration of each operation says what else it needs.
 
 The check has three steps. `need` lists the access that a request needs. `denied` lists the access that the user lacks.
 The rule `say_why_not` turns each denial into an error.
@@ -14,24 +14,23 @@ The session of a request names its user (`bloompy_fs.common.session_names`). Req
 """
 
 from bloompy import agg, param, row, rule, scratch, table
-from bloompy_fs.common.operations import MAKING, UNDER_LEASE, argument
+from bloompy_fs.common.argument_types import Actions, Permission, UserName
+from bloompy_fs.common.declarations import per_file, read, write
+from bloompy_fs.common.operations import AS_EVER, SOMETHING, Route
 from bloompy_fs.common.paths import ancestors, join, parent_of
 from bloompy_fs.common.permissions import (
+    ANYONE,
     EXECUTE,
-    FOR_SUPERUSER,
     GIVE,
     JOIN,
-    NAMING,
     OWNER,
     READ,
     READ_EXECUTE,
     STICKY,
-    TAKING_OUT,
     TELLING_PATHS,
     USUAL,
     WRITE,
-    access_below,
-    access_to,
+    access_for,
     code_of,
     denial,
     denied_to_all_but_superuser,
@@ -40,7 +39,6 @@ from bloompy_fs.common.permissions import (
     is_sticky,
     kept,
     owner_of,
-    permission_asked,
     permission_of,
 )
 from bloompy_fs.common.session_names import MARK, groups_of, is_bound, user_of
@@ -49,12 +47,14 @@ from bloompy_fs.rules.wings.shortages import Shortages
 
 
 class Permissions(Shortages, Lengths):
-    """The operations `chmod` and `chown`, and the permission checks for all operations."""
+    """The operations `chmod`, `chown` and `access`, and the permission checks for all operations."""
 
     # A request to set the permission bits of a path.
-    to_chmod = scratch("session, reqid -> path, permission")
+    to_chmod = write(SOMETHING, needs=OWNER, permission=Permission, returns=None, columns="path, permission")
     # A request to set the owner and the group of a path; "" leaves a value as it is.
-    to_chown = scratch("session, reqid -> path, owner, group")
+    to_chown = write(SOMETHING, needs=OWNER, owner=UserName, group=UserName, returns=None, columns="path, owner, group")
+    # A user asks whether they may do all `actions` at the path, such as "r" or "wx". "" only asks whether they can reach it.
+    to_access = read(SOMETHING, needs=ANYONE, actions=Actions, returns=None, route=Route.PARENT)
 
     # The name that the superuser gets at the first start.
     founder = param("superuser")
@@ -62,7 +62,7 @@ class Permissions(Shortages, Lengths):
     superuser = table("-> user: str", durable=True, default="")
     # The owner, group and permission bits of an inode. An empty owner or group, and the permission `AS_EVER`, stand for the defaults.
     # Most inodes have only defaults, and need no row.
-    rights = table("fid: int -> owner: str, group: str, permission: int", durable=True, default=USUAL, packed=True)
+    rights = per_file("fid: int -> owner: str, group: str, permission: int", default=USUAL, packed=True)
 
     # `who` is the session of the user for whom a request is made. In a transaction it differs from the request's own session.
     speaker = scratch("session, reqid -> who", default="")
@@ -91,13 +91,10 @@ class Permissions(Shortages, Lengths):
     @rule
     def own(self) -> None:
         # A new inode gets its creator as owner, the group of its directory, and the requested bits. Defaults are not stored.
-        made = (row(fid=a.index, owner=owner_of(self.speaker[a].who, self.superuser.user), permission=permission_asked(a.op, a.args),
-                    group=self.rights[self.found[parent_of(a.path)]].group) for a in self.allowed if a.op in MAKING)
+        made = (row(fid=a.index, owner=owner_of(self.speaker[a].who, self.superuser.user),
+                    permission=kept(self._ops.argument("permission", a.op, a.args, AS_EVER), a.op == "mkdir"),
+                    group=self.rights[self.found[parent_of(a.path)]].group) for a in self.allowed if a.op in self._ops.making)
         self.rights <+ (row(m) for m in made if (m.owner, m.group, m.permission) != USUAL)
-        self.rights <- self.removed
-        # The row travels with a file that moves to another partition.
-        self.belonging <= (row(r, table="rights", values=(r.owner, r.group, r.permission)) for x in self.leaving for r in self.rights(x))
-        self.rights <+ ((x.fid, owner, group, permission) for x in self.arriving(table="rights") for owner, group, permission in [x.values])
 
     @rule
     def change(self) -> None:
@@ -118,15 +115,15 @@ class Permissions(Shortages, Lengths):
     @rule
     def who_writes(self) -> None:
         # A writer may continue if it names the file's current lease, and its user is the one who got that lease.
-        self.leased <= (row(b, p, number=argument("lease", b.op, b.args))
-                        for b in self.bound if b.op in UNDER_LEASE for p in self.found(b.path))
+        self.leased <= (row(b, p, number=self._ops.argument("lease", b.op, b.args))
+                        for b in self.bound if b.op in self._ops.under_lease for p in self.found(b.path))
         self.entitled <= (row(w) for w in self.leased for x in self.lease(w, number=w.number) for b in self.bound(w)
                           if user_of(x.holder) == b.user)
         # The implicit lease of an unfinished file belongs to the owner of that file.
         self.entitled <= (row(w) for w in self.leased for u in self.unfinished(w) for b in self.bound(w)
                           if w.number == w.fid and self.rights[w].owner == b.user)
         # Any other writer needs WRITE on the file.
-        self.need <= (row(b, access=WRITE) for b in self.bound if b.op in UNDER_LEASE and b not in self.entitled)
+        self.need <= (row(b, access=WRITE) for b in self.bound if b.op in self._ops.under_lease and b not in self.entitled)
 
     @rule
     def what_they_need(self) -> None:
@@ -134,8 +131,13 @@ class Permissions(Shortages, Lengths):
         # removing a name needs WRITE on the parent.
         for b in self.bound:
             self.need <= (row(b, path=over, access=EXECUTE) for over in ancestors(b.path))
-            self.need <= (row(b, access=access) for access in access_to(b.op, b.args))
-            if b.op in NAMING:
+            if b.op in self._ops.needing_access:
+                self.need <= row(b, access=self._ops.operations[b.op].needs)
+            if b.op == "access":
+                self.need <= row(b, access=access_for(b.args[0]))
+            if b.op == "create" and self._ops.argument("replace", b.op, b.args):
+                self.need <= row(b, access=WRITE)
+            if b.op in self._ops.naming:
                 self.need <= row(b, path=parent_of(b.path), access=WRITE)
         # A rename also needs EXECUTE on the directories above its destination, and WRITE on the destination's parent.
         for g in self.goal:
@@ -151,12 +153,14 @@ class Permissions(Shortages, Lengths):
                 self.need <= (row(t, path=over, access=EXECUTE) for over in ancestors(t.path))
                 self.need <= row(t, path=parent_of(t.path), access=WRITE)
         # `rm -r` empties every directory of the subtree, so it needs access to each non-empty directory there.
-        # `Summaries` adds its own requests to `within`, to get the same walk and check.
+        # It walks the subtree only for that check. The rules of every other operation with `below=` need the subtree themselves.
+        self.within <= (row(a, p) for a in self.attempt if a.op in self._ops.on_subtrees and a.op != "rm"
+                        for p in self.found(a.path, is_dir=True))
         self.within <= (row(r, p) for r in self.to_rm(recursive=True) if r in self.bound for p in self.found(r.path, is_dir=True))
         self.within <= (row(w, path=join(w.path, i.name), fid=i.fid)
                         for w in self.within for i in self.inode(parent=w.fid) if i.is_dir)
-        self.need <= (row(w, access=access) for w in self.within for b in self.bound(w) for access in access_below(b.op)
-                      if self.inode(parent=w.fid))
+        self.need <= (row(w, access=self._ops.operations[b.op].below) for w in self.within for b in self.bound(w)
+                      if b.op in self._ops.on_subtrees and self.inode(parent=w.fid))
 
     @rule
     def what_they_may(self) -> None:
@@ -170,7 +174,7 @@ class Permissions(Shortages, Lengths):
                         if (m.is_dir or n.access != EXECUTE or (b.op == "access" and n.path == b.path))
                         and not is_allowed(n.access, b.user, b.groups, m.owner, group_of(m.group), m.permission))
         # In a sticky directory, the user must own the entry or the directory.
-        self.taken <= (row(b) for b in self.bound if b.op in TAKING_OUT)
+        self.taken <= (row(b) for b in self.bound if b.op in self._ops.taking_out)
         self.taken <= (row(g) for g in self.goal if g in self.bound)
         self.taken <= (row(t) for t in self.concat_source if t in self.bound)
         self.denied <= (row(t, access=STICKY) for t in self.taken for b in self.bound(t) for m in self.mode(t.path)
@@ -178,8 +182,8 @@ class Permissions(Shortages, Lengths):
 
     @rule
     def what_owners_may(self) -> None:
-        # Only the owner may use `chmod` and `chown`. The owner cannot give the file away, and can only choose one of their own groups.
-        self.denied <= (row(b, access=OWNER) for b in self.bound if b.op in ("chmod", "chown")
+        # Some operations are only for the owner. The owner cannot give the file away, and can only choose one of their own groups.
+        self.denied <= (row(b, access=OWNER) for b in self.bound if b.op in self._ops.for_owner
                         for m in self.mode(b.path) if m.owner != b.user)
         self.denied <= (row(c, access=GIVE) for c in self.to_chown for b in self.bound(c) if c.owner not in ("", b.user))
         self.denied <= (row(c, access=JOIN) for c in self.to_chown for b in self.bound(c) if c.group not in ("", *b.groups))
@@ -201,6 +205,6 @@ class Permissions(Shortages, Lengths):
                                                  m.permission)))
                         for d in self.denied for b in self.bound(d) for m in self.mode(d.path))
         # Only the superuser may use administrative operations. Reject other users' requests before they reach the log.
-        too_much = (row(r) for r in self.asked if r.op in FOR_SUPERUSER and is_bound(r.session, self.superuser.user))
+        too_much = (row(r) for r in self.asked if r.op in self._ops.for_superuser and is_bound(r.session, self.superuser.user))
         self.unfit <= (row(r, order=2, code="EACCES") for r in too_much)
         self.reason <= (row(r, code="EACCES", words=denied_to_all_but_superuser(r.session)) for r in too_much)

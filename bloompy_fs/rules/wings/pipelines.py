@@ -11,8 +11,12 @@ The lease of an HDFS client has a negative number. A file system with several pa
 """
 
 from bloompy import agg, interface, param, row, rule, scratch, table
+from bloompy_fs.common.argument_types import ChunkLength
+from bloompy_fs.common.declarations import write
 from bloompy_fs.common.internal_proposals import OWN
 from bloompy_fs.common.open_chunk_queries import PipelineMessages
+from bloompy_fs.common.operations import FILE, LEASED
+from bloompy_fs.common.permissions import LEASE
 from bloompy_fs.rules.wings.generations import Generations
 from bloompy_fs.rules.wings.listings import Listings
 from bloompy_fs.rules.wings.members import Members
@@ -27,7 +31,7 @@ class Pipelines(Generations, Listings, Members, PipelineMessages):
     """Records the pipeline of each open chunk, and implements the operation `announce`."""
 
     # A writer says that the DataNodes have acknowledged `length` bytes of its open chunk.
-    to_announce = scratch("session, reqid -> path, length")
+    to_announce = write(FILE, needs=LEASE, length=ChunkLength, optional=LEASED, returns=None, columns="path, length")
 
     # How long a read or a recovery waits for the silent DataNodes of a pipeline.
     pipeline_patience_s = param(1.0)

@@ -13,16 +13,20 @@ An example is a commit whose `addchunk` is still queued. Entries outside all quo
 from typing import Any
 
 from bloompy import agg, row, rule, scratch, table
-from bloompy_fs.common.operations import MAKING, argument, as_logged
+from bloompy_fs.common.argument_types import QuotaLimit
+from bloompy_fs.common.declarations import write
+from bloompy_fs.common.operation_catalog import OperationCatalog
+from bloompy_fs.common.operations import DIRECTORY, Route
 from bloompy_fs.common.paths import ancestors, is_under, lineage
+from bloompy_fs.common.permissions import SUPERUSER
 from bloompy_fs.common.quotas import ANY, NO_QUOTA, excess, limit_after, moved_path
 from bloompy_fs.rules.wings.listings import Listings
 from bloompy_fs.rules.wings.summaries import Summaries
 
 
-def wants_full_chunk(op: str, args: tuple[Any, ...]) -> bool:
+def wants_full_chunk(catalog: OperationCatalog, op: str, args: tuple[Any, ...]) -> bool:
     """Return whether a log entry is an `addchunk` that requires enough quota for a full chunk."""
-    return op == "addchunk" and argument("full", op, as_logged(op, args)) is True
+    return op == "addchunk" and catalog.argument("full", op, catalog.as_logged(op, args)) is True
 
 
 class Quotas(Summaries, Listings):
@@ -32,7 +36,8 @@ class Quotas(Summaries, Listings):
     """
 
     # A request to set the limits of a directory. Each may also be `NO_QUOTA` or `UNCHANGED`.
-    to_quota = scratch("session, reqid -> path, names, space")
+    to_quota = write(DIRECTORY, needs=SUPERUSER, names=QuotaLimit, space=QuotaLimit, returns=None, route=Route.PARENT,
+                     columns="path, names, space")
 
     # The directory at this path may contain at most `names` names and `space` bytes. A negative value means no limit.
     quota = table("path: str -> fid: int, names: int, space: int", durable=True)
@@ -118,17 +123,17 @@ class Quotas(Summaries, Listings):
         self.charged <= (row(w, of=q.fid) for w in self.writes for over in lineage(w.path) for q in self.quota(over))
         for c in self.charged:
             for q in self.queue(c.index):
-                if q.op in MAKING or q.op == "addchunk":
-                    self.estimate <= row(c, names=int(q.op in MAKING), space=int(q.op == "addchunk"))
-                if wants_full_chunk(q.op, q.args):
+                if q.op in self._ops.making or q.op == "addchunk":
+                    self.estimate <= row(c, names=int(q.op in self._ops.making), space=int(q.op == "addchunk"))
+                if wants_full_chunk(self._ops, q.op, q.args):
                     self.estimate <= row(c, names=0, space=ANY)
                 # A commit needs at most its whole length, for each replica.
                 if q.op == "commit":
-                    self.estimate <= (row(c, names=0, space=argument("length", q.op, q.args) * self.by_id[o.fid].replication)
-                                      for o in self.owner(argument("chunk", q.op, q.args)))
+                    self.estimate <= (row(c, names=0, space=self._ops.argument("length", q.op, q.args) * self.by_id[o.fid].replication)
+                                      for o in self.owner(self._ops.argument("chunk", q.op, q.args)))
                 # For these operations the need depends on state that earlier entries may still change.
                 # `ANY` forces them to be applied one per tick.
-                if q.op in ("setrep", "concat") or (q.op == "commit" and argument("chunk", q.op, q.args) not in self.owner):
+                if q.op in ("setrep", "concat") or (q.op == "commit" and self._ops.argument("chunk", q.op, q.args) not in self.owner):
                     self.estimate <= row(c, names=0, space=ANY)
                 if q.op == "rename":
                     self.estimate <= (row(c, names=ANY, space=ANY) for x in self.quota(fid=c.of) if not is_under(q.path, x.path))
@@ -146,13 +151,14 @@ class Quotas(Summaries, Listings):
     @rule
     def demands(self) -> None:
         # A new file or directory needs one name, unless it replaces a file. A new chunk needs room for at least one byte.
-        self.demand <= (row(a, of=q.fid, names=int(a.op in MAKING), space=int(a.op == "addchunk")) for a in self.attempt
-                        if (a.op in MAKING and a not in self.found) or (a.op == "addchunk" and not wants_full_chunk(a.op, a.args))
+        self.demand <= (row(a, of=q.fid, names=int(a.op in self._ops.making), space=int(a.op == "addchunk")) for a in self.attempt
+                        if (a.op in self._ops.making and a not in self.found)
+                        or (a.op == "addchunk" and not wants_full_chunk(self._ops, a.op, a.args))
                         for over in ancestors(a.path) for q in self.quota(over))
         # An HDFS client cannot discard a block after writing it. So it gets a block only if the quota has room for a full block.
         self.demand <= (row(a, of=q.fid, names=0, space=self.chunk_bytes[p].size * self.by_id[p].replication)
                         for a in self.attempt(op="addchunk") for over in ancestors(a.path) for q in self.quota(over)
-                        if wants_full_chunk(a.op, a.args) for p in self.found(a.path))
+                        if wants_full_chunk(self._ops, a.op, a.args) for p in self.found(a.path))
         # A commit needs the bytes that it adds, for each replica. If the chunk continues an older chunk, the bytes of the older chunk are
         # already counted.
         self.committed <= (row(c, length=max(0, o.length)) for c in self.to_commit if self.quota for o in self.owner(c) if o.seq >= 0)

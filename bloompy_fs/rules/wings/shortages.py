@@ -1,7 +1,11 @@
 """Health reports: how many chunks are under-replicated or missing, and which files they belong to."""
 
 from bloompy import agg, row, rule, scratch
+from bloompy_fs.common.argument_types import PageSize
+from bloompy_fs.common.declarations import read
+from bloompy_fs.common.operations import EVERYWHERE, FIELDS
 from bloompy_fs.common.paths import ROOT, join
+from bloompy_fs.common.permissions import ANYONE
 from bloompy_fs.rules.wings.fulldisk import FullDisk
 from bloompy_fs.rules.wings.histories import Histories
 
@@ -11,7 +15,9 @@ class Shortages(Histories, FullDisk):
 
     # A request for at most `limit` files with under-replicated chunks. Only paths that sort after `after` are returned.
     # If `lost` is set, only files with a missing chunk are returned.
-    to_short = scratch("session, reqid -> after, limit, lost")
+    to_short = read(EVERYWHERE, needs=ANYONE, after=str, limit=PageSize, lost=bool, returns=FIELDS, columns="after, limit, lost")
+    # A request for the numbers of all, under-replicated and missing chunks.
+    to_health = read(EVERYWHERE, needs=ANYONE, returns=FIELDS)
 
     # `few` counts the under-replicated chunks of a file. `none` counts those among them that have no replica at all.
     shortage = scratch("session, reqid, fid -> few, none")

@@ -1,11 +1,17 @@
 """Counts the directories, files and bytes at and below a path. The NameNode walks the subtree for each request, and keeps no totals."""
 
 from bloompy import agg, row, rule, scratch
+from bloompy_fs.common.declarations import read
+from bloompy_fs.common.operations import FIELDS, SOMETHING, merged_summaries
+from bloompy_fs.common.permissions import ANYONE, READ_EXECUTE
 from bloompy_fs.rules.wings.permissions import Permissions
 
 
 class Summaries(Permissions):
     """The operation `summary`."""
+
+    # A request to count the directories, files and bytes at and below a path.
+    to_summary = read(SOMETHING, needs=ANYONE, below=READ_EXECUTE, returns=FIELDS, merge=merged_summaries)
 
     # A request needs the totals for this path. `Quotas` adds renames here.
     measured = scratch("session, reqid -> path")
@@ -20,7 +26,7 @@ class Summaries(Permissions):
 
     @rule
     def weigh(self) -> None:
-        # Put the directory into `within`. A rule of `Permissions` then adds all directories below it.
+        # Put each measured directory into `within`. A rule of `Permissions` then adds all directories below it.
         self.measured <= (row(a) for a in self.attempt(op="summary"))
         self.within <= (row(w, p) for w in self.measured for p in self.found(w.path, is_dir=True))
         self.files_in <= (row(x, n=agg.count(), length=agg.sum(self.fsize[i].size), space=agg.sum(self.fsize[i].size * i.replication))

@@ -9,7 +9,10 @@ chunk. Without TLS there are no keys, and no client asks for tickets.
 """
 
 from bloompy import agg, row, rule, scratch, table
-from bloompy_fs.common.operations import NONE, WRITING, arguments_fault, as_asked
+from bloompy_fs.common.argument_types import Names
+from bloompy_fs.common.declarations import read
+from bloompy_fs.common.operations import FIELDS, FILE, LEASED, NONE, WRITING
+from bloompy_fs.common.permissions import LEASE
 from bloompy_fs.common.tickets import WANTS_TICKETS, chain_with_ticket, chunks_with_tickets, holders_with_tickets
 from bloompy_fs.rules.wings.datanode_key import KeyMessages
 from bloompy_fs.rules.wings.flushes import Flushes
@@ -19,7 +22,7 @@ class Tickets(Flushes, KeyMessages):
     """The operation `ticket`, and the tickets in the results of `chunks` and `locations`."""
 
     # A request for a ticket to write a chunk to the DataNodes `nodes`, in this order.
-    to_ticket = scratch("session, reqid -> path, chunk, nodes")
+    to_ticket = read(FILE, needs=LEASE, chunk=int, nodes=Names, optional=LEASED, returns=FIELDS, columns="path, chunk, nodes")
 
     # The key of a live DataNode.
     ticket_key = table("node: str -> key: bytes")
@@ -70,7 +73,8 @@ class Tickets(Flushes, KeyMessages):
         # The leader checks this before it proposes the commit, because replicas of earlier versions apply commits without this check.
         self.unfit <= (row(r, order=2, code="EINVAL") for r in self.asked(op="commit")
                        if self.ticket_key and len(self.partitions) == 1 and r not in self.answered
-                       and not arguments_fault(r.op, r.path, r.args) for chunk, length, _, lease, _ in [as_asked(r.op, r.args)]
+                       and not self._ops.operations[r.op].arguments_fault(r.path, r.args)
+                       for chunk, length, _, lease, _ in [self._ops.as_asked(r.op, r.args)]
                        if chunk < lease for o in self.owner(chunk) if WRITING < o.length < length)
 
     @rule

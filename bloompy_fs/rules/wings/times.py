@@ -9,10 +9,12 @@ So the leader collects the files that were read, and proposes them in a log entr
 """
 
 from bloompy import agg, param, row, rule, scratch, table
+from bloompy_fs.common.argument_types import Timestamp
+from bloompy_fs.common.declarations import per_file, write
 from bloompy_fs.common.internal_proposals import ACCESS
-from bloompy_fs.common.operations import argument
+from bloompy_fs.common.operations import SOMETHING
 from bloompy_fs.common.paths import parent_of
-from bloompy_fs.common.permissions import NAMING
+from bloompy_fs.common.permissions import WRITE
 from bloompy_fs.rules.pieces import piece
 from bloompy_fs.rules.wings.fulldisk import FullDisk
 from bloompy_fs.rules.wings.lengths import Lengths
@@ -25,15 +27,15 @@ class Times(Lengths, FullDisk):
     """The operation `utime`, and the times that other operations update."""
 
     # A request to set the modification time and the access time. A negative value leaves a time as it is.
-    to_utime = scratch("session, reqid -> path, modified, accessed")
+    to_utime = write(SOMETHING, needs=WRITE, modified=Timestamp, accessed=Timestamp, returns=None, columns="path, modified, accessed")
 
     # The access time of a file is updated at most this often; 0: never.
     access_s = param(3_600.0)
 
     # When an inode was last modified. An inode without a row reports its creation time instead.
-    modified = table("fid: int -> time: float", durable=True, default=0.0, packed=True)
+    modified = per_file("fid: int -> time: float", default=0.0, packed=True)
     # When an inode was last read. An inode without a row reports its creation time instead.
-    accessed = table("fid: int -> time: float", durable=True, default=0.0, packed=True)
+    accessed = per_file("fid: int -> time: float", default=0.0, packed=True)
     # The leader has seen a read of this file, and has yet to record it through the log.
     read_lately = table("fid: int")
 
@@ -46,7 +48,7 @@ class Times(Lengths, FullDisk):
     def write(self) -> None:
         # The first writer's lease number equals the id of the file. Its writes update the creation time, and all other writes update the
         # modification time.
-        self.data_changed <= (row(self.found[a.path], lease=argument("lease", a.op, a.args, 0), time=a.time)
+        self.data_changed <= (row(self.found[a.path], lease=self._ops.argument("lease", a.op, a.args, 0), time=a.time)
                          for a in self.allowed if a.op in CHANGING_DATA)
         self.inode <+- (row(self.by_id[w], time=w.time) for w in self.data_changed if w.lease == w.fid and w not in self.unfinished)
         self.modified <+- (row(w) for w in self.data_changed if w.lease != w.fid and w not in self.unfinished)
@@ -57,7 +59,8 @@ class Times(Lengths, FullDisk):
     @rule
     def change_names(self) -> None:
         # A change of names modifies the parent directory. A rename modifies both parents, and `concat` modifies the parents of its sources.
-        self.renamed_in <= (row(self.found[parent_of(a.path)], time=a.time) for a in self.allowed if a.op in NAMING and a.op != "rename")
+        self.renamed_in <= (row(self.found[parent_of(a.path)], time=a.time) for a in self.allowed
+                            if a.op in self._ops.naming and a.op != "rename")
         self.renamed_in <= (row(self.found[parent_of(path)], time=a.time) for g in self.goal if g.path != g.origin
                             for a in self.allowed(g) for path in (g.origin, g.path))
         self.renamed_in <= (row(self.found[parent_of(t.path)], time=a.time) for t in self.concat_source for a in self.allowed(t))
@@ -84,13 +87,3 @@ class Times(Lengths, FullDisk):
         # Set each time that the request gives.
         self.modified <+- (row(self.found[u.path], time=u.modified) for u in self.to_utime if u in self.allowed and u.modified >= 0)
         self.accessed <+- (row(self.found[u.path], time=u.accessed) for u in self.to_utime if u in self.allowed and u.accessed >= 0)
-
-    @rule
-    def travel(self) -> None:
-        # Both times travel with a file that moves to another partition, and are deleted with their inode.
-        self.belonging <= (row(m, table="modified", values=(m.time,)) for x in self.leaving for m in self.modified(x))
-        self.belonging <= (row(a, table="accessed", values=(a.time,)) for x in self.leaving for a in self.accessed(x))
-        self.modified <+ ((x.fid, time) for x in self.arriving(table="modified") for (time,) in [x.values])
-        self.accessed <+ ((x.fid, time) for x in self.arriving(table="accessed") for (time,) in [x.values])
-        self.modified <- self.removed
-        self.accessed <- self.removed

@@ -48,9 +48,9 @@ def answered(fs: Client, patch: pytest.MonkeyPatch, op: str, by: Callable[[Any],
     """Have one request of a client answered by what a coroutine makes of the true answer, which it waits for."""
     ask, left = fs._client._metadata.ask, [number]
 
-    async def asked(one: str, path: str, *arguments: Any) -> Any:
+    async def asked(one: str, path: str, *arguments: Any, **options: Any) -> Any:
         left[0] -= one == op
-        answer = ask(one, path, *arguments)
+        answer = ask(one, path, *arguments, **options)
         return await (by(answer) if one == op and not left[0] else answer)
 
     patch.setattr(fs._client._metadata, "ask", asked)

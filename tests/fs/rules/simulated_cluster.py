@@ -14,7 +14,6 @@ from typing import Any
 from bloompy import invariant
 from bloompy.errors import CallTimeout
 from bloompy.sim import SimNode, Simulation
-from bloompy_fs.common.log_entry_compatibility import is_known
 from bloompy_fs.common.operations import WRITING
 from bloompy_fs.common.paths import TRASH, ancestors
 from bloompy_fs.common.session_names import session_name
@@ -46,7 +45,7 @@ class Replica(ReplicatedNameNode, Watched):
 
     def understands(self, op: str, args: tuple[Any, ...]) -> bool:
         """As strict as a server, and not as a subclass: so every simulation checks that NameNodes know all their own entries."""
-        return is_known(op, args)
+        return self._ops.is_known(op, args)
 
 
 class Partition(PartitionedNameNode):

@@ -1,7 +1,8 @@
-"""All operations of the table: their names in rules, that each is answered, and what it does for those who may not."""
+"""All operations of the NameNode: their names in rules, that each is answered, and what it does for those who may not."""
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any
 
@@ -9,21 +10,15 @@ import pytest
 
 from bloompy import scratch
 from bloompy.errors import DeclarationError
-from bloompy_fs.common import permissions
+from bloompy_fs import NameNode
 from bloompy_fs.common.argument_checks import WrongArgument, user_of
-from bloompy_fs.common.operation_dispatch import Operations
+from bloompy_fs.common.operation_catalog import catalog_of
+from bloompy_fs.common.operation_dispatch import ARGUMENTS, Operations
 from bloompy_fs.common.operations import (
-    ANYWHERE,
-    ARGUMENTS,
     DIRECTORY,
     EVERYWHERE,
     FILE,
-    MAKING,
     NOTHING,
-    OPERATIONS,
-    READS,
-    UNDER_LEASE,
-    WRITES,
 )
 from bloompy_fs.common.session_names import groups_of, is_bound, session_name
 from bloompy_fs.common.session_names import user_of as user_in
@@ -31,6 +26,7 @@ from bloompy_fs.files import Status
 from tests.fs.rules.story_runner import USERS
 from tests.fs.rules.ticks import Stepped
 
+CATALOG = catalog_of(NameNode)
 SAID = {
     "replication": 2, "recursive": True, "target": "/ann/new", "into": False, "replace": True, "host": "h", "excluded": (), "length": 60,
     "stored": ("nowhere",), "size": 0, "sources": ("/ann/other",), "permission": 0o777, "owner": "ben", "group": "lab", "modified": 5.0,
@@ -44,7 +40,7 @@ STATE = ("inode", "fchunk", "lease", "unfinished", "rights", "modified", "access
 
 def asked_of(op: str, **said: Any) -> tuple[Any, ...]:
     """Arguments of an operation, all that are required, and those of the others that are given."""
-    one = OPERATIONS[op]
+    one = CATALOG.operations[op]
     return *((SAID | said)[name] for name in one.arguments), *(said.get(name, usual) for name, usual in one.optional.items())
 
 
@@ -108,7 +104,7 @@ class Written:
 def test_who_may_only_read_a_file_changes_nothing_of_it_whatever_he_says(opened: str) -> None:
     written = Written(opened)
     before = written.state()
-    for op in sorted((WRITES | UNDER_LEASE) - ANYWHERE - MAKING):
+    for op in sorted((CATALOG.writes | CATALOG.under_lease) - CATALOG.anywhere - CATALOG.making):
         for lease in (0, written.lease):
             code, _ = written.stepped.outcome(op, "/ann/f", *asked_of(op, lease=lease, chunk=written.chunk), session=USERS["ben"])
             assert code in ("EACCES", "EPERM", "ENOENT" if opened == "begin" else ""), (op, lease)
@@ -123,7 +119,7 @@ def test_every_operation_is_answered() -> None:
     (lease,) = stepped.ask("create", "/open", 1, -1, 0, True)
     open_chunk, _ = stepped.ask("addchunk", "/open", "h", (), lease)
     successor, _ = stepped.ask("reserve", "/", open_chunk, lease)
-    for op, operation in OPERATIONS.items():
+    for op, operation in CATALOG.operations.items():
         stepped.ask("mkdir", f"/{op}")
         stepped.ask("create", f"/{op}/f", 1)
         chunk, _ = stepped.ask("addchunk", f"/{op}/f", "h", ())
@@ -131,7 +127,7 @@ def test_every_operation_is_answered() -> None:
         own = {"chunk": open_chunk, "lease": lease, "successor": successor} if op in ("reserve", "renumber") else {"chunk": chunk}
         code, result = stepped.outcome(op, path, *asked_of(op, **own))
         assert code == ("ENOTSUP" if op == "members" else ""), op
-        assert operation.has_result or result == (), op
+        assert operation.returns is not None or result == (), op
 
 
 OPEN_TO_ALL = {
@@ -159,10 +155,10 @@ def operations_that_a_stranger_may_use() -> set[str]:
     successor, _ = stepped.ask("reserve", "/", chunk, lease)
     paths = {NOTHING: "/made", FILE: "/secret", EVERYWHERE: "/"}
     permitted = set()
-    for op, operation in OPERATIONS.items():
+    for op, operation in CATALOG.operations.items():
         path = paths.get(operation.at, "/private")
         # He knows the numbers of the writer. For a new file, `lease` is not a number.
-        numbers = {} if op in MAKING else {"chunk": chunk, "lease": lease, "successor": successor}
+        numbers = {} if op in CATALOG.making else {"chunk": chunk, "lease": lease, "successor": successor}
         code, _ = stepped.outcome(op, path, *asked_of(op, **numbers), session=USERS["ben"])
         if code not in ("EACCES", "EPERM", OTHER_DENIALS.get(op)):
             permitted.add(op)
@@ -170,13 +166,14 @@ def operations_that_a_stranger_may_use() -> set[str]:
 
 
 def test_every_operation_needs_a_permission_unless_it_is_meant_for_all() -> None:
-    hint = "give a new operation an entry in bloompy_fs/common/permissions.py, or say in OPEN_TO_ALL why it needs none"
+    hint = "declare a permission with needs=, or say in OPEN_TO_ALL why it needs none"
     assert operations_that_a_stranger_may_use() == set(OPEN_TO_ALL), hint
 
 
 @pytest.mark.parametrize("op", ["ls", "locations"])
-def test_a_read_without_a_permission_entry_is_noticed(op: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delitem(permissions._ON_PATH, op)
+def test_a_read_without_a_permission_is_noticed(op: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    operations = catalog_of(Stepped.kind).operations
+    monkeypatch.setitem(operations, op, replace(operations[op], needs="NONE"))
     assert operations_that_a_stranger_may_use() - set(OPEN_TO_ALL) == {op}
 
 
@@ -195,8 +192,8 @@ def test_nobody_is_told_names_in_a_directory_that_he_may_not_look_into(permissio
         stepped.ask("commit", path, chunk, 5, ("nowhere",), lease)
     stepped.tick(100.0)
     telling = set()
-    for op in sorted(READS):
-        for path in ("/",) if op in ANYWHERE else ("/", "/closed", "/open", "/open/seen"):
+    for op in sorted(CATALOG.reads):
+        for path in ("/",) if op in CATALOG.anywhere else ("/", "/closed", "/open", "/open/seen"):
             told = {who: repr(stepped.outcome(op, path, *asked_of(op, chunk=chunk), session=who)) for who in ("s", USERS["ben"])}
             assert "hidden" not in told[USERS["ben"]], (op, path)
             telling |= {op} if "hidden" in told["s"] else set()

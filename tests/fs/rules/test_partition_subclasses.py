@@ -10,6 +10,7 @@ import pytest
 
 from bloompy import param, row, rule, table
 from bloompy.sim import Simulation
+from bloompy_fs.common.operation_catalog import catalog_of
 from bloompy_fs.common.two_phase_messages import DECIDE, arrival_fault, cargo_fault, share_fault
 from bloompy_fs.partitioned import PartitionedNameNode, ReplicatedPartition
 from bloompy_fs.rules.several.lending import Lending
@@ -146,9 +147,9 @@ def test_a_partition_without_the_subclass_takes_only_files_without_its_rows(sim:
 @pytest.mark.parametrize("belongings", [(), (("tag", "red"),), (("modified", (5,)),), (("tag", (1,)), ("tag", (2,)))])
 def test_no_decision_is_rejected_whose_cargo_has_passed_the_vote(belongings: tuple[Any, ...]) -> None:
     cargo = (7, 1, 5, ((0, 21, 5),), belongings)
-    assert arrival_fault(cargo, ("tag",)) == ""
-    assert share_fault(DECIDE, "decide", "/", (True, 5.0, cargo, "")) == ""
+    assert arrival_fault(catalog_of(Lending), cargo, ("tag",)) == ""
+    assert share_fault(catalog_of(Lending), DECIDE, "decide", "/", (True, 5.0, cargo, "")) == ""
 
 
 def test_two_rows_for_one_key_do_not_pass_the_vote() -> None:
-    assert cargo_fault((7, 1, 5.0, (), (("modified", (1.0,)), ("modified", (2.0,))))) == "EXDEV"
+    assert cargo_fault(catalog_of(Lending), (7, 1, 5.0, (), (("modified", (1.0,)), ("modified", (2.0,))))) == "EXDEV"

@@ -7,8 +7,9 @@ import pytest
 from bloompy.errors import IncompatibleVersion
 from bloompy.sim import Faults, Simulation
 from bloompy_fs.common.internal_proposals import OWN_OPERATIONS
-from bloompy_fs.common.log_entry_compatibility import FEATURES, is_known
-from bloompy_fs.common.operations import ARGUMENTS, READS
+from bloompy_fs.common.log_entry_compatibility import FEATURES
+from bloompy_fs.common.operation_catalog import catalog_of
+from bloompy_fs.partitioned import ReplicatedPartition
 from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_paxos.batches import commands_of
 from tests.campaigns.seeds import Seeds
@@ -28,10 +29,11 @@ OWN_OF_0_1 = {"expire", "found", "leap", "forsake", "lapse", "clear", "balanced"
 
 def test_every_new_kind_of_entry_belongs_to_a_feature():
     """If this fails, an earlier NameNode may meet your entry. Give it a name in `FEATURES`, and hold it back in `upgrading.py`."""
-    writes = {op: len(names) for op, names in ARGUMENTS.items() if op not in READS}
+    catalog = catalog_of(ReplicatedPartition)
+    writes = {op: len(operation.names) for op, operation in catalog.operations.items() if op not in catalog.reads | catalog.needing_features}
     assert writes == ARGUMENTS_OF_0_1 | {"addchunk": 5, "renumber": 4, "announce": 2}
     assert OWN_OF_0_1 | {"revoke", "recovered"} == OWN_OPERATIONS
-    assert all(is_known(op, tuple(range(1_000))) for op in OWN_OPERATIONS), "they have any number of arguments"
+    assert all(catalog.is_known(op, tuple(range(1_000))) for op in OWN_OPERATIONS), "they have any number of arguments"
 
 
 class Versions:
