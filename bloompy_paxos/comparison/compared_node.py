@@ -19,9 +19,9 @@ from bloompy.runtime.node import Node
 from bloompy.transports.tcp import TcpTransport
 from bloompy_paxos.comparison.peer_verdicts import PeerVerdicts, Report
 from bloompy_paxos.comparison.state_digests import StateDigests
-from bloompy_paxos.snapshots import Snapshots
+from bloompy_paxos.state_tables import StateTables
 
-P = TypeVar("P", bound=Snapshots)
+P = TypeVar("P", bound=StateTables)
 
 _LOG = logging.getLogger("bloompy.node")
 

@@ -19,7 +19,7 @@ from bloompy_paxos.comparison.state_digests import (
     row_hash,
 )
 from bloompy_paxos.errors import ReplicasDiffer
-from bloompy_paxos.snapshots import Snapshots
+from bloompy_paxos.state_tables import StateTables
 
 _KEPT_VERSIONS = 1_000
 """How many checkpoints of each replica we keep. A replica that lags by more is compared when it has come closer."""
@@ -54,7 +54,7 @@ class _Replica:
         unreleased: newer versions. A crash can still undo their ticks.
     """
 
-    def __init__(self, address: str, program: Snapshots, on_seeded: Callable[[], None]) -> None:
+    def __init__(self, address: str, program: StateTables, on_seeded: Callable[[], None]) -> None:
         self.address = address
         self.digests = StateDigests(program, self._note_checkpoint, self._note_change)
         self.versions: dict[int, _Version] = {}

@@ -10,6 +10,7 @@ another. So we compare only *checkpoints*: the states in which a replica has fin
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
+from functools import lru_cache
 from hashlib import blake2b
 from typing import NamedTuple, TypeAlias, cast
 
@@ -19,14 +20,16 @@ from bloompy.ir.nodes import Collection
 from bloompy.program import machine_of
 from bloompy.schema import Key
 from bloompy.stores.canonical_key_bytes import row_bytes
-from bloompy_paxos.snapshots import Snapshots
-from bloompy_paxos.state_tables import state_tables
+from bloompy_paxos.state_tables import StateTables, state_tables
 
 ChangedRows: TypeAlias = dict[str, dict[Key, PlainRow | None]]
 """The new row of each changed key, by table. None stands for a deleted row."""
 
 _DIGEST_BYTES = 8
 _MODULUS = 256**_DIGEST_BYTES
+
+_cached_state_tables: Callable[[type[StateTables]], tuple[str, ...]] = lru_cache(maxsize=8)(state_tables)
+"""A campaign starts thousands of nodes of a few classes."""
 
 
 class Checkpoint(NamedTuple):
@@ -46,7 +49,7 @@ class Checkpoint(NamedTuple):
 
 def has_replicated_log(program: object) -> bool:
     """Return whether a program has state tables, and MultiPaxos as its log."""
-    return isinstance(program, Snapshots) and f"{program.LOG}.founded" in program.program_ir.by_name
+    return isinstance(program, StateTables) and f"{program.LOG}.founded" in program.program_ir.by_name
 
 
 def comparable_tables(own_columns: Mapping[str, str], other_columns: Mapping[str, str]) -> list[str]:
@@ -86,7 +89,7 @@ class StateDigests:
 
     def __init__(
         self,
-        program: Snapshots,
+        program: StateTables,
         on_checkpoint: Callable[[Checkpoint], None],
         on_change: Callable[[TickBatch, ChangedRows], None] | None = None,
     ) -> None:
@@ -95,7 +98,7 @@ class StateDigests:
         self._on_change = on_change
         self._log_prefix = f"{program.LOG}."
         self._applied = f"{program.LOG}.applied"
-        self.tables = {name: machine.program.by_name[name] for name in state_tables(type(program))}
+        self.tables = {name: machine.program.by_name[name] for name in _cached_state_tables(type(program))}
         self.columns = {name: ", ".join(table.schema.names) for name, table in self.tables.items()}
         self._filled_at_once = {rule.head for rule in machine.program.rules if rule.operator == "<="} & self.tables.keys()
         self._digests: dict[str, int] = {}
@@ -133,7 +136,7 @@ class StateDigests:
             self._last_changes = changed
             if changed or (committed is not None and self._applied in committed.upserted):
                 self._owes_checkpoint = True
-            elif self._owes_checkpoint and self._is_at_rest():
+            elif self._owes_checkpoint and self._is_at_rest(tick):
                 self._make_checkpoint()
         return tick
 
@@ -186,10 +189,11 @@ class StateDigests:
         if digest := (self._digests.pop(name, 0) + amount) % _MODULUS:
             self._digests[name] = digest
 
-    def _is_at_rest(self) -> bool:
-        """Return whether only the log has pending changes. Any other pending change may still lead to a change of the state."""
+    def _is_at_rest(self, tick: Tick) -> bool:
+        """Return whether only the log has work left. Any other pending change or loopback row may still change the state."""
+        loopbacks = [name for name in tick.sent if self._machine.program.by_name[name].kind == "loopback"]
         evaluator = cast(LookaheadEvaluator, self._machine.evaluator)
-        return all(name.startswith(self._log_prefix) for name in evaluator.pending_collections())
+        return all(name.startswith(self._log_prefix) for name in evaluator.pending_collections() + loopbacks)
 
     def _make_checkpoint(self) -> None:
         self._owes_checkpoint = False

@@ -5,7 +5,7 @@ from contextlib import suppress
 
 import pytest
 
-from bloompy import rule, scratch, table
+from bloompy import loopback, rule, scratch, table
 from bloompy.errors import CallTimeout
 from bloompy.sim import EvaluatorPool, Faults, Simulation
 from bloompy_fs.protocol import Protocol
@@ -16,17 +16,19 @@ from tests.paxos.comparison.programs import Spellings, Till
 
 
 class Notes(ReplicatedState, state=("note",)):
-    """Notes the value that a command names, two ticks later. It also notes queries, which only one replica sees."""
+    """Notes the value that a command names, three ticks later. It also notes queries, which only one replica sees."""
 
     note = table("name -> value", durable=True)
     first_step = scratch("name, value")
     second_step = scratch("name, value")
+    third_step = loopback("name, value")
 
     @rule
     def take_notes(self):
         self.first_step <+ ((c.command, {"now": self.now, "me": self.me, "rand": self.rand}.get(c.command, c.time)) for c in self.command)
         self.second_step <+ self.first_step
-        self.note <+- self.second_step
+        self.third_step <~ self.second_step
+        self.note <+- self.third_step
         self.note <+- ((q.command, "read") for q in self.query)
 
 
