@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Hashable, Mapping
 from typing import Any, get_origin
 
 import msgspec
@@ -85,7 +85,7 @@ def _check_type(place: str, annotation: Any) -> None:
     hint = "give a type such as float, tuple[str, int] or a frozen data class"
     if not (annotation is None or callable(annotation) or get_origin(annotation)):
         raise UsageError(f"{place} is {annotation!r:.200}, which is not a type", hint=hint)
-    if isinstance(annotation, type) and not annotation.__hash__ and annotation not in (list, set, dict):
+    if isinstance(annotation, type) and not issubclass(annotation, Hashable) and annotation not in (list, set, dict):
         raise UsageError(f"{place} is {annotation.__name__}, which is not frozen, so no row can hold it", hint=hint)
     try:
         msgspec.msgpack.Decoder(annotation)

@@ -125,7 +125,8 @@ def jobtracker_class(
     wait_s = float(locality_wait_s)
     base = _base_class(policy_class, speculation)
     parts = (policy_class, Delay, base) if wait_s else (policy_class, base)
-    return _combined_class(parts if program is None else _with_program(program, parts, speculation), wait_s)
+    all_parts = parts if program is None else _with_program(program, parts, speculation)
+    return _combined_class(all_parts, wait_s)  # type: ignore[arg-type]  # mypy does not see that classes are hashable
 
 
 def _with_program(program: type[FcfsJobTracker], parts: tuple[type[Fcfs], ...], speculation: str) -> tuple[type[Fcfs], ...]:

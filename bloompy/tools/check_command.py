@@ -14,8 +14,8 @@ import click
 
 from bloompy.errors import BloomError
 from bloompy.tools.command_base import ConfigurableCommand
+from bloompy.tools.options import ProgramTargetParam
 from bloompy.tools.output import json_option, prints_to_stderr, write_json, write_out, write_page
-from bloompy.tools.program_name_completion import ProgramTargetParam
 from bloompy.tools.text_file_decoding import read_text
 
 if TYPE_CHECKING:  # Slow imports are deferred, so that --help is fast.

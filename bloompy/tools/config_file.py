@@ -18,9 +18,7 @@ import click
 from attrs import field, frozen
 
 from bloompy.base.human_readable_text import closest, printable
-from bloompy.tools.options import FlagOrChoice, ServerOption
-from bloompy.tools.program_name_completion import ProgramTargetParam
-from bloompy.tools.text_file_decoding import read_text, warn_if_others_read
+from bloompy.tools.options import FlagOrChoice, ProgramTargetParam, ServerOption
 
 NAME = "bloompy.toml"
 PROGRAM = "bloompy"
@@ -193,6 +191,8 @@ def places() -> list[Path]:
 def read_file(path: Path) -> ConfigFile:
     """Read a configuration file. Raise ConfigurationError if it cannot be read or is not valid TOML."""
     import tomllib  # Deferred, because most users have no configuration file.
+
+    from bloompy.tools.text_file_decoding import read_text, warn_if_others_read
 
     try:
         text = read_text(path)

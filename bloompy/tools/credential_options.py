@@ -11,8 +11,6 @@ from typing import TYPE_CHECKING, Any
 import click
 from click.core import ParameterSource
 
-from bloompy.tools.text_file_decoding import decoded, warn_if_others_read
-
 if TYPE_CHECKING:  # Slow imports are deferred, so that --help is fast.
     from bloompy.transports.credentials import Secret
 
@@ -62,6 +60,8 @@ def _with_options(command: Callable[..., Any], options: list[Callable[[Any], Any
 
 def _credentials(context: click.Context) -> Secret:
     """Return the command's credentials: `Credentials` if there is TLS or a second secret, and otherwise the plain secret or None."""
+    from bloompy.tools.text_file_decoding import warn_if_others_read
+
     secret = _secret(context, "secret")
     second = _secret(context, "second_secret")
     directory = _from_first_source(context, "tls").get("tls")
@@ -80,6 +80,8 @@ def _credentials(context: click.Context) -> Secret:
 
 def _secret(context: click.Context, name: str) -> bytes | None:
     """Return the secret from the option `name` or from its "-file" variant, or None if neither is set."""
+    from bloompy.tools.text_file_decoding import warn_if_others_read
+
     values = _from_first_source(context, name, f"{name}_file")
     if len(values) > 1:
         option = "--" + name.replace("_", "-")

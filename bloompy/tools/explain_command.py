@@ -11,9 +11,8 @@ from click.core import ParameterSource
 from bloompy.errors import BloomError
 from bloompy.tools.command_base import ConfigurableCommand
 from bloompy.tools.explain_node import ExplainNodeOptions, explain_node
-from bloompy.tools.options import secret_option
+from bloompy.tools.options import ProgramTargetParam, secret_option
 from bloompy.tools.output import as_click_error, json_option, prints_to_stderr, write_json, write_out, write_page
-from bloompy.tools.program_name_completion import ProgramTargetParam
 
 
 @click.command(cls=ConfigurableCommand)

@@ -64,6 +64,18 @@ class FlagOrChoice(click.Option):
         return f"{self.opts[0]} [{'|'.join(self.choices)}]", f"{self.help}  [default: {self.type_cast_value(context, self.default)}]"
 
 
+class ProgramTargetParam(click.types.StringParamType):
+    """An argument such as `routes.py:Routes`. File and class are completed together, because shells split words at a colon."""
+
+    def shell_complete(self, ctx: click.Context, param: click.Parameter, incomplete: str) -> list[Any]:
+        """Return the classes in the matching files. If there are none, let the shell complete directories."""
+        from click.shell_completion import CompletionItem  # Deferred, because only completion needs these.
+
+        from bloompy.tools.program_name_completion import classes_in_files
+
+        return [CompletionItem(target) for target in classes_in_files(incomplete)] or [CompletionItem(incomplete, type="dir")]
+
+
 class ServerOption(click.Option):
     """An option whose value fits only one kind of server. In `bloompy.toml`, the enclosing sections do not set it.
 

@@ -6,8 +6,8 @@ import click
 
 from bloompy.errors import BloomError
 from bloompy.tools.command_base import ConfigurableCommand
+from bloompy.tools.options import ProgramTargetParam
 from bloompy.tools.output import as_click_error, prints_to_stderr, write_out
-from bloompy.tools.program_name_completion import ProgramTargetParam
 
 
 @click.command(cls=ConfigurableCommand)

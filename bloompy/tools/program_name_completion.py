@@ -5,9 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
-
-import click
 
 _CLASS = re.compile(r"^class (\w+)\(", re.MULTILINE)
 # To stay fast, completion reads at most `_MAX_FILES` files, and skips files larger than `_MAX_FILE_BYTES`.
@@ -15,17 +12,7 @@ _MAX_FILES = 50
 _MAX_FILE_BYTES = 200_000
 
 
-class ProgramTargetParam(click.types.StringParamType):
-    """An argument such as `routes.py:Routes`. File and class are completed together, because shells split words at a colon."""
-
-    def shell_complete(self, ctx: click.Context, param: click.Parameter, incomplete: str) -> list[Any]:
-        """Return the classes in the matching files. If there are none, let the shell complete directories."""
-        from click.shell_completion import CompletionItem  # Deferred, because only completion needs it.
-
-        return [CompletionItem(target) for target in _classes(incomplete)] or [CompletionItem(incomplete, type="dir")]
-
-
-def _classes(prefix: str) -> Iterator[str]:
+def classes_in_files(prefix: str) -> Iterator[str]:
     """Yield "file.py:Class" for the classes in the files whose paths begin with `prefix`.
 
     Only top-level classes with a base class are included.

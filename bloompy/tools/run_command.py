@@ -11,8 +11,7 @@ import click
 from bloompy.errors import ParameterError
 from bloompy.tools.command_base import ConfigurableCommand
 from bloompy.tools.credential_options import server_secret_option
-from bloompy.tools.options import settings_option, typed
-from bloompy.tools.program_name_completion import ProgramTargetParam
+from bloompy.tools.options import ProgramTargetParam, settings_option, typed
 from bloompy.tools.serving.options import ServerOptions, notify_systemd, serving_options
 from bloompy.tools.serving.stop_signals import StopSignal
 from bloompy.tools.setting_values import converted_setting

@@ -9,8 +9,8 @@ import click
 
 from bloompy.errors import BloomError, UsageError
 from bloompy.tools.command_base import ConfigurableCommand
+from bloompy.tools.options import ProgramTargetParam
 from bloompy.tools.output import as_click_error, json_option, prints_to_stderr, write_json, write_out, write_page
-from bloompy.tools.program_name_completion import ProgramTargetParam
 
 if TYPE_CHECKING:  # Slow imports are deferred, so that --help is fast.
     from bloompy.engine.provenance.answers import Why, WhyNot

@@ -45,7 +45,7 @@ user_option = click.option(
     help="Whose job this is, for fair sharing and queues.  [default: the user of --tls, or your login name]",
 )  # fmt: skip
 values_option = click.option(
-    "--value", "values", multiple=True, metavar="NAME=VALUE", callback=assignment_parser(str, "deadline_s=60"), envvar="BLOOMPY_JOB_VALUE",
+    "--value", "values", multiple=True, metavar="NAME=VALUE", callback=assignment_parser(str, "deadline_s=60"),
     help="A value for the JobTracker's --program to read: a text, a number, items with commas, or JSON. Can be repeated.",
 )  # fmt: skip
 

@@ -9,8 +9,7 @@ from typing import Any
 import click
 
 from bloompy.errors import ParameterError
-from bloompy.tools.options import FlagOrChoice, settings_option
-from bloompy.tools.program_name_completion import ProgramTargetParam
+from bloompy.tools.options import FlagOrChoice, ProgramTargetParam, settings_option
 from bloompy.tools.serving.program_option import program_option, typed_settings
 from bloompy_mr.commands.command_group import assignment_parser
 

@@ -146,8 +146,14 @@ def _readings(plain: Any) -> list[Any]:
     readings: list[Any] = [plain]
     for text in ({"True": "true", "False": "false"}.get(plain, plain), f"[{plain}]"):
         with suppress(msgspec.DecodeError, RecursionError):
-            readings.append(msgspec.json.decode(text))
+            readings.append(msgspec.json.Decoder(float_hook=_number).decode(text))
     return [*readings, [item.strip() for item in plain.split(",")]]
+
+
+def _number(text: str) -> float:
+    """Parse a number with a point. Exports write 3 as 3.0, so a whole number becomes an int, which fits both types."""
+    number = float(text)
+    return int(number) if number.is_integer() else number
 
 
 def _converted(plain: Any, wanted: Any) -> Any:

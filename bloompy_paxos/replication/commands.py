@@ -11,9 +11,8 @@ import click
 from bloompy.base.human_readable_text import counted
 from bloompy.tools.command_base import CommandGroup
 from bloompy.tools.credential_options import secret_option
-from bloompy.tools.options import settings_option
+from bloompy.tools.options import ProgramTargetParam, settings_option
 from bloompy.tools.output import json_option, write_json, write_table
-from bloompy.tools.program_name_completion import ProgramTargetParam
 
 # The commands import most modules only when they run, so that --help starts quickly.
 if TYPE_CHECKING:

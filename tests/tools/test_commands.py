@@ -17,6 +17,7 @@ from bloompy.errors import UsageError
 from bloompy.tools.command_base import CommandGroup, ConfigurableCommand
 from bloompy.tools.commands import main
 from bloompy.tools.config_file import name_of, options_of, walk_commands
+from bloompy.tools.options import ServerOption
 
 EVERY = dict(walk_commands(main))
 NAMED = {" ".join(path): path for path in EVERY}
@@ -38,7 +39,10 @@ def test_every_command_has_help(name: str) -> None:
     if not any("-h" in one.opts for one in command.params):
         assert run(*path, "-h").output == shown.output
     for option in options_of(command):
-        assert option.envvar == f"BLOOMPY_{name_of(option).upper()}"
+        if isinstance(option, ServerOption):
+            assert option.envvar in [f"BLOOMPY_{server}_PROGRAM" for server in ("NAMENODE", "DATANODE", "REPLICA", "JOBTRACKER")]
+        else:
+            assert option.envvar == f"BLOOMPY_{name_of(option).upper()}"
         assert option.is_flag or option.envvar in shown.output
         assert option.help, f"{option.opts} has no help"
         assert option.metavar != "SECONDS" or name_of(option).endswith("_s"), f"{option.opts} does not say by its name that it is seconds"
@@ -53,8 +57,15 @@ def test_every_command_says_which_option_was_meant(name: str) -> None:
 
 @pytest.mark.parametrize(
     ("typed", "meant"),
-    [("help", "--help"), ("ls", "bloompy fs ls"), ("get", "bloompy fs get or bloompy paxos get"), ("chekc", "check"), ("fs lss", "ls"), ("fs members ad", "add"),
-     ("fs --confg x ls", "--config")],  # which all have, unseen
+    [
+        ("help", "--help"),
+        ("ls", "bloompy fs ls"),
+        ("get", "bloompy fs get or bloompy paxos get"),
+        ("chekc", "check"),
+        ("fs lss", "ls"),
+        ("fs members ad", "add"),
+        ("fs --confg x ls", "--config"),
+    ],  # which all have, unseen
 )
 def test_a_command_that_was_meant_is_named(typed: str, meant: str) -> None:
     wrong = run(*typed.split())
@@ -113,7 +124,9 @@ def test_the_command_of_a_datanode_has_the_default_rack_of_the_rules() -> None:
 # --- shells -----------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(("shell", "part"), [("bash", "complete -o nosort -F"), ("zsh", "#compdef bloompy"), ("fish", "complete --no-files")])
+@pytest.mark.parametrize(
+    ("shell", "part"), [("bash", "complete -o nosort -F"), ("zsh", "#compdef bloompy"), ("fish", "complete --no-files")]
+)
 def test_shells_are_told_how_to_complete(shell: str, part: str) -> None:
     assert part in run("completion", shell).stdout
 

@@ -18,9 +18,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import click
 
 from bloompy.errors import ParameterError, UsageError
-from bloompy.tools.options import Decorator, ServerOption, setting_texts
-from bloompy.tools.program_name_completion import ProgramTargetParam
-from bloompy.tools.setting_values import converted_setting
+from bloompy.tools.options import Decorator, ProgramTargetParam, ServerOption, setting_texts
 
 if TYPE_CHECKING:
     from bloompy.program import Bloom
@@ -96,6 +94,8 @@ def own_defaults(program: type[Bloom] | None) -> dict[str, Any]:
 
 def typed_settings(program: type[Bloom] | None, settings: Mapping[str, Any]) -> dict[str, Any]:
     """Return the current command's `settings`, with the program's own params converted to the types of their defaults."""
+    from bloompy.tools.setting_values import converted_setting
+
     defaults = own_defaults(program)
     own_texts = {name: text for name, text in setting_texts().items() if name in defaults and name in settings}
     return {**settings, **{name: converted_setting(name, text, defaults[name]) for name, text in own_texts.items()}}
@@ -122,6 +122,8 @@ def program_arguments(program: type[Bloom] | None, parameters: Mapping[str, Any]
 
 def _setting_text(name: str, value: Any, default: Any) -> str:
     """Return the text that --set reads as `value`."""
+    from bloompy.tools.setting_values import converted_setting
+
     if isinstance(value, bytes) and isinstance(default, bytes):
         text = value.decode(errors="replace")
     elif isinstance(value, str) and isinstance(default, str):

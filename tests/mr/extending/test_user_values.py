@@ -35,7 +35,7 @@ def test_a_value_arrives_equal(value: Any, declared: Any) -> None:
 
 
 @pytest.mark.parametrize(("text", "declared", "value"), [
-    ("60", float, 60.0), ("True", bool, True), ("1", tuple[int, ...], (1,)), ("1,2", tuple[int, ...], (1, 2)),
+    ("60", float, 60.0), ("True", bool, True), ("1.0", tuple[int, ...], (1,)), ("1,2", tuple[int, ...], (1, 2)),
     ("a, b", frozenset[str], {"a", "b"}), ('{"team": "red"}', Account, Account("red")),
 ])  # fmt: skip
 def test_the_text_of_a_command_line_gets_its_type(text: str, declared: Any, value: Any) -> None:
