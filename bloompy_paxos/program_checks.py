@@ -29,7 +29,7 @@ def adopted_in(tables: Mapping[str, Sequence[PlainRow]]) -> list[str]:
 def check_has_classes(features: Iterable[str], program: type[Bloom], source: str) -> None:
     """Raise WrongProgram if a program lacks one of the classes among these features. `source` names the data in the message."""
     if missing := missing_classes(features, program):
-        message = f"{source} holds the state of {' and '.join(missing)}, which {program.__name__} does not inherit"
+        message = f"{source} holds the state of {', '.join(missing)}, which {program.__name__} does not inherit"
         raise WrongProgram(message, hint="give the class that the group runs: --program FILE.py:CLASS, or in Python program=")
 
 

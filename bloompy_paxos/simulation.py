@@ -12,9 +12,11 @@ from bloompy.pictures.spacetime import SpaceTime
 from bloompy.program import Bloom
 from bloompy.sim import Simulation
 from bloompy.sim.node import SimNode
+from bloompy_paxos.command_classes import classes_of
 from bloompy_paxos.errors import RequestRefused
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
 from bloompy_paxos.protocol import Service
+from bloompy_paxos.value_boxes import Boxes
 
 _REPLY_TIMEOUT_S = 0.5
 _HEARTBEAT_CHANNELS = ("log.heartbeat", "log.alive")
@@ -55,6 +57,7 @@ class SimulatedGroup:
         self.replicas: list[SimNode] = [self.sim.add(store, name, members=names, **parameters) for name in names]
         self._clients = {name: self.sim.add(Service, name) for name in clients}
         self._recorder = Recorder(lambda: self.sim.now)
+        self._boxes = Boxes(classes_of(store))
         self._number = 0  # the number of the last request
         self._pictured = 0  # the number of trace events that `picture` has already drawn
 
@@ -108,8 +111,10 @@ class SimulatedGroup:
         Raises:
             CallTimeout: if no answer came in time. The command may or may not have taken effect.
             RequestRefused: if the replicas reject the request.
+            WireError: if the command or its result has an instance of a class that the program does not name in `classes=`.
             ReplicasDiffer: if two replicas have different states after the same log entry.
         """
+        boxed = self._boxes.box(command)
         self._number += 1
         number = self._number
         deadline = self.sim.now + limit_s
@@ -119,12 +124,13 @@ class SimulatedGroup:
                 is_last_try = self.sim.now + _REPLY_TIMEOUT_S >= deadline
                 # A timeout leads to a retry, except on the last try, where the caller gets the error.
                 with suppress(*(() if is_last_try else (CallTimeout,))):
-                    reply = self._call(client, (target.address, client, client, number, number, kind, command))
+                    reply = self._call(client, (target.address, client, client, number, number, kind, boxed))
                     if reply.code:
                         operation.fail(reply.code)
                         raise RequestRefused(reply.code, f"{kind} {command}")
-                    operation.ok(None if kind == "write" else reply.result)
-                    return reply.result
+                    result = self._boxes.unbox(reply.result)
+                    operation.ok(None if kind == "write" else result)
+                    return result
 
     def history(self) -> History:
         """Return the clients' requests and results, in the form that `linearizable` checks.

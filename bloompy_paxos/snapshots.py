@@ -139,10 +139,10 @@ class Snapshots(StateTables, stages=[classmethod(_snapshots)]):
         warn_of_unreplicated_tables(cls)
 
     def _boxed_row(self: Any, table: str, row: PlainRow) -> PlainRow:
-        return _row_boxes(type(self), table).box(row)
+        return _row_boxes(self.__class__, table).box(row)
 
     def _unboxed_rows(self: Any, table: str, rows: Sequence[PlainRow]) -> tuple[PlainRow, ...]:
-        return tuple(map(_row_boxes(type(self), table).unbox, rows))
+        return tuple(map(_row_boxes(self.__class__, table).unbox, rows))
 
     @staticmethod
     def __replica_comparison__() -> object:

@@ -9,7 +9,7 @@ entry exactly as the plain store does, so both kinds of replica can be in one gr
 
 from typing import Any
 
-from bloompy import agg, interface, invariant, module, param, row, rule, scratch
+from bloompy import agg, interface, invariant, module, param, row, rule, scratch, table
 from bloompy.errors import ParameterError, WireError
 from bloompy.transports.value_codec import encoded
 from bloompy_paxos.entry_sizes import request_fault
@@ -94,6 +94,8 @@ class ExtensibleStore(ReplicatedKeyValueStore):
     # The program wants this command in the log.
     to_propose = scratch("command")
 
+    # This replica has proposed the write as the leader of this ballot, and has not seen its decision yet.
+    proposed_write = table("session: str, number: int -> ballot: tuple")
     # The last command of this tick, unless it is rejected.
     effective_command = scratch("-> request, time")
     # The code for the reply to the command of this tick: the first reason in `rejected`, or "" for success.
@@ -152,6 +154,19 @@ class ExtensibleStore(ReplicatedKeyValueStore):
         self.reply <~ (row(d, client=d.command[0], replica=self.me, result=None) for d in self.log.declined)
         self.reply <~ (row(r, a, replica=self.me, result=self.answer_to(r.command, a.result)) for r in self.request
                        for a in self.answered(r))
+
+    @rule
+    def ignoring_retries(self) -> None:
+        # Under load, each retry would take a log entry, delay the other writes, and so cause more retries.
+        # One proposal per ballot is enough, because a proposal can get lost only if its ballot ends.
+        for r in self.led(kind="write"):
+            for b in self.log.leading:
+                if self.proposed_write(r, ballot=b.ballot):
+                    self.premature <= row(r, feature="")
+                if r not in self.premature and not self.log.cramped and not self.log.decree(session=r.session, number=r.number):
+                    self.proposed_write <+- row(r, b)
+        self.proposed_write <- ((d.session, d.number) for d in self.log.decree)
+        self.proposed_write <- (p for s in self.sweep for p in self.proposed_write)
 
     @rule
     def proposing_own_commands(self) -> None:
