@@ -158,7 +158,7 @@ class PeerVerdicts:
         elif self._is_backed():
             remedy = f"replace {peers}, since a majority agrees with this replica"
         else:
-            remedy = "choose a replica whose rows you keep, and replace each one that differs from it"
+            remedy = "replace each replica that stops; if none does, choose a replica to keep, and replace each that differs from it"
         return ReplicasDiffer(message, hint=f"{_CAUSES}; then {remedy}: {_REPLACING}")
 
     def uncompared(self) -> str:
