@@ -77,7 +77,9 @@ class ReplicasDiffer(BloomError):
             def note(self):
                 self.visit <+- ((c.command, self.now) for c in self.command)  # c.time would be right
 
-        SimulatedGroup(Visits).ask("ann", "write", "home")
+        group = SimulatedGroup(Visits)
+        group.ask("ann", "write", "home")
+        group.sim.run(for_s=1)
     """
 
     code = "BLM619"

@@ -28,7 +28,7 @@ ChangedRows: TypeAlias = dict[str, dict[Key, PlainRow | None]]
 _DIGEST_BYTES = 8
 _MODULUS = 256**_DIGEST_BYTES
 
-_cached_state_tables: Callable[[type[StateTables]], tuple[str, ...]] = lru_cache(maxsize=8)(state_tables)
+_cached_state_tables: Callable[..., tuple[str, ...]] = lru_cache(maxsize=8)(state_tables)
 """A campaign starts thousands of nodes of a few classes."""
 
 
