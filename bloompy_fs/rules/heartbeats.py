@@ -86,11 +86,15 @@ class Membership(Reporting):
         # Signal the start to the other rules, for one tick.
         self.starting <= [(self.now,)]
 
+    def fixes_cluster_id_alone(self) -> bool:
+        """Return whether this NameNode stores its own `cluster_id` at its first start."""
+        return True
+
     @rule
     def begin(self) -> None:
         # Each start begins a new epoch. The very first start also fixes the id of the cluster.
         self.epoch <+- ((self.epoch.n + 1 + self.leap,) for s in self.starting)
-        self.cluster <+ ((self.cluster_id,) for s in self.starting if not self.cluster)
+        self.cluster <+ ((self.cluster_id,) for s in self.starting if not self.cluster and self.fixes_cluster_id_alone())
 
     @rule
     def lead(self) -> None:

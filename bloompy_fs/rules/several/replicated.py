@@ -222,10 +222,14 @@ class ReplicatedNameNode(
         self.log.inquiry <= (row(m) for m in self.status_request)
         self.status <~ (row(m, x) for m in self.status_request for x in self.log.condition)
 
+    def fixes_cluster_id_alone(self) -> bool:
+        """Return False: the replicas agree on the id through the log."""
+        return False
+
     @rule
     def begin(self) -> None:
-        # Each start begins a new epoch, and the first start records this replica's address.
-        self.epoch <+- ((self.epoch.n + 1 + self.leap,) for s in self.starting)
+        super().begin()
+        # The first start records this replica's address.
         self.address <+ ((self.me,) for s in self.starting if not self.address)
         # All replicas must agree on the cluster id and the superuser. So the leader proposes them, once in each ballot, until they are set.
         # If several of these entries reach the log, the first one wins.
