@@ -136,6 +136,8 @@ class Election(Learner):
     def candidacy_delay_s(self) -> float:
         """Return how many seconds this member lets the others go first when the leader is missing. The default is 0.
 
+            from bloompy_paxos import MultiPaxos
+
             class PrefersA(MultiPaxos):
                 def candidacy_delay_s(self):
                     return 0.0 if self.me == "a" else 1.0

@@ -12,6 +12,7 @@ class MultiPaxos(QuorumSize):
     """A replicated log. Each member runs one instance, as a module of the replicated program.
 
     The class `Messages` explains the params. All members need the same `members` and `window`. A node that you will add has no `members`.
+    A subclass can override `write_quorum` to choose the quorums, and `candidacy_delay_s` to choose who leads.
 
     The interface consists of the collections of `Log`, the inputs `reconfigure` and `hung_up`, and the following collections.
 

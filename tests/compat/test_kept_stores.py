@@ -23,8 +23,10 @@ from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_mr import Client as JobClient
 from bloompy_mr.policies import make_jobtracker
 from bloompy_paxos.cluster import LocalCluster as Replicas
+from bloompy_paxos.quorum_checks import OtherQuorum
 from tests.compat.kept_places import MEMBERS, SECRET, STORES, served, unpacked
 from tests.compat.kept_programs import COUNTS, FILES, KEYS, MERGED, ROWS, SEEN, Ledger
+from tests.paxos.quorums.flexible import FlexibleStore
 
 RELEASES = sorted(path.parent.name for path in STORES.glob("*/replicas.tar.xz"))
 FORMS = sorted(path.parent.name for path in STORES.glob("*/ledger.tar.xz"))
@@ -75,6 +77,14 @@ def test_replicas_of_the_key_value_store(kept: Any) -> None:
         assert {key: client.get(key) for key in KEYS} == KEYS
         client.put("greeting", "again")
         assert client.get("greeting") == "again"
+
+
+@pytest.mark.slow
+@needs_loopback
+def test_replicas_of_an_earlier_release_count_majorities(tmp_path: Path) -> None:
+    cluster = Replicas(directory=unpacked(OLDEST, "replicas", tmp_path), program=FlexibleStore, write_size=1)
+    with pytest.raises(OtherQuorum, match="a group with majority quorums"), cluster:
+        pass
 
 
 def test_a_file_system(kept: Any) -> None:

@@ -1,7 +1,7 @@
 """Lets a subclass choose how many members must vote for a value, and keeps a group to one such size. Safety depends on this file.
 
 Paxos does not need majorities. It only needs each quorum that elects a leader to share a member with each quorum that decides a value.
-See Howard, Malkhi and Spiegelman, "Flexible Paxos: Quorum intersection revisited" (2016).
+This is known as Flexible Paxos.
 
 A leader with another size could overlook a decided value. So a group never changes its size:
 
@@ -32,6 +32,8 @@ class QuorumSize(Reads):
 
     def write_quorum(self, members: int) -> int:
         """Return how many members, the leader included, must have a command on disk before it is decided. The default is a majority.
+
+            from bloompy_paxos import MultiPaxos
 
             class Flexible(MultiPaxos):
                 def write_quorum(self, members):
@@ -64,6 +66,7 @@ class QuorumSize(Reads):
 
     @rule
     def keeping_the_members(self) -> None:
+        # A change to no members at all is never carried out, so `write_quorum` need not handle 0.
         self.impossible_change <= (r for r in self.reconfiguring for count in [len(changed(self.config.coming, r.change))]
                                    if self.custom_quorum or count and self.write_quorum(count) != majority_of(count))
         self.barred <= (r.change[1] for r in self.impossible_change)

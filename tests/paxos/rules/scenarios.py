@@ -72,13 +72,15 @@ class Observer:
     Properties, by the names that the failures have:
         agreement: nodes learn one value for a slot.
         backed by a majority: what is decided was voted for in one ballot by a majority of the members of that slot.
+            With a `write_size`, it needs that many votes instead.
         promises kept: what a node has promised only grows, over crashes, too.
         in order: a node applies slots in order, none again while it runs.
         state identity: after the same slot the state is the same.
         window: nobody proposes further ahead of what it has applied.
     """
 
-    def __init__(self, sim: Simulation, members: Sequence[str], window: int = WINDOW) -> None:
+    def __init__(self, sim: Simulation, members: Sequence[str], window: int = WINDOW, write_size: int = 0) -> None:
+        self.write_size = write_size
         self.sim, self.members, self.window = sim, tuple(members), window
         self.promised: dict[str, Any] = {}
         self.votes: dict[int, dict[Any, set[str]]] = defaultdict(lambda: defaultdict(set))
@@ -121,7 +123,8 @@ class Observer:
     def is_backed(self, slot: int, value: Any) -> bool:
         """Whether a majority is known to have voted for a value in one ballot."""
         members = self.members_of(slot)
-        return any(voted == value and 2 * len(voters & members) > len(members) for (_, voted), voters in self.votes[slot].items())
+        needed = self.write_size or len(members) // 2 + 1
+        return any(voted == value and len(voters & members) >= needed for (_, voted), voters in self.votes[slot].items())
 
     def find_votes(self, slot: int) -> None:
         """Count the votes of nodes that crashed when they had sent them, before they could tell: they are on their disks."""
@@ -198,7 +201,7 @@ class Session:
 def cluster(programs: Any, sim: Simulation, members: Sequence[str] = MEMBERS, **params: Any) -> Observer:
     """Replicas, observed."""
     given = {"window": WINDOW, "keep": KEEP, "pulse_s": PULSE_S, "election_s": ELECTION_S} | params
-    observer = Observer(sim, members, given["window"])
+    observer = Observer(sim, members, given["window"], given.get("write_size", 0))
     for member in members:
         sim.add(replica_of(programs), member, members=tuple(members), setup=observer.listen, **given)
     return observer
