@@ -123,6 +123,8 @@ def read_secret(path: Path) -> bytes:
     Raises:
         click.UsageError: if the file is empty. Without this error, a server would silently start without a secret.
     """
+    from bloompy.tools.text_file_decoding import decoded
+
     data = path.read_bytes()
     # Text is converted to plain UTF-8, so the secret does not depend on the editor that saved it. Binary data stays as it is.
     with suppress(UnicodeDecodeError):
