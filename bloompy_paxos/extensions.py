@@ -9,7 +9,7 @@ has adopted it. The rules that it overrides apply until then. The adoption is a 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from functools import cache, partial
 from typing import Any, NamedTuple, TypeVar, cast
 
@@ -20,35 +20,12 @@ from bloompy.ir.nodes import Clause, Condition, Const, Exists, Field, Member, Pr
 from bloompy.lang.rule_decorators import RuleMethod
 from bloompy.program.inheritance import written_name
 from bloompy.program.rule_methods import method_scope_name
-from bloompy.user_code.ownership import Owner, owner_of
-from bloompy_paxos.rules.wings.adoption import CLASS
+from bloompy_paxos.class_features import CLASS, class_feature, users_classes
 from bloompy_paxos.state_tables import StateTables, unnamed_tables
 
 P = TypeVar("P", bound=Bloom)
 
 _ADOPTED = "adoption.adopted"
-
-
-def class_feature(cls: type) -> str:
-    """Return the feature that stands for a class. It leaves out the module, whose name depends on how a server loads the file."""
-    return CLASS + cls.__name__
-
-
-def users_classes(cls: type) -> list[type]:
-    """Return the user's classes in the MRO. A class that only joins several bases does not count, so its name may change."""
-    classes = (base for base in cls.__mro__ if issubclass(base, Bloom) and owner_of(base) is not Owner.BLOOMPY)
-    return [base for base in classes if "__generated__" not in vars(base) and not _only_joins(base)]
-
-
-def _only_joins(cls: type) -> bool:
-    members = [name for name in vars(cls) if not name.startswith("_") and not hasattr(Bloom, name)]
-    return not members and sum(issubclass(base, Bloom) for base in cls.__bases__) > 1
-
-
-def missing_classes(adopted_features: Iterable[str], cls: type) -> list[str]:
-    """Return the names of the classes that a group has adopted, but from which `cls` does not inherit."""
-    missing = set(adopted_features) - {*map(class_feature, users_classes(cls))}
-    return sorted(feature.removeprefix(CLASS) for feature in missing if feature.startswith(CLASS))
 
 
 def combined(program: type[Bloom], shape: type[P]) -> type[P]:
@@ -85,7 +62,7 @@ def deployed(cls: type[P]) -> type[P]:
 
 @cache
 def _deployed(cls: type[Bloom]) -> type:
-    # These modules import this one.
+    # A NameNode without replicas needs only `combined`, and starts faster without these rules.
     from bloompy_paxos.rules.kvs import ReplicatedKeyValueStore
     from bloompy_paxos.rules.state import ReplicatedState
     from bloompy_paxos.rules.wings.rollout import Rollout

@@ -13,9 +13,10 @@ from attrs import evolve
 from bloompy.errors import IncompatibleVersion
 from bloompy.transports.greeting import FIRST_VERSION, Greeting
 from bloompy.transports.tcp import TcpTransport
+from bloompy_paxos.class_features import CLASS
 from bloompy_paxos.restore_fencing import is_from_replica
 from bloompy_paxos.rules.multipaxos import MultiPaxos
-from bloompy_paxos.rules.wings.adoption import CLASS, Adoption
+from bloompy_paxos.rules.wings.adoption import Adoption
 
 
 class FeatureHandshake:

@@ -10,7 +10,7 @@ from bloompy.program import machine_of
 from bloompy.runtime.node import Node
 from bloompy.transports.certificate_subjects import Subject
 from bloompy.transports.tcp import TcpTransport
-from bloompy_paxos.extensions import users_classes
+from bloompy_paxos.class_features import users_classes
 from bloompy_paxos.feature_handshake import FeatureHandshake
 from bloompy_paxos.quorum_handshake import QuorumHandshake
 from bloompy_paxos.replica_health_check import ReplicaHealth

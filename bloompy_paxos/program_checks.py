@@ -9,7 +9,7 @@ from bloompy.errors import BloomError
 from bloompy.program import Bloom
 from bloompy.schema import PlainRow
 from bloompy.tools.serving.program_option import own_defaults
-from bloompy_paxos.extensions import missing_classes
+from bloompy_paxos.class_features import missing_classes
 
 
 class WrongProgram(BloomError):

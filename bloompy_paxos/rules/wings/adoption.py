@@ -16,12 +16,10 @@ from typing import NoReturn
 from bloompy import Bloom, interface, invariant, param, row, rule, scratch, table
 from bloompy.base.version import version
 from bloompy.errors import IncompatibleVersion
+from bloompy_paxos.class_features import CLASS
 
 ADOPTION = "adopt:"
 """The entry that adopts a feature has this prefix as its session, followed by the name of the feature."""
-
-CLASS = "class:"
-"""A feature that stands for a class of the user's has this prefix, followed by the name of the class."""
 
 
 def stop_at(what: str) -> NoReturn:

@@ -3,10 +3,9 @@
 from typing import Any
 
 from bloompy import agg, row, rule, scratch
+from bloompy_paxos.class_features import CLASS, class_feature, users_classes
 from bloompy_paxos.client_channel_schemas import EMPTY_READ
-from bloompy_paxos.extensions import class_feature, users_classes
 from bloompy_paxos.rules.state import ReplicatedState
-from bloompy_paxos.rules.wings.adoption import CLASS
 
 
 class Rollout(ReplicatedState):

@@ -12,7 +12,7 @@ from bloompy.errors import IncompatibleVersion
 from bloompy.sim import Faults, Simulation
 from bloompy_fs import FsError, NameNode
 from bloompy_fs.extending import per_file
-from bloompy_paxos.extensions import class_feature
+from bloompy_paxos.class_features import class_feature
 from tests.campaigns.seeds import Seeds
 from tests.fs.extending.examples import Allowances, Audit, Everything, Expiry, Note, Notes, Tags, WriteOnce
 from tests.fs.extending.simulated import SHAPES, Cluster

@@ -1,0 +1,31 @@
+"""Names the user's classes in a program as features, which a group adopts through its log (`rules/wings/adoption.py`)."""
+
+from collections.abc import Iterable
+
+from bloompy import Bloom
+from bloompy.user_code.ownership import Owner, owner_of
+
+CLASS = "class:"
+"""A feature that stands for a class of the user's has this prefix, followed by the name of the class."""
+
+
+def class_feature(cls: type) -> str:
+    """Return the feature that stands for a class. It leaves out the module, whose name depends on how a server loads the file."""
+    return CLASS + cls.__name__
+
+
+def users_classes(cls: type) -> list[type]:
+    """Return the user's classes in the MRO. A class that only joins several bases does not count, so its name may change."""
+    classes = (base for base in cls.__mro__ if issubclass(base, Bloom) and owner_of(base) is not Owner.BLOOMPY)
+    return [base for base in classes if "__generated__" not in vars(base) and not _only_joins(base)]
+
+
+def _only_joins(cls: type) -> bool:
+    members = [name for name in vars(cls) if not name.startswith("_") and not hasattr(Bloom, name)]
+    return not members and sum(issubclass(base, Bloom) for base in cls.__bases__) > 1
+
+
+def missing_classes(adopted_features: Iterable[str], cls: type) -> list[str]:
+    """Return the names of the classes that a group has adopted, but from which `cls` does not inherit."""
+    missing = set(adopted_features) - {*map(class_feature, users_classes(cls))}
+    return sorted(feature.removeprefix(CLASS) for feature in missing if feature.startswith(CLASS))
