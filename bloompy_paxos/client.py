@@ -13,7 +13,7 @@ from bloompy.runtime.clients.blocking_wrappers import blocking_iterator, blockin
 from bloompy.transports.credentials import GivenTLS, Secret, credentials_of
 from bloompy_paxos.client_session import Kind, ReplicaSession, describe_request
 from bloompy_paxos.entry_sizes import request_fault
-from bloompy_paxos.errors import CommandNotSendable, RequestRefused
+from bloompy_paxos.errors import CommandNotSendable, NoAnswer, RequestRefused
 from bloompy_paxos.key_listing_pagination import PAGE_KEYS, PageRequest
 from bloompy_paxos.member_changes import CANDIDATE_S, STATUS_S, MemberChange
 from bloompy_paxos.status import Status, status_of
@@ -34,7 +34,7 @@ class AsyncClient:
         secret: the secret of the cluster.
         timeout_s: the time limit for each operation, with all its retries.
         tls: a directory with the certificate of a user or a server, if the replicas use TLS.
-        classes: the frozen data classes, enums and the like that your values, commands, queries and results contain. Keys cannot.
+        classes: the frozen data classes, enums and the like that your commands, queries and results contain.
 
     Every operation raises NoAnswer after `timeout_s`, and RequestRefused if the replicas reject it. Keys and values can be None, numbers,
     str, bytes, and tuples of these.
@@ -44,8 +44,7 @@ class AsyncClient:
         self, replicas: Sequence[str], secret: Secret = None, *, timeout_s: float = 30.0, tls: GivenTLS = None, classes: Sequence[type] = ()
     ) -> None:
         self._credentials = credentials_of(secret, tls)
-        self._classes = checked_classes(classes)
-        self._boxes = Boxes(self._classes)
+        self._boxes = Boxes(checked_classes(classes))
         self._requests = ReplicaSession(replicas, self._credentials, timeout_s)
         self._change = MemberChange(
             self._statuses, lambda kind, address: self._requests.ask("member", (f"{kind}-member", address)), timeout_s
@@ -65,7 +64,7 @@ class AsyncClient:
 
     async def put(self, key: Any, value: Any) -> None:
         """Store a value under a key. When this method returns, a majority of the replicas has the value on disk."""
-        await self._requests.ask("write", ("put", key, self._boxed("put", value) if self._classes else value))
+        await self._requests.ask("write", ("put", key, value))
 
     async def delete(self, key: Any) -> None:
         """Delete a key and its value."""
@@ -80,8 +79,7 @@ class AsyncClient:
                 With True, a single replica answers from its own state. That works without a majority, but the value may be old, even older
                 than a value that you have already read.
         """
-        value = await self._requests.ask("stale" if stale else "read", ("get", key))
-        return self._boxes.unbox(value) if self._classes else value
+        return await self._requests.ask("stale" if stale else "read", ("get", key))
 
     async def command(self, command: Any) -> Any:
         """Send a command of your program through the log, and return its result. It takes effect once, however often it is resent.
@@ -114,22 +112,21 @@ class AsyncClient:
     async def _ask_program(self, kind: Kind, command: Any) -> Any:
         """Send a request that may contain instances of the user's classes, and return its result."""
         try:
-            result = await self._requests.ask(kind, self._boxed(kind, command))
+            boxed = self._boxes.box(command)
+        except WireError as error:
+            raise CommandNotSendable(f"{describe_request(kind, command)}: {error.message}", hint=error.hint) from None
+        # The session's messages show the boxes. Ours show the instances.
+        try:
+            result = await self._requests.ask(kind, boxed)
         except RequestRefused as error:
-            # The session's message shows the boxes, and not the instances.
             raise RequestRefused(error.reason, describe_request(kind, command)) from None
+        except NoAnswer as error:
+            raise NoAnswer(error.message.replace(describe_request(kind, boxed), describe_request(kind, command)), hint=error.hint) from None
         try:
             return self._boxes.unbox(result)
         except WireError as error:
             message = f"{describe_request(kind, command)} has succeeded, but the client cannot read its result: {error.message}"
             raise WireError(message, hint=error.hint) from None
-
-    def _boxed(self, action: str, value: Any) -> Any:
-        """Return a value in the form in which it travels. Raise CommandNotSendable if it has none."""
-        try:
-            return self._boxes.box(value)
-        except WireError as error:
-            raise CommandNotSendable(f"{describe_request(action, value)}: {error.message}", hint=error.hint) from None
 
     async def keys(self, prefix: str | bytes | tuple[Any, ...] = "") -> AsyncGenerator[Any, None]:
         """Yield the keys in order: first strings, then bytes, numbers, None, tuples and sets. The client fetches them page by page.
@@ -157,7 +154,7 @@ class AsyncClient:
         With a `Client`, `dict(store.items("settings/"))` collects the pairs in a dictionary.
         """
         async for keys, values in self._pages(prefix, with_values=True):
-            for item in zip(keys, map(self._boxes.unbox, values) if self._classes else values, strict=True):
+            for item in zip(keys, values, strict=True):
                 yield item
 
     async def _pages(self, prefix: Any, with_values: bool) -> AsyncGenerator[tuple[tuple[Any, ...], tuple[Any, ...]], None]:

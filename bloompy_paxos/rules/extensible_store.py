@@ -19,6 +19,20 @@ from bloompy_paxos.rules.wings.listing import ListingStore
 OWN_SESSION = "own commands"
 """The session of the log entries that come from `to_propose`."""
 
+_ONLY_PLAIN_VALUES = "keys and values can be None, numbers, str, bytes, and tuples and frozensets of these"
+
+
+def why_unstorable(key: Any, value: Any) -> str:
+    """Return why the store cannot hold a key with this value, or "" if it can.
+
+    It holds no instances, because a subclass that copies values into a table could not know the classes of all other subclasses.
+    """
+    try:
+        encoded((key, value))
+    except WireError as error:
+        return f"{error.message}; {_ONLY_PLAIN_VALUES}"
+    return "a key cannot contain NaN" if request_fault(key, 2**63) else ""
+
 
 def is_operation(command: Any, name: str, length: int) -> bool:
     """Return whether a command is a plain tuple of this length that begins with this name."""
@@ -66,7 +80,7 @@ class ExtensibleStore(ReplicatedKeyValueStore):
     Collections for subclasses, beside those of `ReplicatedState`:
         stored: the keys and their values, before the command of this tick. A missing key has the value None.
         to_put, to_delete: the changes that the command asks for. A client's put or delete appears here, and your rules add more.
-            A put wins over a delete of the same key. Two different values for one key reject the command.
+            A put wins over a delete of the same key. Two different values for one key reject the command, and so does an instance.
         rejected: add a reason to reject the command. No key changes then, and the client gets `RequestRefused` with that reason.
         changed: the changes that take effect, whichever command has caused them. `old` or `new` is None for a missing key.
         to_propose: commands of the program itself, to fill on a timer. The leader's rows go through the log, and appear in `command`
@@ -107,21 +121,20 @@ class ExtensibleStore(ReplicatedKeyValueStore):
             message = f"{type(self).__name__} has batch_commands={self.log.batch_commands}, but needs a log entry for each command"
             raise ParameterError(message, hint="do not set batch_commands for an ExtensibleStore")
 
-    def _why_unstorable(self, key: Any, value: Any) -> str:
-        """Return why the store cannot hold a key with this value, or "" if it can."""
-        try:
-            encoded((key, self._boxed(value)))
-        except WireError as error:
-            return error.message
-        return "a key cannot contain NaN" if request_fault(key, 2**63) else ""
+    def refusal(self, kind: str, command: Any, session: str) -> str:
+        """Return why a request is rejected, otherwise "". Unlike other commands, a put cannot hold instances of the user's classes."""
+        if is_operation(command, "put", 3) and self._boxed(command) != command:
+            return _ONLY_PLAIN_VALUES
+        return super().refusal(kind, command, session)
 
     @rule
     def through_the_log(self) -> None:
         # A client's put or delete takes the same way as the changes of a subclass. Of several puts in one entry, the last one wins.
-        self.to_put <= ((c.command[1], agg.argmax(c.command[2], c.request)) for c in self.command if is_operation(c.command, "put", 3))
-        self.to_delete <= ((c.command[1],) for c in self.command if is_operation(c.command, "delete", 2))
-        # The inner store holds instances of the user's classes in boxes.
-        self.stored <= ((x.key, self._unboxed(x.value)) for x in self.kvs.content)
+        # To the plain store, a box is a tuple like any other. So it must stay one in the commands that such a leader has proposed.
+        plain = (row(c, command=self._boxed(c.command)) for c in self.command)
+        self.to_put <= ((c.command[1], agg.argmax(c.command[2], c.request)) for c in plain if is_operation(c.command, "put", 3))
+        self.to_delete <= ((c.command[1],) for c in plain if is_operation(c.command, "delete", 2))
+        self.stored <= self.kvs.content
         self.result <= ((q.request, self.stored[q.command[1]].value) for q in self.query if is_operation(q.command, "get", 2))
 
     @rule
@@ -129,7 +142,7 @@ class ExtensibleStore(ReplicatedKeyValueStore):
         # These changes would fail the tick at every replica, and so stop the group.
         counted = (row(key=p.key, values=agg.count()) for p in self.to_put)
         self.rejected <= ("it gives one key several values" for c in counted if c.values > 1)
-        self.rejected <= (reason for p in self.to_put for reason in [self._why_unstorable(p.key, p.value)] if reason)
+        self.rejected <= (reason for p in self.to_put for reason in [why_unstorable(p.key, p.value)] if reason)
         self.reply_code <= (agg.min(str(r.reason) or "rejected") for r in self.rejected)
         self.effective_command <= ((agg.max(c.request), agg.max(c.time)) for c in self.command if not self.rejected)
 
@@ -138,7 +151,7 @@ class ExtensibleStore(ReplicatedKeyValueStore):
         # The inner store needs a name for each request. A key changes at most once in a tick, so it serves as that name.
         for c in self.effective_command:
             for p in self.to_put:
-                self.kvs.put <= (p.key, p.key, self._boxed(p.value))
+                self.kvs.put <= (p.key, p.key, p.value)
                 self.changed <= (p.key, self.stored[p.key].value, p.value, c.request, c.time)
             for d in self.to_delete:
                 if d.key in self.stored and not self.to_put(key=d.key):

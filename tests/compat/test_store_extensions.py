@@ -9,6 +9,7 @@ import shutil
 import sys
 import tempfile
 from contextlib import closing
+from decimal import Decimal
 from pathlib import Path
 
 import pytest
@@ -21,10 +22,11 @@ from tests.compat.load import SECRET
 from tests.compat.releases import ROOT, sources_of
 from tests.compat.test_rolling_upgrade import SHORT_LOG, Group, Servers, under_load
 from tests.paxos.backups.disasters import done
-from tests.paxos.extending.extensions import Change, History
+from tests.paxos.extending.extensions import Bank, Change, Deposit, History
 
 KEPT = Path(__file__).with_name("extended_stores")
 PROGRAM = "--program=tests.paxos.extending.extensions:History"
+DEPOSIT = Deposit("é", Decimal("2.50"))
 
 
 @pytest.mark.slow
@@ -58,17 +60,17 @@ def test_replicas_of_an_earlier_release_take_a_class_under_load(tmp_path: Path) 
 
 @pytest.mark.parametrize("source", ["format-1/replica", "format-1/store.backup"])
 def test_kept_instances_open(source: str, tmp_path: Path) -> None:
-    tables = backup_at(shutil.copytree(KEPT, tmp_path / "kept") / source, History).tables
-    assert Boxes([Change]).unbox(tuple(tables["kvs.store"])) == (("x", Change(1, "é")),)
-    assert [change for _, _, change in tables["past"]] == [Change(None, Change(1, "é"))]
+    tables = backup_at(shutil.copytree(KEPT, tmp_path / "kept") / source, Bank).tables
+    assert tables["address"] == [(DEPOSIT.owner, DEPOSIT.amount)]
+    assert [Boxes([Deposit]).unbox(result) for *_, result in tables["answered"]] == [DEPOSIT]
 
 
 def make(directory: Path) -> None:
     directory.mkdir(parents=True)
     with tempfile.TemporaryDirectory() as data:
-        with LocalCluster(1, data, program=History) as cluster, cluster.client() as store:
-            store.put("x", Change(1, "é"))
-            done("paxos", "backup", directory / "store.backup", "--at", data, PROGRAM)
+        with LocalCluster(1, data, program=Bank) as cluster, cluster.client() as bank:
+            bank.command(DEPOSIT)
+            done("paxos", "backup", directory / "store.backup", "--at", data, f"--program={Bank.__module__}:Bank")
         shutil.copytree(next(Path(data).glob("replica-*")), directory / "replica", ignore=shutil.ignore_patterns("*.recording"))
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from decimal import Decimal
 from typing import Any
 
 import pytest
@@ -15,6 +16,7 @@ from bloompy_paxos import ExtensibleStore, ReplicatedKeyValueStore, RequestRefus
 from bloompy_paxos.backups.log_replay import replayed
 from bloompy_paxos.batches import value_of
 from bloompy_paxos.protocol import Service
+from bloompy_paxos.value_boxes import Boxes
 from tests.paxos.extending.extensions import Change, Everything, Transaction
 
 
@@ -64,7 +66,7 @@ def test_a_rejected_command_changes_no_key_whichever_class_rejects_it(group: Sim
         "user has changed": Transaction(expected=(("user", "bob"),), puts=(("x", 1),), deletes=("user",)),
         "ann is taken": Transaction(puts=(("x", 1), ("twin", "ann"))),
         "one key several values": Transaction(puts=(("x", 1), ("x", 2))),
-        "Change cannot be sent or stored": Transaction(puts=(("x", 1), (Change(1, 2), 1))),
+        "Change cannot be sent or stored": Transaction(puts=(("x", 1), ("y", Change(1, 2)))),
     }.items():
         with pytest.raises(RequestRefused, match=reason):
             group.ask("ann", "write", transaction)
@@ -92,14 +94,13 @@ def test_a_snapshot_brings_instances_and_views_to_a_replica_that_lags(group: Sim
     leader = group.elect()
     lagging = next(replica for replica in group.replicas if replica is not leader)
     lagging.crash()
-    group.put("ann", "instance", Change(1, 2))
     for number in range(12):
         group.put("ann", number, f"name {number}")
     group.sim.run(for_s=1)
     assert leader.log.truncated[()].slot > 1
     lagging.restart()
     group.sim.run(for_s=1)
-    assert lagging.stored["instance"].value == Change(1, 2)
+    assert Change(None, "name 0") in {row.change for row in lagging.past}
     assert set(lagging.past) == set(leader.past)
     assert len(lagging.holder) == 12
 
@@ -121,7 +122,7 @@ def test_entries_of_the_plain_store_have_the_same_effect() -> None:
     entries = []
     for slot in range(60):
         keys = draw.choices([slot // 3, (slot // 3,)], k=4)
-        commands = [draw.choice([("put", key, draw.choice([None, 1, "a", (2,)])), ("delete", key)]) for key in keys]
+        commands = [draw.choice([("put", key, draw.choice([None, 1, "a", (2,), Boxes(()).box(Decimal(1))])), ("delete", key)]) for key in keys]
         batch = [(str(slot), number, encoded(("client", 0, "write", command))) for number, command in enumerate(commands)]
         entries.append(value_of(1.0, tuple(batch), ()))
     log = {"log.applied": [(0, 0)], "log.config": [(("a",), ("a",), 0)]}

@@ -42,11 +42,11 @@ def failure_of(*words: object) -> str:
 
 def test_a_client_sends_instances_and_says_why_a_request_fails() -> None:
     with LocalCluster(1, program=Everything, command_bytes=1_000, **CALM) as cluster, cluster.client() as store:
-        store.put("x", Change(1, 2))
-        assert store.get("x") == Change(1, 2)
-        assert store.query(("history", "x"), stale=True) == (Change(None, Change(1, 2)),)
+        store.command(Transaction(puts=(("x", "text"),)))
+        assert store.query(("history", "x"), stale=True) == (Change(None, "text"),)
         for command, error, text in [
             (("add", "x", 1), RequestRefused, "x is not a number"),
+            (("put", "x", Change(1, 2)), RequestRefused, "keys and values can be"),
             (5, RequestRefused, "write 5: the replicas do not know this request"),
             (Transaction(puts=(("x", "x" * 1_000),)), RequestRefused, r"write Transaction\(.*larger than command_bytes"),
             (Transaction(puts=((float("nan"), 1),)), RequestRefused, "NaN"),
@@ -61,7 +61,7 @@ def test_a_client_sends_instances_and_says_why_a_request_fails() -> None:
                 stranger.command(Unknown())
             with pytest.raises(WireError, match="has succeeded, but .* class Change is not declared"):
                 stranger.query(("history", "x"))
-        assert dict(store.items()) == {"x": Change(1, 2)}
+        assert dict(store.items()) == {"x": "text"}
 
 
 def test_an_error_in_fits_reaches_the_client() -> None:
@@ -156,13 +156,13 @@ def test_a_backup_applies_no_entry_without_the_params(tmp_path: Path, monkeypatc
     assert backup_at(tmp_path / "second", Counters).tables["kvs.store"] == [("x", 20)]
 
 
-def test_an_export_keeps_instances(tmp_path: Path) -> None:
+def test_a_subclass_sees_an_import_as_puts(tmp_path: Path) -> None:
     with LocalCluster(1, tmp_path / "store", program=Everything, **CALM) as cluster, cluster.client() as store:
-        store.put("x", Change(1, 2))
+        store.put("x", 1)
         done("paxos", "export", tmp_path / "keys", "--at", tmp_path / "store")
         store.delete("x")
         done("paxos", "import", tmp_path / "keys", "--at", tmp_path / "store")
-        assert store.get("x") == Change(1, 2)
+        assert store.query(("history", "x")) == (Change(None, 1), Change(1, None), Change(None, 1))
 
 
 def test_a_write_quorum_is_enough_for_a_leader_and_a_backup(tmp_path: Path) -> None:
