@@ -13,6 +13,7 @@ from bloompy import agg, interface, invariant, module, param, row, rule, scratch
 from bloompy.errors import ParameterError, WireError
 from bloompy.transports.value_codec import encoded
 from bloompy_paxos.entry_sizes import request_fault
+from bloompy_paxos.reply_codes import with_reply_codes
 from bloompy_paxos.rules.kvs import ReplicatedKeyValueStore
 from bloompy_paxos.rules.wings.listing import ListingStore
 
@@ -50,7 +51,7 @@ class ReadableStore(ListingStore):
         self.content <= self.store
 
 
-class ExtensibleStore(ReplicatedKeyValueStore):
+class ExtensibleStore(ReplicatedKeyValueStore, stages=[with_reply_codes]):
     """The replicated key-value store, as a base for your own commands, queries, indexes and checks.
 
         from bloompy_paxos import ExtensibleStore, SimulatedGroup
@@ -112,7 +113,7 @@ class ExtensibleStore(ReplicatedKeyValueStore):
     proposed_write = table("session: str, number: int -> ballot: tuple")
     # The last command of this tick, unless it is rejected.
     effective_command = scratch("-> request, time")
-    # The code for the reply to the command of this tick: the first reason in `rejected`, or "" for success.
+    # The code for the reply to the command of this tick: the first reason in `rejected`, or "" for success. `with_reply_codes` reads it.
     reply_code = scratch("-> code", default="")
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
@@ -157,16 +158,6 @@ class ExtensibleStore(ReplicatedKeyValueStore):
                 if d.key in self.stored and not self.to_put(key=d.key):
                     self.kvs.delete <= (d.key, d.key)
                     self.changed <= (d.key, self.stored[d.key].value, None, c.request, c.time)
-
-    @rule
-    def answering(self) -> None:
-        # This differs from the base class in one way: a decided command can end with an error. A retry gets the same error.
-        answers = (row(e, code=self.reply_code.code, result=self.result[e.index].result) for e in self.entry)
-        self.answered <+ (row(a) for a in answers)
-        self.reply <~ (row(a, replica=self.me, result=self.answer_to(a.command, a.result)) for a in answers if self.log.leading)
-        self.reply <~ (row(d, client=d.command[0], replica=self.me, result=None) for d in self.log.declined)
-        self.reply <~ (row(r, a, replica=self.me, result=self.answer_to(r.command, a.result)) for r in self.request
-                       for a in self.answered(r))
 
     @rule
     def ignoring_retries(self) -> None:
