@@ -104,8 +104,7 @@ def different_groups(statuses: Iterable[Status]) -> str:
 
 def class_lines(statuses: Iterable[Status]) -> list[str]:
     """Return lines that say which of the user's classes the replicas run. If they differ, there is a line for each set of classes."""
-    from bloompy_paxos.rules.wings.adoption import CLASS  # imported late
-    from bloompy_paxos.rules.wings.adoption import because clients do not load the language
+    from bloompy_paxos.class_features import CLASS  # imported late, because clients do not load the language
 
     replicas_by_classes: dict[str, list[str]] = {}
     for status in statuses:
