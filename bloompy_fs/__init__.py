@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from bloompy_fs.rules.namenode import NameNode
     from bloompy_fs.rules.zones import ZonedNameNode
     from bloompy_fs.servers import DataNodeServer, namenode_server
+    from bloompy_fs.servers.programs import namenode_class
 else:
     from bloompy.base.lazy_imports import lazy_exports
 
@@ -45,6 +46,7 @@ else:
             "bloompy_fs.rules.namenode": ["NameNode"],
             "bloompy_fs.rules.zones": ["ZonedNameNode"],
             "bloompy_fs.servers": ["DataNodeServer", "namenode_server"],
+            "bloompy_fs.servers.programs": ["namenode_class"],
         },
     )
 
@@ -61,6 +63,7 @@ __all__ = [
     "NameNode",
     "Status",
     "ZonedNameNode",
+    "namenode_class",
     "namenode_server",
 ]
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import os
 import secrets as random_secrets
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from attrs import evolve
@@ -26,9 +26,11 @@ from bloompy_fs.hdfs.rpc_port_settings import HdfsSettings
 from bloompy_fs.servers.namenode_replacement import check_single_store_exists, plan_replacements, replace_lost_namenodes
 from bloompy_fs.servers.port_allocation import LOOPBACK, check_is_free, fixed_addresses, listen_address
 from bloompy_fs.servers.saved_addresses import NameNodeLayout, check_is_new, read_layout, store_of
+from bloompy_fs.servers.server_setup import ServerSetup
 from bloompy_fs.servers.store_owner import members_text
 
 if TYPE_CHECKING:
+    from bloompy_fs import DataNode, NameNode
     from bloompy_fs.webhdfs.http_server import HttpSettings
 
 QUICK: dict[str, float] = {
@@ -72,7 +74,10 @@ class LocalCluster(LocalServers):
         secret: the secret of the cluster. With None, the cluster makes a random secret, unless it uses `tls`.
             With "", there is no secret; without `tls`, everyone on this machine can use the cluster.
         tls: a directory with a server certificate for 127.0.0.1. All servers use this certificate, and by default `client` does too.
-        **parameters: parameters of the NameNode. The defaults come from `QUICK`, so that the NameNode repairs files within seconds.
+        program, datanode_program: your subclasses of `NameNode` and `DataNode`. With `processes`, they must be at the top level of a file.
+        datanode_parameters: values for the params that `datanode_program` adds.
+        **parameters: parameters of the NameNode and of `program`, and `retire` of `namenode_server`.
+            The defaults come from `QUICK`, so that the NameNode repairs files within seconds.
 
     Attributes:
         namenode: the addresses for clients, with "," between replicas and ";" between partitions.
@@ -83,6 +88,7 @@ class LocalCluster(LocalServers):
 
     Raises:
         UsageError: the port of `hdfs` or `web` is in use, or you ask for `hdfs` with several partitions.
+        ParameterError: a program is not a subclass of the class of its server.
         TransportError: `hdfs` or `web` is not an address of this machine.
     """
 
@@ -102,6 +108,9 @@ class LocalCluster(LocalServers):
         web: bool | str | None = False,
         secret: Secret = None,
         tls: GivenTLS = None,
+        program: type[NameNode] | None = None,
+        datanode_program: type[DataNode] | None = None,
+        datanode_parameters: Mapping[str, Any] | None = None,
         **parameters: Any,
     ) -> None:
         self.namenodes: dict[str, Server] = {}
@@ -121,6 +130,9 @@ class LocalCluster(LocalServers):
         self._count = datanodes  # how many DataNodes start with the cluster
         self._heartbeat_s = heartbeat_s
         self._parameters = {**QUICK, **parameters}
+        self._program = program
+        self._datanode_setup = ServerSetup("DataNode").changed({"program": datanode_program, **(datanode_parameters or {})})
+        self._setups: dict[str, ServerSetup] = {}  # how each server last started, by the address of a NameNode or the name of a DataNode
         self._alone = LOOPBACK  # the address at which a single NameNode listens
         self._hdfs: HdfsSettings | None = None  # the settings for `hdfs://`, if it is served
         if isinstance(hdfs, HdfsSettings):
@@ -238,7 +250,7 @@ class LocalCluster(LocalServers):
         from bloompy_fs.servers.relocation import move_all
 
         assert self._plan is not None
-        self._plan = move_all(self.directory, self._plan)
+        self._plan = move_all(self.directory, self._plan, self._program)
 
     def _new_plan(self) -> NameNodeLayout | None:
         """Choose and save the addresses for a new file system with several NameNodes. Return None for a single NameNode."""
@@ -293,15 +305,35 @@ class LocalCluster(LocalServers):
             with self.client() as fs:
                 self._plan = replace_lost_namenodes(fs, self.directory, self._plan)
 
-    def start_namenode(self, address: str = "") -> None:
-        """Restart a NameNode with its store. Give its address if the cluster has several NameNodes."""
+    def start_namenode(self, address: str = "", **changes: Any) -> None:
+        """Restart a NameNode with its store.
+
+        Args:
+            address: its address, if the cluster has several NameNodes.
+            **changes: another `program` (None: ours), values for params, or `retire`. Later starts keep the program and the values.
+        """
         self._check_running()
         address = address or self.namenode
-        self._launch_namenode(address)
-        self.namenodes[address].wait_until_listening()
+        setup = self._namenode_setup(address).changed(changes)
+        self._launch_namenode(address, setup)
+        self._confirm_start(self.namenodes, address, setup)
 
-    def _launch_namenode(self, address: str) -> None:
+    def _namenode_setup(self, address: str) -> ServerSetup:
+        """Return the class and the settings with which a NameNode last started."""
+        return self._setups.get(address) or ServerSetup("NameNode").changed({"program": self._program, **self._parameters})
+
+    def _confirm_start(self, servers: dict[str, Server], name: str, setup: ServerSetup) -> None:
+        """Wait until a server listens, and keep its setup for later starts. A server that refuses to start does not count as running."""
+        try:
+            servers[name].wait_until_listening()
+        except RuntimeError:
+            del servers[name]
+            raise
+        self._setups[name] = evolve(setup, retire=())
+
+    def _launch_namenode(self, address: str, changed_setup: ServerSetup | None = None) -> None:
         """Start the NameNode with this address, in a thread or a process. Do not wait until it listens."""
+        setup = changed_setup or self._namenode_setup(address)
         groups = self._plan.groups if self._plan else ()
         # A NameNode that is not one of the first members was added later. It joins the existing group instead of creating one.
         join = bool(groups) and not any(address in group for group in groups)
@@ -314,7 +346,7 @@ class LocalCluster(LocalServers):
             group_options = ["--join"]
         web = self._web_at.get(address)
         hdfs = self._hdfs_at.get(address)
-        options = [*group_options, *settings_options(self._parameters), *self._port_options(web, hdfs)]
+        options = [*group_options, *(setup.options() if self._processes else ()), *self._port_options(web, hdfs)]
 
         # A process gets `options` on its command line. For a thread, `make` builds the same server.
         def make() -> Any:
@@ -322,9 +354,9 @@ class LocalCluster(LocalServers):
 
             keywords: dict[str, Any] = {"members": members, "join": join}
             if web is None and hdfs is None:
-                return namenode_server(address, store, self.credentials, **keywords, **self._parameters)
+                return namenode_server(address, store, self.credentials, **keywords, **setup.keywords())
             keywords |= {"web": self._web_settings(web), "hdfs": None if hdfs is None else HdfsSettings(hdfs, self._authentication)}
-            return NameNodeServer(address, store, self.credentials, **keywords, **self._parameters)
+            return NameNodeServer(address, store, self.credentials, **keywords, **setup.keywords())
 
         shown = self._shown.setdefault(address, f"namenode{len(self._shown) + 1}") if self._plan else ""
         self.namenodes[address] = self._launch(make, ["namenode", "--listen", address, "--store", str(store), *options], store.stem, shown)
@@ -332,7 +364,7 @@ class LocalCluster(LocalServers):
     def add_namenode(self) -> str:
         """Start one more NameNode, add it to the others, and return its address.
 
-        This works only if the cluster was created with several NameNodes.
+        This works only if the cluster was created with several NameNodes. The new one gets the class and the params of the first member.
         """
         self._check_running()
         if self._plan is None or len(self._plan.groups) != 1:
@@ -342,6 +374,7 @@ class LocalCluster(LocalServers):
         for ports in filter(None, (self._web_at, self._hdfs_at)):
             host, _ = split_address(next(iter(ports.values())))
             [ports[address]] = free_addresses(1, but=[address, *self._taken()], host=host)
+        self._setups[address] = self._namenode_setup(self._addresses()[0])
         self.start_namenode(address)
         with self.client() as fs:
             fs.add_namenode(address)
@@ -375,9 +408,16 @@ class LocalCluster(LocalServers):
         self._check_reachable()
         return leader_of(self.namenode.split(";")[partition].split(","), self.credentials)
 
-    def start_datanode(self, name: str) -> None:
-        """Start a DataNode. Its chunks are in the subdirectory with this name."""
+    def start_datanode(self, name: str, **changes: Any) -> None:
+        """Start a DataNode, for the first time or again.
+
+        Args:
+            name: the name of the subdirectory for its chunks.
+            **changes: another `program` (None: ours), values for its params, `rack`, `host` or `retire`, as for `DataNodeServer`.
+                Later starts keep all but `retire`.
+        """
         self._check_running()
+        setup = self._setups.get(name, self._datanode_setup).changed(changes)
         directory = self.directory / name
         web = join_address(split_address(self.web[0])[0], 0) if self.web else None
 
@@ -385,10 +425,12 @@ class LocalCluster(LocalServers):
             from bloompy_fs.servers import DataNodeServer
 
             keywords: dict[str, Any] = {"heartbeat_s": self._heartbeat_s, "look_s": QUICK_LOOK_S, "web": self._web_settings(web)}
-            return DataNodeServer(self.namenode, directory, secret=self.credentials, **keywords)
+            return DataNodeServer(self.namenode, directory, secret=self.credentials, **(keywords | setup.keywords()))
 
-        options = [*self._port_options(web), *self._datanode_options()]
+        options = [*self._port_options(web), *self._datanode_options(), *(setup.options() if self._processes else ())]
         self.datanodes[name] = self._launch(make, ["datanode", "--namenode", self.namenode, "--data-dir", str(directory), *options], name)
+        if changes:
+            self._confirm_start(self.datanodes, name, setup)
 
     def _process(self, arguments: list[str], name: str) -> ProcessServer:
         """Return a server process that runs with these command-line arguments."""

@@ -25,6 +25,7 @@ from attrs import frozen
 from bloompy.errors import StoreError, UsageError
 from bloompy.stores.atomic_files import new_file
 from bloompy.stores.error_translation import translating_errors
+from bloompy.stores.extension_notes import NOTE
 from bloompy.stores.main_file import FORMAT
 from bloompy.stores.recovery import open_file
 from bloompy.stores.store_lock import is_in_use
@@ -46,6 +47,7 @@ class StoreSummary:
         size_bytes: the size of the store as one file, as it would be after its node has stopped.
         program: the class that opened the store last, or "" if the store does not record it.
         version: the version of bloompy that opened the store last, or "" if the store does not record it.
+        extensions: the names of the user's classes without which the store's server does not start. A replica's store lists none.
     """
 
     path: str
@@ -53,6 +55,7 @@ class StoreSummary:
     size_bytes: int
     program: str
     version: str
+    extensions: tuple[str, ...] = ()
 
 
 def check(path: str | os.PathLike[str]) -> StoreSummary:
@@ -151,7 +154,7 @@ def _copy_once(shown_path: str, name: str, copy: Path, was_in_use: bool) -> Stor
         row_counts[table], _ = main.seal.sums.get(number, (0, 0))
     # The note lists the class of the program first, and then its base classes.
     program = next(iter(notes.get("program", ())), "")
-    return StoreSummary(shown_path, row_counts, copy.stat().st_size, program, str(notes.get("bloompy", "")))
+    return StoreSummary(shown_path, row_counts, copy.stat().st_size, program, str(notes.get("bloompy", "")), tuple(notes.get(NOTE, ())))
 
 
 @contextmanager

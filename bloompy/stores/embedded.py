@@ -43,6 +43,7 @@ from bloompy.stores.checkpoint import ROW_BYTES, Checkpointer
 from bloompy.stores.disk_space import disk_bytes
 from bloompy.stores.durable_table_schemas import ProgramTables
 from bloompy.stores.error_translation import translating_errors
+from bloompy.stores.extension_notes import StoreExtensions
 from bloompy.stores.main_file import MainFile
 from bloompy.stores.members.group_identity import IDENTITY, IDENTITY_SCHEMA, check_single_node
 from bloompy.stores.migration.catalog import StoreCatalog
@@ -108,6 +109,7 @@ class EmbeddedStore:
         accept_rows: a function that `open` calls with all rows, after it has converted them and before it commits that. If the function
             raises an error, the files stay as they were. A node sets it. A store on a full disk may not call it.
         converts_tables: whether the latest `open` renames or converts a table.
+        extensions: the user's classes that extend the server, which `open` checks and notes. The file system's servers set it.
 
     Raises:
         UsageError: if `path` is not the path of a file.
@@ -120,6 +122,7 @@ class EmbeddedStore:
         self.thrifty = False
         self.accept_rows: Callable[[dict[str, list[PlainRow]]], None] | None = None
         self.converts_tables = False
+        self.extensions: StoreExtensions | None = None
         self._adopt = adopt
         self._main: MainFile | None = None  # None while the store is closed
         self._log: WriteAheadLog | None = None  # created by the first write
@@ -219,8 +222,11 @@ class EmbeddedStore:
 
         def take_over(main: MainFile, recovered: Encoded) -> None:
             self._check_owner(main, tables)
+            are_extensions_noted = self.extensions is None or self.extensions.are_noted_in(main)
             catalog = StoreCatalog(main)
             numbers.update(catalog.take_over(tables, self._adopt, recovered))
+            if self.extensions is not None and not are_extensions_noted:
+                self.extensions.note_in(main, tables)
             self.converts_tables = catalog.converts_tables
             before_commit(main, numbers)
 
@@ -253,7 +259,7 @@ class EmbeddedStore:
         self._main, mark, unapplied = open_without_writing(name, self.path)
         self._check_owner(self._main, tables)
         numbers = StoreCatalog(self._main).numbers_if_unchanged(tables, self._adopt)
-        if numbers is None:
+        if numbers is None or not (self.extensions is None or self.extensions.are_noted_in(self._main)):
             raise no_room
         if mark is not None:
             self._log = ResumedLog(f"{name}-log", mark, self._reserve_bytes)

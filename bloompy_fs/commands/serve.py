@@ -11,12 +11,14 @@ from bloompy.tools.credential_options import server_secret_option
 from bloompy.tools.options import settings_option
 from bloompy.tools.output import as_click_error
 from bloompy.tools.serving.options import ServerOptions, notify_systemd, serving_options
+from bloompy.tools.serving.program_option import own_defaults, program_option, typed_settings
 from bloompy.tools.serving.stop_signals import StopSignal
 from bloompy_fs.commands.command_group import fs
-from bloompy_fs.commands.servers import hdfs_option, no_authentication_option
+from bloompy_fs.commands.servers import hdfs_option, namenode_program_option, no_authentication_option, retire_option
 
 if TYPE_CHECKING:
     from bloompy.transports.credentials import Secret
+    from bloompy_fs import DataNode, NameNode
 
 _POLL_S = 0.2
 
@@ -32,6 +34,9 @@ _POLL_S = 0.2
 @click.option(
     "--listen", metavar="HOST:PORT", help="Address for `bloompy fs` and Python.  [default: as before, or a free port on loopback]"
 )
+@namenode_program_option
+@program_option("DataNode", "bloompy_fs:DataNode", name="--datanode-program")
+@retire_option
 @settings_option("Set a parameter of the NameNodes, such as unfinished_s=600. profile=1 times the rules of all servers.")
 @server_secret_option
 @hdfs_option
@@ -42,6 +47,9 @@ def serve(
     datanodes: int | None,
     namenodes: int | None,
     listen: str | None,
+    program: type[NameNode] | None,
+    datanode_program: type[DataNode] | None,
+    retire: tuple[str, ...],
     settings: dict[str, Any],
     secret: Secret,
     hdfs: str | None,
@@ -55,7 +63,12 @@ def serve(
     Files and addresses survive a restart. If one of the servers fails, the command restarts it. With --tls, https:// replaces http://.
     """
     from bloompy_fs.commands.supervisor import ServedDirectory  # slow to import
+    from bloompy_fs.servers.settings_validation import check_settings
 
+    check_settings(settings)  # The settings become keyword arguments below, and must not clash with an option.
+    # A setting goes to the DataNodes if their class adds such a param. If both classes add it, it goes to the NameNodes, too.
+    datanode_settings = {name: value for name, value in settings.items() if name in own_defaults(datanode_program)}
+    settings = {name: value for name, value in settings.items() if name not in datanode_settings or name in own_defaults(program)}
     served = ServedDirectory(
         directory,
         datanodes=datanodes,
@@ -66,7 +79,11 @@ def serve(
         secret=secret,
         authentication=not no_authentication,
         options=[*serving.log.options, *(["--web-secret-file", str(serving.web_secret_file)] if serving.web_secret_file else [])],
-        **settings,
+        program=program,
+        datanode_program=datanode_program,
+        datanode_parameters=typed_settings(datanode_program, datanode_settings) | {"retire": retire},
+        retire=retire,
+        **typed_settings(program, settings),
     )
     served.prefix = serving.name
     try:

@@ -13,11 +13,13 @@ from bloompy.errors import BloomError
 from bloompy.tools.credential_options import server_secret_option
 from bloompy.tools.options import RenamedOption, settings_option, typed
 from bloompy.tools.serving.options import ServerOptions, address_option, data_address_option, data_listen_option, serving_options
+from bloompy.tools.serving.program_option import program_option, typed_settings
 from bloompy_fs import DEFAULT_RACK
 from bloompy_fs.commands.command_group import fs, namenode_option, require_namenode
 
 if TYPE_CHECKING:
     from bloompy.transports.credentials import Secret
+    from bloompy_fs import DataNode, NameNode
     from bloompy_fs.servers import DataNodeServer, NameNodeServer
     from bloompy_fs.webhdfs.http_server import HttpSettings
     from bloompy_paxos.status import Status
@@ -35,6 +37,13 @@ no_authentication_option = click.option(
     help="Serve --web without any proof, and --hdfs to other machines: anyone who reaches it can read, change and delete all files.",
 )
 hdfs_option = click.option("--hdfs", metavar="HOST:PORT", help="Serve hdfs://HOST:PORT here, without authentication, for Hadoop and Spark.")
+namenode_program_option = program_option("NameNode", "bloompy_fs:NameNode")
+stored_program_option = program_option(
+    "NameNode", "bloompy_fs:NameNode", section="fs.namenode", about="Your subclass of NameNode, if the NameNodes run one."
+)
+retire_option = click.option(
+    "--retire", multiple=True, metavar="CLASS", help="Give up this class of an earlier --program; delete its rows."
+)
 
 
 @fs.command("namenode")
@@ -51,6 +60,8 @@ hdfs_option = click.option("--hdfs", metavar="HOST:PORT", help="Serve hdfs://HOS
     "--members", metavar="HOST:PORT,…", help="All NameNodes, including this one: ',' between replicas (3 or 5), ';' between partitions."
 )
 @click.option("--join", is_flag=True, help="Instead of --members: wait until `members add` adds this NameNode to others.")
+@namenode_program_option
+@retire_option
 @settings_option("Set a parameter of the NameNode, such as retention_s=15, or profile=1 to time rules.")
 @server_secret_option
 @hdfs_option
@@ -62,6 +73,8 @@ def namenode_command(
     store: str,
     members: str | None,
     join: bool,
+    program: type[NameNode] | None,
+    retire: tuple[str, ...],
     settings: dict[str, Any],
     secret: Secret,
     hdfs: str | None,
@@ -91,6 +104,7 @@ def namenode_command(
     hdfs_settings = HdfsSettings(hdfs, not no_authentication) if hdfs else None
     if members and not join:
         _check_is_new(Path(store), address or listen, members, secret)
+    settings = typed_settings(program, settings) | {"program": program, "retire": retire}
     server = NameNodeServer(
         listen, store, secret, address=address, members=members or (), join=join, web=web, hdfs=hdfs_settings, **settings
     )
@@ -143,6 +157,8 @@ def _check_is_new(store: Path, address: str, members: str, secret: Secret) -> No
 @click.option(
     "--heartbeat-s", "--heartbeat", cls=RenamedOption, default=3.0, show_default=True, metavar="SECONDS", help="Time between heartbeats."
 )
+@program_option("DataNode", "bloompy_fs:DataNode")
+@retire_option
 @settings_option("Set a parameter: look_s=30, scrub_s=604800, scrub_bytes_per_s=8388608, timeout_s=30, or profile=1 to time rules.")
 @server_secret_option
 @no_authentication_option
@@ -154,6 +170,8 @@ def datanode_command(
     host: str | None,
     rack: str,
     heartbeat_s: float,
+    program: type[DataNode] | None,
+    retire: tuple[str, ...],
     settings: dict[str, Any],
     secret: Secret,
     serving: ServerOptions,
@@ -174,18 +192,19 @@ def datanode_command(
     from bloompy.runtime.foreground_server import run_until_signal
     from bloompy.transports.addresses import own_address
     from bloompy_fs.common.namenode_addresses import groups
-    from bloompy_fs.dataport.scanner import check_scanner_settings
     from bloompy_fs.servers import DataNodeServer  # slow to import, because it loads the rules
+    from bloompy_fs.servers.settings_validation import check_datanode_settings
 
     address = require_namenode(namenode)
     web = _http_settings(serving, no_authentication)
-    check_scanner_settings(**{name: value for name, value in settings.items() if name != "profile"})
+    settings = typed_settings(program, settings)
+    check_datanode_settings(program, {name: value for name, value in settings.items() if name != "profile"})
     if click.get_current_context().get_parameter_source("listen") is ParameterSource.DEFAULT:
         listen = own_address([member for group in groups(address) for member in group])
         if not typed("address"):  # An address in the configuration belongs to another server, which has a fixed port.
             ports["address"] = None
     settings |= {"host": host, "rack": rack, "heartbeat_s": heartbeat_s, "web": web, "name": serving.name, **ports}
-    server = DataNodeServer(address, data_dir, listen, secret, **settings)
+    server = DataNodeServer(address, data_dir, listen, secret, program=program, retire=retire, **settings)
 
     def announce(started: DataNodeServer) -> None:
         message = f"DataNode {started.identity.node} listening on {started.address}, data on {started.data}{_web_suffix(started)}"
@@ -218,7 +237,8 @@ def _hdfs_suffix(server: NameNodeServer) -> str:
 @click.argument("path", type=click.Path(exists=True, path_type=Path))
 @click.option("--to", "places", metavar="OLD=NEW,…", help="New address of every NameNode, if there are several.")
 @click.option("--token", help="Token that the first `move` printed.")
-def move(path: Path, places: str | None, token: str | None) -> None:
+@stored_program_option
+def move(path: Path, places: str | None, token: str | None, program: type[NameNode] | None) -> None:
     """Move a stopped file system to other hosts or ports.
 
     Run this on the machines that now hold the data, once for each store and each data directory:
@@ -240,6 +260,6 @@ def move(path: Path, places: str | None, token: str | None) -> None:
         move_datanode(path, token)
         click.echo("moved")
         return
-    moved = move_store(path, parse_new_addresses(places) if places else {}, token)
+    moved = move_store(path, parse_new_addresses(places) if places else {}, token, program)
     others = f"each other NameNode by: bloompy fs move STORE --to {places} --token {moved.token}\n" if places else ""
     click.echo(f"moved; {others}each DataNode by: bloompy fs move DIRECTORY --token {moved.token}")

@@ -13,7 +13,7 @@ import os
 import re
 import shutil
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from itertools import count, islice
 from pathlib import Path
@@ -78,6 +78,8 @@ class ServedDirectory(LocalCluster):
         secret: the secret or the `Credentials` that all servers share. It is required for any host other than loopback.
         authentication: if True, `hdfs://` clients must be on this machine. WebHDFS clients must then give the secret, if there is one.
         options: further command-line options for all processes.
+        program, datanode_program: the user's subclasses of `NameNode` and `DataNode`, or None.
+        datanode_parameters: values for the params that `datanode_program` adds.
         **parameters: parameters for the NameNodes.
 
     Entering the block raises UsageError if the directory is in use or holds other data, or if an address is in use.
@@ -95,10 +97,23 @@ class ServedDirectory(LocalCluster):
         secret: Secret = "",
         authentication: bool = True,
         options: Sequence[str] = (),
+        program: type[Any] | None = None,
+        datanode_program: type[Any] | None = None,
+        datanode_parameters: Mapping[str, Any] | None = None,
         **parameters: Any,
     ) -> None:
         hdfs_settings = HdfsSettings(hdfs, authentication) if hdfs else None
-        super().__init__(datanodes or 0, directory, processes=True, namenodes=namenodes or 1, hdfs=hdfs_settings, secret=secret or "")
+        super().__init__(
+            datanodes or 0,
+            directory,
+            processes=True,
+            namenodes=namenodes or 1,
+            hdfs=hdfs_settings,
+            secret=secret or "",
+            program=program,
+            datanode_program=datanode_program,
+            datanode_parameters=datanode_parameters,
+        )
         self._parameters = parameters
         self._options = options
         self._authentication = authentication

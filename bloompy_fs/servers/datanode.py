@@ -14,7 +14,7 @@ import fcntl
 import os
 import secrets as random_secrets
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import Any, Self
@@ -32,6 +32,8 @@ from bloompy.runtime.not_running import set_at_start
 from bloompy.runtime.observing.disk_watch import DiskWatch
 from bloompy.runtime.observing.incident_triggers import make_room
 from bloompy.runtime.observing.server_info import ServerInfo, checked_name
+from bloompy.stores.durable_table_schemas import tables_of
+from bloompy.stores.embedded import EmbeddedStore
 from bloompy.tools.serving.private_directories import private_directory, with_privacy_warning
 from bloompy.transports.addresses import cannot_listen, split_address
 from bloompy.transports.credentials import GivenTLS, Secret, credentials_of
@@ -42,7 +44,7 @@ from bloompy_fs.chunks.store import ChunkStore, DataNodeIdentity
 from bloompy_fs.common.namenode_addresses import groups
 from bloompy_fs.common.restored_cluster_ids import is_restored_from
 from bloompy_fs.dataport.connection import listening
-from bloompy_fs.dataport.scanner import ChunkScanner, check_scanner_settings
+from bloompy_fs.dataport.scanner import ChunkScanner
 from bloompy_fs.dataport.server import DataPortEvents, DataPortServer
 from bloompy_fs.hdfs.user_authentication import WebHdfsTickets
 from bloompy_fs.placement import DEFAULT_RACK
@@ -51,7 +53,8 @@ from bloompy_fs.rules.wings.datanode_key import DataNodeWithKey
 from bloompy_fs.servers.errors import ClusterMismatch
 from bloompy_fs.servers.metrics import datanode_health, datanode_metrics
 from bloompy_fs.servers.open_replica_service import ReplicaService
-from bloompy_fs.servers.settings_validation import rack_of
+from bloompy_fs.servers.programs import datanode_class, store_extensions
+from bloompy_fs.servers.settings_validation import check_datanode_settings, rack_of
 from bloompy_fs.webhdfs.http_server import HttpSettings, WebHdfsServer
 
 log = traceback_logger(__name__)
@@ -88,6 +91,13 @@ class DataNodeServer:
         tls: a directory with the certificate of this server, which must name the hosts at which others reach it.
         data_listen: "host:port" of the data port. The default is a free port of the host in `listen`.
         address, data_address, web_address: where others reach the three ports, if that is not where they listen.
+        program: your subclass of `DataNode`. Its durable tables are in the file `tables.db` in `directory`.
+            If it has any, the DataNode no longer starts without this class, or a subclass.
+        retire: the name of a class that the DataNode no longer needs, or several names. It deletes the rows of that class.
+        **parameters: values for the params that `program` adds.
+
+    Raises:
+        ParameterError: `program` is not a subclass of `DataNode`, or a parameter does not exist.
 
     Entering the block raises UsageError if another DataNode uses the directory. It can also raise any error that `Node` raises.
     The server stops with ClusterMismatch if its directory belongs to a different cluster than the NameNodes.
@@ -122,9 +132,10 @@ class DataNodeServer:
         data_listen: str | None = None,
         data_address: str | None = None,
         web_address: str | None = None,
+        program: type[DataNode] | None = None,
+        retire: str | Sequence[str] = (),
+        **parameters: Any,
     ) -> None:
-        limits = {"look_s": look_s, "scrub_s": scrub_s, "scrub_bytes_per_s": scrub_bytes_per_s, "timeout_s": timeout_s}
-        check_scanner_settings(**{name: value for name, value in limits.items() if value is not None})
         self._web = web
         self.web = ""  # "host:port" of the HTTP server, once it listens
         self._profile = profile
@@ -151,6 +162,11 @@ class DataNodeServer:
         self._secret = credentials_of(secret, tls)
         if self._secret.tls is not None:
             self._secret.tls.check_serves()
+        self._rules = datanode_class(program, uses_tls=self._secret.tls is not None)
+        self._extensions = store_extensions(program, retire)
+        limits = {"look_s": look_s, "scrub_s": scrub_s, "scrub_bytes_per_s": scrub_bytes_per_s, "timeout_s": timeout_s}
+        check_datanode_settings(program, {name: value for name, value in limits.items() if value is not None} | parameters)
+        self._parameters = parameters
         self._key = random_secrets.token_bytes()  # with TLS, NameNodes use this key to sign their tickets for this DataNode
         self._error: BaseException | None = None  # the error that has ended the background tasks
         self.data = ""  # "host:port" of the data port, once it listens
@@ -266,8 +282,7 @@ class DataNodeServer:
 
     async def _start_rules(self) -> None:
         """Create the DataNode's program, fill its tables from the disk, register the callbacks, and start its node."""
-        rules = DataNode if self._secret.tls is None else DataNodeWithKey
-        self.program = rules(
+        self.program = self._rules(
             me=self._address or "local",
             namenodes=self._namenodes,
             node=self.identity.node,
@@ -278,6 +293,7 @@ class DataNodeServer:
             disk=disk_of(self.directory),
             heartbeat_s=self._heartbeat_s,
             profile=self._profile,
+            **self._parameters,
         )
         if isinstance(self.program, DataNodeWithKey):
             self.program.own_key.insert((self._key,))
@@ -291,13 +307,25 @@ class DataNodeServer:
         self.program.order.on_insert(self._queue_order)
         self._replicas = ReplicaService(self.program)
         self.program.heartbeat_ack.on_insert(self._on_heartbeat_ack)
-        node = Node(self.program, listen=self.listen, secret=self._secret, recording=self.directory / "recording")
+        node = Node(
+            self.program, listen=self.listen, store=self._table_store(), secret=self._secret, recording=self.directory / "recording"
+        )
         node.about = ServerInfo(self._name, self.identity.node, self.host, lambda: sum(self._chunk_lengths.values()), may_change_port=True)
         self.disk = DiskWatch(self.directory, self._note_disk)
         node.about.checks += [self.disk.health, lambda: datanode_health(self)]
         self.node = node
         await self._stack.enter_async_context(node)
         self._stack.enter_context(self.disk)
+
+    def _table_store(self) -> EmbeddedStore | None:
+        """Return the store for the durable tables of a user's class. Return None if the DataNode has never had such tables."""
+        path = self.directory / "tables.db"
+        if not tables_of(self._rules) and not path.exists():
+            return None
+        # The directory shows whose store this is, so another class need not share any table with the last one.
+        store = EmbeddedStore(path, adopt=True)
+        store.extensions = self._extensions
+        return store
 
     def _note_disk(self, fault: str) -> None:
         self.program.disk_fault.upsert((fault,))

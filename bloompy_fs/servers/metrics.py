@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from bloompy.monitoring.health import HEALTHY, Health
 from bloompy.monitoring.metrics import Metric, counter, gauge
@@ -40,7 +40,8 @@ def namenode_metrics(program: NameNode) -> Iterator[Metric]:
     yield gauge("bloompy_fs_read_only", "1 while the file system is read-only, by command.", len(program.readonly))
     yield gauge("bloompy_fs_full", "1 while the disk of the NameNode is too full to add files.", len(program.full))
     yield gauge("bloompy_fs_safe_mode", "1 while the leading NameNode is in safe mode.", int(_is_leader_in_safe_mode(program)))
-    if (log := getattr(program, "log", None)) is not None:
+    log: Any = getattr(program, "log", None)
+    if hasattr(log, "leading"):  # A subclass of a single NameNode may have a table that is called `log`.
         # The import is deferred, because a single NameNode does not need the Paxos rules, which are slow to load.
         from bloompy_paxos.metrics import log_metrics
 

@@ -22,6 +22,7 @@ from bloompy.stores.main_file_creation import has_data
 from bloompy.stores.members.address_change import AddressChange, MovableStore, WrongMove, finished_move
 from bloompy.tools.serving.launchers import free_addresses
 from bloompy_fs.chunks.store import ChunkStore, DataNodeIdentity, identity_in
+from bloompy_fs.rules.namenode import NameNode
 from bloompy_fs.servers.saved_addresses import NameNodeLayout
 from bloompy_fs.servers.store_owner import NameNodeStoreOwner, owner_of, program_of, save_owner
 from bloompy_paxos.log_relocation import moved_log
@@ -57,12 +58,12 @@ class _MovableNameNode(MovableStore[NameNodeStoreOwner]):
         save_owner(self.path, owner)
 
 
-def move_store(path: Path, places: Mapping[str, str], token: str | None = None) -> AddressChange:
+def move_store(path: Path, places: Mapping[str, str], token: str | None = None, program: type[NameNode] | None = None) -> AddressChange:
     """Rewrite the store of a stopped NameNode for its new address, and return the move. Repeating a finished move changes nothing.
 
     `places` maps the old address of each NameNode to its new address, and is empty for a single NameNode.
     `token` is None for the first store; for the others, pass the token of the first store's move. See `MovableStore.move` for further
-    errors.
+    errors. `program` is the user's subclass. The move keeps the rows of its tables as they are, with or without it.
 
     Raises:
         UsageError: if the store does not exist.
@@ -71,12 +72,12 @@ def move_store(path: Path, places: Mapping[str, str], token: str | None = None) 
     if not path.exists():
         raise UsageError(f"{path} does not exist", hint="name the store of a NameNode, as in --store, or the directory of a DataNode")
     owner = owner_of(path) or NameNodeStoreOwner()
-    return finished_move(owner, places, token) or _movable_store(path, owner).move(places, token)
+    return finished_move(owner, places, token) or _movable_store(path, owner, program).move(places, token)
 
 
-def _movable_store(path: Path, owner: NameNodeStoreOwner) -> _MovableNameNode:
+def _movable_store(path: Path, owner: NameNodeStoreOwner, program: type[NameNode] | None) -> _MovableNameNode:
     """Read a NameNode's store in preparation for a move."""
-    return _MovableNameNode(path, owner, path, tables_of(program_of(owner)))
+    return _MovableNameNode(path, owner, path, tables_of(program_of(owner, program)))
 
 
 def move_datanode(directory: Path, token: str) -> None:
@@ -132,7 +133,7 @@ def _lock(file: IO[str], directory: Path) -> None:
         raise UsageError(f"{directory} is in use by a DataNode", hint="stop it first") from None
 
 
-def move_all(directory: Path, plan: NameNodeLayout) -> NameNodeLayout:
+def move_all(directory: Path, plan: NameNodeLayout, program: type[NameNode] | None = None) -> NameNodeLayout:
     """Move a stopped local file system with several NameNodes to free ports. Save and return its new layout.
 
     If an earlier move was interrupted, finish that move.
@@ -144,16 +145,16 @@ def move_all(directory: Path, plan: NameNodeLayout) -> NameNodeLayout:
     stores = {address: path for address in plan.everyone if has_data(path := plan.store(directory, address))}
     datanodes = [identity.parent for identity in directory.glob("*/identity.json")]
     # The first store that moves yields the token for all others. So begin with a store that knows its cluster id.
-    ordered = sorted(stores.values(), key=lambda path: not _can_begin_move(path))
+    ordered = sorted(stores.values(), key=lambda path: not _can_begin_move(path, program))
     if not plan.moving:
         new_addresses = free_addresses(len(plan.everyone), but=plan.everyone)
         plan = evolve(plan, moving=dict(zip(plan.everyone, new_addresses, strict=True)))
-        _check_all(ordered, datanodes, plan.moving)
+        _check_all(ordered, datanodes, plan.moving, program)
         # Save the new addresses before any store changes, so that a retry after a crash uses the same addresses.
         plan.save(directory)
     token = None
     for path in ordered:
-        token = move_store(path, plan.moving, token).token
+        token = move_store(path, plan.moving, token, program).token
     for datanode in datanodes if token else ():
         move_datanode(datanode, str(token))
     new_address = plan.moving
@@ -166,17 +167,17 @@ def move_all(directory: Path, plan: NameNodeLayout) -> NameNodeLayout:
     return moved
 
 
-def _check_all(stores: Iterable[Path], datanodes: Iterable[Path], places: Mapping[str, str]) -> None:
+def _check_all(stores: Iterable[Path], datanodes: Iterable[Path], places: Mapping[str, str], program: type[NameNode] | None) -> None:
     """Check that all stores and DataNodes can move, without changing any. Raise the error that the move would raise."""
     move = None
     for path in stores:
-        move, _ = _movable_store(path, owner_of(path) or NameNodeStoreOwner()).planned(places, move.token if move else None)
+        move, _ = _movable_store(path, owner_of(path) or NameNodeStoreOwner(), program).planned(places, move.token if move else None)
     if move is not None:
         for datanode in datanodes:
             _cluster_to_move(datanode, move)
 
 
-def _can_begin_move(path: Path) -> bool:
+def _can_begin_move(path: Path, program: type[NameNode] | None) -> bool:
     """Return whether a store can yield the token of a move: it knows its cluster id, or has already begun or finished a move."""
     owner = owner_of(path) or NameNodeStoreOwner()
-    return bool(owner.moving or owner.moved) or bool(_movable_store(path, owner).known())
+    return bool(owner.moving or owner.moved) or bool(_movable_store(path, owner, program).known())

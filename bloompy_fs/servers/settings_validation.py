@@ -1,4 +1,4 @@
-"""Checks the settings that a user gives to a NameNode, and the rack name of a DataNode."""
+"""Checks the settings that a user gives to a NameNode or a DataNode."""
 
 from __future__ import annotations
 
@@ -7,11 +7,12 @@ from collections.abc import Mapping
 from typing import Any
 
 from bloompy.errors import ParameterError, UsageError
+from bloompy.tools.serving.program_option import own_defaults
 from bloompy_fs.common.operations import TEXT_LIMIT
 from bloompy_fs.common.paths import path_fault
 from bloompy_fs.common.session_names import is_user_name
 
-STRUCTURE = ("listen", "address", "me", "store", "secret", "members", "partition", "partitions")
+STRUCTURE = ("listen", "address", "me", "store", "secret", "members", "partition", "partitions", "program", "retire")
 """The names that `--set` rejects, because they describe the cluster's structure and come from other options."""
 LOG_DEFAULTS = {"pulse_s": 0.05, "election_s": 0.25}
 """The default heartbeat interval and election timeout of a NameNode's log. The valid range of one depends on the other."""
@@ -43,7 +44,7 @@ def check_settings(settings: Mapping[str, Any]) -> None:
         ParameterError: if a number is out of range, or `founder` is not a user name.
     """
     if structural := [name for name in STRUCTURE if name in settings]:
-        hint = "addresses and members have options of their own, such as --listen and --members"
+        hint = "addresses, members and classes have options of their own, such as --listen, --members and --program"
         raise UsageError(f"{structural[0]} is not a parameter for --set", hint=hint)
     founder = settings.get("founder", "superuser")
     if not isinstance(founder, str) or not founder or not is_user_name(founder):
@@ -53,3 +54,16 @@ def check_settings(settings: Mapping[str, Any]) -> None:
         if isinstance(value, int | float) and not minimum <= value <= maximum:
             bound = f"from {minimum:g} to {maximum:g}" if maximum <= 1 else f"of at least {minimum:g}, not infinite"
             raise ParameterError(f"{name}={value}", hint=f"{name} must be a number {bound}")
+
+
+def check_datanode_settings(program: type[Any] | None, settings: Mapping[str, Any]) -> None:
+    """Raise ParameterError unless each setting is a valid limit of a DataNode, or a param that the user's `program` adds."""
+    from bloompy_fs.dataport.scanner import check_scanner_settings  # A NameNode does not load the data port.
+
+    own_params = own_defaults(program)
+    try:
+        check_scanner_settings(**{name: value for name, value in settings.items() if name not in own_params})
+    except ParameterError as error:
+        if program is None or not own_params:
+            raise
+        raise ParameterError(error.message, hint=f"{error.hint}; {program.__name__} adds {', '.join(own_params)}") from None

@@ -19,6 +19,7 @@ from bloompy.stores.members import owner_file
 from bloompy.tools.serving.identity_files import MetadataFileFormat
 from bloompy_fs.common.namenode_addresses import Groups
 from bloompy_fs.servers.errors import StoreGone, WrongStore
+from bloompy_fs.servers.programs import served_class
 
 if TYPE_CHECKING:
     from bloompy_fs.rules.namenode import NameNode
@@ -50,6 +51,11 @@ class NameNodeStoreOwner(owner_file.StoreOwner):
             return f'with --listen {self.address} --members "{members_text(self.groups)}"'
         return f"with --listen {self.address} --join" if self.address else "without --members"
 
+    @property
+    def is_replica(self) -> bool:
+        """Whether this NameNode has a replicated log. The only member of one of several partitions has none."""
+        return bool(self.address) and (len(self.groups) <= 1 or (self.address,) not in self.groups)
+
     def is_same(self, other: NameNodeStoreOwner) -> bool:
         """Return whether both owners are the same NameNode.
 
@@ -58,20 +64,9 @@ class NameNodeStoreOwner(owner_file.StoreOwner):
         return self.address == other.address and list(map(frozenset, self.groups)) == list(map(frozenset, other.groups))
 
 
-def program_of(owner: NameNodeStoreOwner) -> type[NameNode]:
-    """Return the class of the program that this NameNode runs. Import only the rules that it needs, because rules are slow to load."""
-    if not owner.address:
-        from bloompy_fs.rules.namenode import NameNode
-
-        return NameNode
-    if len(owner.groups) <= 1:
-        from bloompy_fs.rules.several.replicated import ReplicatedNameNode
-
-        return ReplicatedNameNode
-    from bloompy_fs.rules.several.partitioned import PartitionedNameNode, ReplicatedPartition
-
-    # A partition with only one member is not replicated.
-    return PartitionedNameNode if (owner.address,) in owner.groups else ReplicatedPartition
+def program_of(owner: NameNodeStoreOwner, program: type[NameNode] | None = None) -> type[NameNode]:
+    """Return the class that this NameNode runs. `program` is the user's subclass, if there is one."""
+    return served_class(program, replicated=owner.is_replica, partitioned=len(owner.groups) > 1)
 
 
 def members_text(groups: Groups) -> str:

@@ -40,7 +40,7 @@ class HdfsCluster(LocalCluster):
         namenodes: how many NameNodes to start. With three NameNodes, one may fail.
         processes: run each server in a process of its own. That takes longer to start, but a kill is a real `kill -9`.
         **options: further arguments of `LocalCluster`, and parameters of the NameNode. With `retention_s=1`, the NameNode declares a killed
-            DataNode dead after one second instead of five.
+            DataNode dead after one second instead of five. With `program=`, the NameNodes run your subclass.
 
     Raises:
         UsageError: the arguments ask for no DataNode, no NameNode, or several partitions.
@@ -146,11 +146,12 @@ class HdfsCluster(LocalCluster):
             with self.client() as fs:
                 self.wait_for(lambda: node not in [member.node for member in fs.datanodes()], f"the NameNode to give up {name}")
 
-    def restart_datanode(self, name: str = "") -> None:
+    def restart_datanode(self, name: str = "", **changes: Any) -> None:
         """Start a DataNode again, and wait until the running NameNodes know its chunks. If it is running, kill it first.
 
         Args:
             name: such as "datanode0". By default the first DataNode that is down, or "datanode0" if all are running.
+            **changes: such as another `program` or `rack`, as for `start_datanode`.
 
         Raises:
             UsageError: the cluster has no such DataNode.
@@ -162,7 +163,7 @@ class HdfsCluster(LocalCluster):
             raise UsageError(f"the cluster has no DataNode {name!r}", hint=f"give one of {', '.join(all_names)}")
         if name in self.datanodes:
             self.kill_datanode(name)
-        self.start_datanode(name)
+        self.start_datanode(name, **changes)
         self._wait_until_usable()
 
     def kill_namenode(self, address: str = "") -> None:
@@ -180,7 +181,7 @@ class HdfsCluster(LocalCluster):
         _check_is_running("NameNode", address, self.namenodes)
         super().kill_namenode(address)
 
-    def restart_namenode(self, address: str = "") -> None:
+    def restart_namenode(self, address: str = "", **changes: Any) -> None:
         """Start a NameNode again at the same addresses, and wait until it knows where the chunks are. If it is running, kill it first.
 
         With several NameNodes this also waits for a leader, if a majority of them is running.
@@ -188,6 +189,7 @@ class HdfsCluster(LocalCluster):
         Args:
             address: the address of one of the cluster's NameNodes. By default the first NameNode that is down, or the leader if all are
                 running.
+            **changes: such as another `program` and its params, as for `start_namenode`.
 
         Raises:
             UsageError: the cluster has no such NameNode.
@@ -200,7 +202,7 @@ class HdfsCluster(LocalCluster):
             raise UsageError(f"the cluster has no NameNode at {address!r}", hint=f"give one of {', '.join(all_addresses)}")
         if address in self.namenodes:
             self.kill_namenode(address)
-        self.start_namenode(address)
+        self.start_namenode(address, **changes)
         self._wait_until_usable()
 
     def _wait_until_usable(self) -> None:

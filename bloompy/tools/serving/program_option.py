@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 Base = TypeVar("Base")
 
 
-def program_option(server: str, base: str, *, section: str = "", about: str = "") -> Decorator:
+def program_option(server: str, base: str, *, section: str = "", about: str = "", name: str = "--program") -> Decorator:
     """Return the option --program. The command receives `program`: the loaded and checked class, or None.
 
     Args:
@@ -35,6 +35,7 @@ def program_option(server: str, base: str, *, section: str = "", about: str = ""
         section: for a command that works on a server's data, that server's section of `bloompy.toml`, such as "fs.namenode".
             The command takes the program from there, unless its own section names one.
         about: the help text, if the command does not run the program as a server.
+        name: the name of the option, for the second program of a command that runs two kinds of servers.
     """
 
     def load(context: click.Context, option: click.Parameter, target: str | None) -> type[Bloom] | None:
@@ -50,10 +51,12 @@ def program_option(server: str, base: str, *, section: str = "", about: str = ""
             raise click.BadParameter(error.message) from None
 
     program = click.option(
-        "--program", cls=ServerOption, section=section, type=ProgramTargetParam(), callback=load, metavar="FILE.py:CLASS",
+        name, cls=ServerOption, section=section, type=ProgramTargetParam(), callback=load, metavar="FILE.py:CLASS",
         envvar=f"BLOOMPY_{server.upper()}_PROGRAM",
         help=about or f"Run your subclass of {base.rpartition(':')[2]}; MODULE:CLASS works, too. --set gives it params.",
     )  # fmt: skip
+    if name != "--program":
+        return program
     import_path = click.option("--import-path", hidden=True, is_eager=True, expose_value=False, callback=_extend_import_path)
     return lambda command: program(import_path(command))
 

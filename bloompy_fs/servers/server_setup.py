@@ -1,0 +1,55 @@
+"""The class and the settings with which a local cluster starts one server, in a thread or as a process."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pkgutil import resolve_name
+from typing import Any, Literal
+
+from attrs import Factory, frozen
+
+from bloompy.tools.serving.program_option import checked_program, own_defaults, program_arguments
+from bloompy_fs.servers.programs import store_extensions
+
+_DATANODE_OPTIONS = ("rack", "host", "heartbeat_s")
+"""The settings of a DataNode that have options of their own, and do not go into --set."""
+
+
+@frozen
+class ServerSetup:
+    """What a user has chosen for one server.
+
+    Attributes:
+        kind: the kind of server.
+        program: the user's subclass, or None.
+        settings: the values of params and further arguments, by name.
+        retire: the names of the classes that the server gives up.
+    """
+
+    kind: Literal["NameNode", "DataNode"]
+    program: type[Any] | None = None
+    settings: Mapping[str, Any] = Factory(dict)
+    retire: tuple[str, ...] = ()
+
+    def changed(self, changes: Mapping[str, Any]) -> ServerSetup:
+        """Return this setup with another `program`, `retire` or settings. Drop the values of params that only the former program has."""
+        settings = dict(changes)
+        program = settings.pop("program", self.program)
+        if program is not None:
+            checked_program(program, resolve_name(f"bloompy_fs:{self.kind}"))
+        retire = settings.pop("retire", self.retire if program is self.program else ())
+        dropped = own_defaults(self.program).keys() - own_defaults(program).keys()
+        kept = {name: value for name, value in self.settings.items() if name not in dropped}
+        return ServerSetup(self.kind, program, kept | settings, tuple(store_extensions(program, retire).retired))
+
+    def keywords(self) -> dict[str, Any]:
+        """Return the keyword arguments for a server in a thread."""
+        return {"program": self.program, "retire": self.retire, **self.settings}
+
+    def options(self) -> list[str]:
+        """Return the command-line options for a process. Raise UsageError if it could not get the class or a value."""
+        settings = dict(self.settings)
+        options = [f"--retire={name}" for name in self.retire]
+        if self.kind == "DataNode":
+            options += [f"--{name.replace('_', '-')}={settings.pop(name)}" for name in _DATANODE_OPTIONS if name in settings]
+        return [*options, *program_arguments(self.program, settings)]
