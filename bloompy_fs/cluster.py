@@ -25,6 +25,7 @@ from bloompy_fs.errors import error_of
 from bloompy_fs.hdfs.rpc_port_settings import HdfsSettings
 from bloompy_fs.servers.namenode_replacement import check_single_store_exists, plan_replacements, replace_lost_namenodes
 from bloompy_fs.servers.port_allocation import LOOPBACK, check_is_free, fixed_addresses, listen_address
+from bloompy_fs.servers.remote_tables import wait_for_adoption
 from bloompy_fs.servers.saved_addresses import NameNodeLayout, check_is_new, read_layout, store_of
 from bloompy_fs.servers.server_setup import ServerSetup
 from bloompy_fs.servers.store_owner import members_text
@@ -32,6 +33,7 @@ from bloompy_fs.servers.store_owner import members_text
 if TYPE_CHECKING:
     from bloompy_fs import DataNode, NameNode
     from bloompy_fs.webhdfs.http_server import HttpSettings
+    from bloompy_paxos.quorums import Quorums
 
 QUICK: dict[str, float] = {
     "retention_s": 1.5,
@@ -188,6 +190,15 @@ class LocalCluster(LocalServers):
             self.start_datanode(name)
         self._wait_until_listening()
         self.wait_for(lambda: self._joined() >= self._count, "the DataNodes to join")
+        self._wait_for_adoptions()
+
+    def _wait_for_adoptions(self) -> None:
+        """Wait until each group whose members all run the same class of the user applies its rules."""
+        running = {address for address, server in self.namenodes.items() if not isinstance(server, ProcessServer) or server.ended() is None}
+        for group in self._plan.members if self._plan else ():
+            program, *others = {self._namenode_setup(address).program for address in group}
+            if program is not None and not others and len(group) > 1 and running.issuperset(group):
+                wait_for_adoption(group, program, self.credentials)
 
     def _wait_until_listening(self) -> None:
         for server in (*self.namenodes.values(), *self.datanodes.values()):
@@ -241,7 +252,12 @@ class LocalCluster(LocalServers):
         if self._plan is None:
             check_single_store_exists(self.directory)
         else:
-            self._plan = plan_replacements(self.directory, self._plan)
+            self._plan = plan_replacements(self.directory, self._plan, may_change_members=self._quorums().are_majorities)
+
+    def _quorums(self) -> Quorums:
+        """Return the quorums of the NameNodes of a partition."""
+        members = self._plan.members[0] if self._plan else (self._alone,)
+        return self._namenode_setup(members[0]).quorums(len(members))
 
     def _move(self) -> None:
         """Move all NameNodes to new ports."""
@@ -311,12 +327,15 @@ class LocalCluster(LocalServers):
         Args:
             address: its address, if the cluster has several NameNodes.
             **changes: another `program` (None: ours), values for params, or `retire`. Later starts keep the program and the values.
+                If this is the last replica of its group to get a class, the call returns when the group applies its rules.
         """
         self._check_running()
         address = address or self.namenode
         setup = self._namenode_setup(address).changed(changes)
         self._launch_namenode(address, setup)
         self._confirm_start(self.namenodes, address, setup)
+        if "program" in changes:
+            self._wait_for_adoptions()
 
     def _namenode_setup(self, address: str) -> ServerSetup:
         """Return the class and the settings with which a NameNode last started."""

@@ -26,11 +26,15 @@ def adopted_in(tables: Mapping[str, Sequence[PlainRow]]) -> list[str]:
     return [feature for (feature,) in tables.get("adoption.adopted", ())]
 
 
-def check_has_classes(features: Iterable[str], program: type[Bloom], source: str) -> None:
-    """Raise WrongProgram if a program lacks one of the classes among these features. `source` names the data in the message."""
+def check_has_classes(features: Iterable[str], program: type[Bloom], source: str, alternative: str = "") -> None:
+    """Raise WrongProgram if a program lacks one of the classes among these features.
+
+    `source` names the data in the message. `alternative` is a further remedy for the hint.
+    """
     if missing := missing_classes(features, program):
         message = f"{source} holds the state of {', '.join(missing)}, which {program.__name__} does not inherit"
-        raise WrongProgram(message, hint="give the class that the group runs: --program FILE.py:CLASS, or in Python program=")
+        hint = "give the class that the servers run: --program FILE.py:CLASS, or in Python program="
+        raise WrongProgram(message, hint=f"{hint}; {alternative}" if alternative else hint)
 
 
 def added_params(program: type[Bloom]) -> dict[str, Any]:

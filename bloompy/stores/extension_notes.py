@@ -36,10 +36,10 @@ class StoreExtensions:
         if missing := sorted(noted.keys() - {*self.tables, *self.retired}):
             retire_options = " ".join(f"--retire {name}" for name in missing)
             hint = (
-                f"start it with --program FILE.py:{missing[0]} (in Python, program=), or with a class that inherits from each; "
+                "start it with that class or a subclass: --program FILE.py:CLASS (in Python, program=); "
                 f"to give a class up and delete its rows, start once with {retire_options} (in Python, retire=)"
             )
-            raise StoreError(f"{main.path} was used with the class {', '.join(missing)}, which this server lacks", hint=hint)
+            raise StoreError(f"{main.path} was used with the class {' and '.join(missing)}, which this server lacks", hint=hint)
         return noted == self.tables
 
     def note_in(self, main: MainFile, declared: Collection[str]) -> None:

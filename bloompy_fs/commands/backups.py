@@ -3,21 +3,25 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 
 from bloompy.base.human_readable_text import counted, printable
-from bloompy.tools.options import client_options
+from bloompy.tools.options import client_options, settings_option
+from bloompy.tools.serving.program_option import typed_settings
 from bloompy.tools.serving.stop_signals import termination
 from bloompy_fs.commands.command_group import fs, namenode_option, require_namenode
+from bloompy_fs.commands.servers import retire_option, stored_program_option
 
 if TYPE_CHECKING:  # these modules are slow to import, and --help does not need them
     from bloompy.transports.credentials import Secret
+    from bloompy_fs import NameNode
     from bloompy_paxos.backups.snapshot_data_types import Backup
 
 _FILE = click.Path(dir_okay=False, path_type=Path)
 _EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
+_settings_option = settings_option("Give a param of your class, to apply the log in the store of a replica.", runs_nodes=False)
 
 
 @fs.command()
@@ -26,8 +30,18 @@ _EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
     "--from", "survivor", type=_EXISTING_FILE, metavar="STORE",
     help="Read this store instead: that of a single NameNode, which may be running, or of the last of several.",
 )  # fmt: skip
+@stored_program_option
+@_settings_option
 @client_options(namenode_option)
-def backup(file: Path, survivor: Path | None, namenode: str | None, secret: Secret, timeout_s: float) -> None:
+def backup(
+    file: Path,
+    survivor: Path | None,
+    program: type[NameNode] | None,
+    settings: dict[str, Any],
+    namenode: str | None,
+    secret: Secret,
+    timeout_s: float,
+) -> None:
     """Back up the namespace to FILE, which must not exist.
 
     The backup has every change that was acknowledged before the command began. It does not have the data of the files, which stays on the
@@ -39,8 +53,11 @@ def backup(file: Path, survivor: Path | None, namenode: str | None, secret: Secr
 
     check_is_new(file)
     with termination():
-        saved = backups.running_backup(require_namenode(namenode), secret, timeout_s) if survivor is None else backups.backup_at(survivor)
-        backups.save_backup(saved, file)
+        if survivor is None:
+            saved = backups.running_backup(require_namenode(namenode), secret, timeout_s, program)
+        else:
+            saved = backups.backup_at(survivor, program, typed_settings(program, settings))
+        backups.save_backup(saved, file, program)
     print_origin(f"Saved {_name_count(saved)} in {file}.", saved)
 
 
@@ -50,7 +67,19 @@ def backup(file: Path, survivor: Path | None, namenode: str | None, secret: Secr
 @click.option("--listen", metavar="HOST:PORT", help="The address of this NameNode among the members. It may be that of an old one.")
 @click.option("--members", metavar="HOST:PORT,…", help="All new NameNodes, including this one.  [default: a single NameNode]")
 @click.option("--token", help="The token that the restore of the first member printed; all other members need it.")
-def restore(source: Path, store: Path, listen: str | None, members: str | None, token: str | None) -> None:
+@stored_program_option
+@retire_option
+@_settings_option
+def restore(
+    source: Path,
+    store: Path,
+    listen: str | None,
+    members: str | None,
+    token: str | None,
+    program: type[NameNode] | None,
+    retire: tuple[str, ...],
+    settings: dict[str, Any],
+) -> None:
     """Create a new NameNode's store from the backup SOURCE.
 
     \b
@@ -60,10 +89,10 @@ def restore(source: Path, store: Path, listen: str | None, members: str | None, 
 
     SOURCE is a file from `backup`, or the store of a NameNode; the command only reads it. STORE must not exist.
     The DataNodes keep their chunks: run `attach` for each of them. The new NameNodes and the old ones ignore each other.
-    If a restore is interrupted, repeat it.
+    If a restore is interrupted, repeat it. With --retire, --program names the class that the new NameNodes will run.
     """
     from bloompy_fs.servers import backups
-    from bloompy_paxos.backups.command_helpers import addresses_in, print_origin, quoted
+    from bloompy_paxos.backups.command_helpers import addresses_in, print_origin, program_words, quoted
     from bloompy_paxos.backups.restored_group import check_members, restored_group_of
 
     addresses = addresses_in(members or "")
@@ -76,18 +105,23 @@ def restore(source: Path, store: Path, listen: str | None, members: str | None, 
     if listen is not None and addresses:
         check_members(listen, addresses, token)
     backups.check_target(store)
+    settings = typed_settings(program, settings)
+    program_options = program_words(program, settings)
     with termination():
-        saved = backups.backup_at(source)
+        saved = backups.backup_without(retire, source, program) if retire else backups.backup_at(source, program, settings)
         founding = restored_group_of(saved, addresses, token)
-        cluster_id = backups.restore_store(saved, founding, store, listen or "")
+        cluster_id = backups.restore_store(saved, founding, store, listen or "", program)
     print_origin(f"Restored {_name_count(saved)} into {store}.", saved)
     _warn_about_later_changes(saved)
     if token is None and len(addresses) > 1:
         click.echo("Restore each other member from a copy of the same source:")
+        retire_options = "".join(f" --retire {printable(name)}" for name in retire)
         for other in addresses[1:]:
-            click.echo(f"  bloompy fs restore SOURCE STORE --listen {other} --members {','.join(addresses)} --token {founding.token}")
+            group_options = f"--listen {other} --members {','.join(addresses)} --token {founding.token}"
+            click.echo(f"  bloompy fs restore SOURCE STORE {group_options}{program_options}{retire_options}")
     options = f" --members {','.join(addresses)}" if addresses else ""
-    click.echo(f"Start this NameNode with: bloompy fs namenode --listen {listen or 'HOST:PORT'}{options} --store {quoted(store)}")
+    options += f" --store {quoted(store)}{program_options}"
+    click.echo(f"Start this NameNode with: bloompy fs namenode --listen {listen or 'HOST:PORT'}{options}")
     click.echo(printable(f"Stop each DataNode, and before you start it again, run: bloompy fs attach DIRECTORY --cluster-id {cluster_id}"))
 
 

@@ -265,7 +265,7 @@ class ServedDirectory(LocalCluster):
                 server.wait_until_listening()
             except RuntimeError as error:
                 failures.append(error)
-        if 2 * len(failures) >= len(self.namenodes):
+        if 2 * len(failures) >= len(self.namenodes) or len(self.namenodes) - len(failures) < self._quorums().needed:
             raise failures[0]
         for failure in failures:
             log.warning(_NAMENODE_FAILED, failure)

@@ -1,13 +1,15 @@
 """Backs up the namespace of a file system, and restores it into the stores of new NameNodes.
 
 A backup contains no chunks. The DataNodes keep their chunks, and `attach_datanodes` assigns them to the restored file system.
+In all functions here, `program` is the user's subclass of `NameNode`, or None.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
+from typing import Any
 
 from attrs import evolve
 
@@ -25,10 +27,12 @@ from bloompy_fs.client.namenode_status import namenode_statuses
 from bloompy_fs.common.client_namenode_schemas import ALONE
 from bloompy_fs.common.log_entry_compatibility import FEATURES
 from bloompy_fs.common.namenode_addresses import groups
+from bloompy_fs.common.operation_catalog import catalog_of
 from bloompy_fs.common.restored_cluster_ids import is_restored_from, is_restored_id, restored_id
 from bloompy_fs.rules.namenode import NameNode
-from bloompy_fs.rules.several.replicated import ReplicatedNameNode
+from bloompy_fs.servers.programs import served_class, store_extensions
 from bloompy_fs.servers.relocation import set_cluster, stopped_datanode
+from bloompy_fs.servers.remote_tables import RemoteTables
 from bloompy_fs.servers.restored_state import cluster_of, number_in, successor_tables
 from bloompy_fs.servers.store_owner import NameNodeStoreOwner, owner_of, program_of, save_owner
 from bloompy_paxos.backups.errors import BackupFailed, WrongRestore
@@ -37,13 +41,18 @@ from bloompy_paxos.backups.offline_backup import survivor_backup
 from bloompy_paxos.backups.online_backup import RunningGroup, check_may_fetch, fetch_backup
 from bloompy_paxos.backups.restored_group import STORE_ENDINGS, RestoredGroup, write_store
 from bloompy_paxos.backups.snapshot_data_types import Backup, BackupOrigin, Tables, last_change_s, state_in, unknown_tables
+from bloompy_paxos.extensions import CLASS
+from bloompy_paxos.program_checks import adopted_in, check_has_classes
 from bloompy_paxos.status import Status
 
 SYSTEM = "file system"
+_ADOPTED = "adoption.adopted"
+_PARTITION_TABLES = ("transaction", "horizon")
+"""Two tables that only partitions have. A user's class may well have one of these names."""
 _SQLITE_HEADER = b"SQLite format 3\0"
 
 
-def running_backup(namenodes: str, secret: Secret, timeout_s: float) -> Backup:
+def running_backup(namenodes: str, secret: Secret, timeout_s: float, program: type[NameNode] | None = None) -> Backup:
     """Fetch a backup from running NameNodes. The backup has every change that was acknowledged before the call.
 
     Raises:
@@ -54,6 +63,8 @@ def running_backup(namenodes: str, secret: Secret, timeout_s: float) -> Backup:
     if len(partitions) > 1:
         raise _partitions_error("this file system has several partitions")
 
+    replica_class = served_class(program, replicated=True)
+
     async def statuses() -> Sequence[Status]:
         [member_statuses] = await namenode_statuses(partitions, secret)
         if any(status.role == ALONE for status in member_statuses):
@@ -63,41 +74,87 @@ def running_backup(namenodes: str, secret: Secret, timeout_s: float) -> Backup:
 
     async def fetch() -> Backup:
         async with AsyncClient(namenodes, secret, timeout_s=timeout_s) as client:
-            return await fetch_backup(RunningGroup(SYSTEM, ReplicatedNameNode, statuses, lambda: client.stat("/")), secret, timeout_s)
+            return await fetch_backup(RunningGroup(SYSTEM, replica_class, statuses, lambda: client.stat("/")), secret, timeout_s)
 
+    # The fetch compares the names of the classes, but a user's class has the same name in every shape.
+    if program is not None:
+        running = [status.address for status in run(statuses()) if status.role in ("leader", "follower", "candidate")]
+        if _is_partition((running or partitions[0])[0], secret, timeout_s):
+            raise _partitions_error(f"{namenodes} is one of several partitions")
     return run(fetch())
 
 
-def backup_at(source: Path) -> Backup:
+def _is_partition(address: str, secret: Secret, timeout_s: float) -> bool:
+    """Return whether a running NameNode has the tables of a partition."""
+    with RemoteTables([address], secret, timeout_s) as tables:
+        try:
+            for table in _PARTITION_TABLES:
+                tables.count(address, table)
+        except UsageError:
+            return False
+    return True
+
+
+def backup_at(source: Path, program: type[NameNode] | None = None, parameters: Mapping[str, Any] | None = None) -> Backup:
     """Return a backup read from a backup file or from a NameNode's store. The NameNode may be running, and `source` is not changed.
 
+    `parameters` has the values of the program's params, with which we apply the end of a replica's log.
+
     Raises:
+        WrongProgram: if the source needs a class that the program lacks.
         BadBackup, StoreError: if the source is damaged.
         BackupFailed: if the store belongs to a partition or to another program.
     """
     if (owner := owner_of(source)) is not None and owner.restoring:
         raise UsageError(f"the restore of {source} is not finished", hint="use the source of that restore")
     if owner is None and not _is_store(source):
-        return read_backup(source, SYSTEM, tables_of(ReplicatedNameNode))
+        replica_class = served_class(program, replicated=True)
+        return read_backup(source, SYSTEM, tables_of(replica_class), replica_class)
     # If the NameNode is running, the copy made below has every write that was acknowledged before now.
     # If the store is not in use, we cannot tell how old it is, and use 0 for "unknown".
     began_s = time.time() if is_in_use(str(source.resolve())) else 0.0
     with private_copy(source) as (copy, contents):
         # The names of the tables show which program wrote the store: only partitions have transactions, and only replicas vote.
-        if "transaction" in contents.rows:
+        if all(table in contents.rows for table in _PARTITION_TABLES):
             raise _partitions_error(f"{source} is the store of one of several partitions")
-        program = ReplicatedNameNode if "log.vote" in contents.rows else NameNode
-        if "inode" not in contents.rows or unknown_tables(contents.rows, tables_of(program)):
-            hint = f"{contents.program or 'another program'} of bloompy {contents.version} has used it last"
-            raise BackupFailed(f"{source} is not the store of a NameNode of this version", hint=hint)
-        tables = load_tables(EmbeddedStore(copy), tables_of(program))
-    if program is ReplicatedNameNode:
-        backup = survivor_backup(program, tables, SYSTEM, str(source))
+        is_replica = "log.vote" in contents.rows
+        rules = served_class(program, replicated=is_replica)
+        tables = load_tables(EmbeddedStore(copy), tables_of(rules)) if "inode" in contents.rows else {}
+    if contents.extensions:  # A backup lists the classes of a single NameNode in the same way as those of a group.
+        tables[_ADOPTED] = [(CLASS + name,) for name in contents.extensions]
+    check_has_classes(adopted_in(tables), rules, str(source))
+    if "inode" not in contents.rows or unknown_tables(contents.rows, tables_of(rules)):
+        hint = f"{contents.program or 'another program'} of bloompy {contents.version} has used it last"
+        if "inode" in contents.rows:
+            hint += f"; give a --program that declares {unknown_tables(contents.rows, tables_of(rules))}"
+        raise BackupFailed(f"{source} is not the store of a NameNode of this version", hint=hint)
+    if is_replica:
+        backup = survivor_backup(rules, tables, SYSTEM, str(source), parameters)
     else:
         backup = _single_namenode_backup(tables, source, began_s)
     if not cluster_of(backup.tables):
         raise BackupFailed(f"{source} does not know its file system yet", hint="use the store of another NameNode, or a backup")
     return backup
+
+
+def backup_without(retire: Sequence[str], source: Path, program: type[NameNode] | None) -> Backup:
+    """Read a backup file, and leave out the classes with the names in `retire`. `program` has the classes that stay.
+
+    Raises:
+        UsageError: if the source is a store, or the program still has one of these classes.
+        BadBackup, WrongProgram: as for `backup_at`.
+    """
+    if _is_store(source):
+        hint = f"first run `bloompy fs backup FILE --from {source}`, with the --program that has the class"
+        raise UsageError(f"--retire needs a backup file, but {source} is a store", hint=hint)
+    replica_class: Any = served_class(program, replicated=True)
+    backup = read_backup(source, SYSTEM, tables_of(replica_class), replica_class, store_extensions(program, retire).retired)
+    features = replica_class().log_features
+    adopted = [(feature,) for feature in adopted_in(backup.tables) if feature in features]
+    # No client has had an answer for an entry in `waiting`, so those of a retired operation can go.
+    # Its rows are (index, session, reqid, acked, op, path, args, time).
+    waiting = [row for row in backup.tables.get("waiting", ()) if catalog_of(replica_class).is_known(row[4], row[6])]
+    return evolve(backup, tables={**backup.tables, _ADOPTED: adopted, "waiting": waiting})
 
 
 def _is_store(path: Path) -> bool:
@@ -123,9 +180,9 @@ def _partitions_error(problem: str) -> BackupFailed:
     return BackupFailed(f"{problem}; `backup` and `restore` do not work with partitions", hint=hint)
 
 
-def save_backup(backup: Backup, target: Path) -> None:
+def save_backup(backup: Backup, target: Path, program: type[NameNode] | None = None) -> None:
     """Write a backup to a new file."""
-    write_backup(backup, tables_of(ReplicatedNameNode), target)
+    write_backup(backup, tables_of(served_class(program, replicated=True)), target)
 
 
 def check_target(store: Path) -> None:
@@ -145,7 +202,7 @@ def check_target(store: Path) -> None:
     raise WrongRestore(f"{store} is already the store of {owner or 'a node'}", hint=hint)
 
 
-def restore_store(backup: Backup, founding: RestoredGroup, store: Path, address: str) -> str:
+def restore_store(backup: Backup, founding: RestoredGroup, store: Path, address: str, program: type[NameNode] | None = None) -> str:
     """Create the store of one NameNode of the restored file system, and return the new cluster id.
 
     Args:
@@ -153,20 +210,21 @@ def restore_store(backup: Backup, founding: RestoredGroup, store: Path, address:
         founding: the new group of NameNodes. It has no members if there will be a single NameNode.
         store: the path of the new store.
         address: the address of the NameNode, if it is one of several.
+        program: the user's subclass that the NameNode will run, or None.
     """
     owner = NameNodeStoreOwner(address, (founding.members,)) if founding.members else NameNodeStoreOwner()
-    program = program_of(owner)
+    rules = program_of(owner, program)
     tables, index = successor_tables(backup, founding.name)
     if founding.members:
         tables |= founding.log_tables(backup.origin.slot, index)
-        if not backup.origin.members:  # the backup of a single NameNode lists no adopted features, although it used all of them
-            tables["adoption.adopted"] = [(feature,) for feature in FEATURES]
+        if not backup.origin.members:  # the backup of a single NameNode lists only classes, although it used all features
+            tables[_ADOPTED] = [(feature,) for feature in (*FEATURES, *adopted_in(tables))]
     else:  # a single NameNode need not agree on features with others, so drop the tables that only replicas have
-        tables = {name: rows for name, rows in tables.items() if name in tables_of(program)}
+        tables = {name: rows for name, rows in tables.items() if name in tables_of(rules)}
     private_directory(store.parent)
     # While the owner file says `restoring`, no NameNode starts on this store. So a half-written store is never served after a crash.
     save_owner(store, evolve(owner, restoring=founding.token))
-    write_store(store, program, tables)
+    write_store(store, rules, tables, None if founding.members else store_extensions(program))
     save_owner(store, evolve(owner, restored=founding.token))
     return restored_id(cluster_of(backup.tables), founding.name)
 

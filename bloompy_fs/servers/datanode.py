@@ -318,14 +318,18 @@ class DataNodeServer:
         self._stack.enter_context(self.disk)
 
     def _table_store(self) -> EmbeddedStore | None:
-        """Return the store for the durable tables of a user's class. Return None if the DataNode has never had such tables."""
+        """Return the store for the durable tables of a user's class, or None if the program has none."""
         path = self.directory / "tables.db"
-        if not tables_of(self._rules) and not path.exists():
-            return None
         # The directory shows whose store this is, so another class need not share any table with the last one.
         store = EmbeddedStore(path, adopt=True)
         store.extensions = self._extensions
-        return store
+        if tables_of(self._rules):
+            return store
+        if path.exists():
+            # An earlier class has left the store. Opening it refuses this start, or retires that class.
+            store.open(tables_of(self._rules))
+            store.close()
+        return None
 
     def _note_disk(self, fault: str) -> None:
         self.program.disk_fault.upsert((fault,))

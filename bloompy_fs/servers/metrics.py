@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from bloompy.monitoring.health import HEALTHY, Health
 from bloompy.monitoring.metrics import Metric, counter, gauge
@@ -46,6 +46,8 @@ def namenode_metrics(program: NameNode) -> Iterator[Metric]:
         from bloompy_paxos.metrics import log_metrics
 
         yield from log_metrics(log)
+        pending = len(cast(Any, program).adoption.pending)
+        yield gauge("bloompy_fs_features_pending", "Classes and features of this NameNode that its group does not use yet.", pending)
 
 
 def namenode_health(program: NameNode) -> Health:

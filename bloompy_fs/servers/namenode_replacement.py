@@ -39,13 +39,14 @@ def check_single_store_exists(directory: Path) -> None:
         raise StoreGone(f"{store} is missing, and with it all names of the file system", hint=hint)
 
 
-def plan_replacements(directory: Path, plan: NameNodeLayout) -> NameNodeLayout:
+def plan_replacements(directory: Path, plan: NameNodeLayout, may_change_members: bool = True) -> NameNodeLayout:
     """Return the layout to start with, and save it if it changed.
 
     In this layout, new addresses replace the NameNodes that lost their stores.
 
     Raises:
         StoreGone: if half or more of the stores are lost, or if a partitioned file system has lost any store.
+            Also if any store is lost, and the group may not change its members, because its quorums are not majorities.
     """
     stores = {address: plan.store(directory, address) for group in plan.members for address in group}
     missing = [address for address, store in stores.items() if not has_data(store)]
@@ -60,6 +61,9 @@ def plan_replacements(directory: Path, plan: NameNodeLayout) -> NameNodeLayout:
         lost_paths = ", ".join(str(stores[address]) for address in lost)
         reason = "NameNodes of partitions cannot be replaced" if len(plan.members) > 1 else f"{len(members) // 2 + 1} stores are needed"
         raise StoreGone(f"{lost_paths} is missing, and {reason}", hint="restore all stores and chunks from one backup")
+    if not may_change_members:
+        message = f"{stores[lost[0]]} is missing, and a group with a write quorum of its own cannot replace a member"
+        raise StoreGone(message, hint="make new NameNodes with `bloompy fs restore`, from a backup or from the most recent store")
     host, _ = split_address(members[0])
     replacements = dict(zip(lost, free_addresses(len(lost), plan.everyone, host), strict=True))
     new_members = tuple(replacements.get(address, address) for address in members)

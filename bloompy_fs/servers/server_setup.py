@@ -10,6 +10,7 @@ from attrs import Factory, frozen
 
 from bloompy.tools.serving.program_option import checked_program, own_defaults, program_arguments
 from bloompy_fs.servers.programs import store_extensions
+from bloompy_paxos.quorums import Quorums
 
 _DATANODE_OPTIONS = ("rack", "host", "heartbeat_s")
 """The settings of a DataNode that have options of their own, and do not go into --set."""
@@ -41,6 +42,15 @@ class ServerSetup:
         dropped = own_defaults(self.program).keys() - own_defaults(program).keys()
         kept = {name: value for name, value in self.settings.items() if name not in dropped}
         return ServerSetup(self.kind, program, kept | settings, tuple(store_extensions(program, retire).retired))
+
+    def quorums(self, members: int) -> Quorums:
+        """Return the quorums of a group of so many NameNodes. Only a class that replaces the module `log` has other than majorities."""
+        if self.program is None or members == 1 or not hasattr(self.program, "log"):
+            return Quorums(members)
+        from bloompy_paxos.quorum_handshake import quorums_of
+
+        own_params = own_defaults(self.program)
+        return quorums_of(self.program(**{name: value for name, value in self.settings.items() if name in own_params}), members)
 
     def keywords(self) -> dict[str, Any]:
         """Return the keyword arguments for a server in a thread."""

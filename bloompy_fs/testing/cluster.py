@@ -115,13 +115,13 @@ class HdfsCluster(LocalCluster):
         if self._plan is None:
             return self.namenode
         self._check_running()
-        if not self._has_majority():
+        if not self._has_quorum():
             message = f"the cluster has no leader: only {len(self.namenodes)} of its {len(self._addresses())} NameNodes are running"
             raise UsageError(message, hint="call restart_namenode(), or name a NameNode by its address")
         return self.leader()
 
-    def _has_majority(self) -> bool:
-        return 2 * len(self.namenodes) > len(self._addresses())
+    def _has_quorum(self) -> bool:
+        return len(self.namenodes) >= self._quorums().needed
 
     # -- failures
 
@@ -177,7 +177,7 @@ class HdfsCluster(LocalCluster):
             UsageError: this NameNode is not running.
         """
         self._check_running()
-        address = address or (self._serving() if self._has_majority() else next(iter(self.namenodes), ""))
+        address = address or (self._serving() if self._has_quorum() else next(iter(self.namenodes), ""))
         _check_is_running("NameNode", address, self.namenodes)
         super().kill_namenode(address)
 
@@ -210,7 +210,7 @@ class HdfsCluster(LocalCluster):
         addresses = {name: server.wait_until_listening() for name, server in self.datanodes.items()}
         datanodes = {self._node_name(name): address for name, address in addresses.items()}
         wait_for_reports(list(self.namenodes), datanodes, self.credentials)
-        if self._has_majority():
+        if self._has_quorum():
             self._serving()
 
     def _node_name(self, name: str) -> str:

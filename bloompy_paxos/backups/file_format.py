@@ -15,7 +15,7 @@ from __future__ import annotations
 import hashlib
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -33,6 +33,7 @@ from bloompy.transports.value_codec import ENCODER, encoded, unpack
 from bloompy_paxos.backups.errors import BadBackup
 from bloompy_paxos.backups.snapshot_data_types import Backup, BackupOrigin, unknown_tables
 from bloompy_paxos.boxed_rows import RowBoxes
+from bloompy_paxos.extensions import CLASS
 from bloompy_paxos.program_checks import adopted_in, check_has_classes
 
 FORMAT = 1
@@ -86,7 +87,9 @@ def is_backup(path: Path) -> bool:
         return file.read(len(MAGIC)) == MAGIC
 
 
-def read_backup(path: Path, system: str, schemas: Mapping[str, Schema], program: type[Bloom] | None = None) -> Backup:
+def read_backup(
+    path: Path, system: str, schemas: Mapping[str, Schema], program: type[Bloom] | None = None, retired: Collection[str] = ()
+) -> Backup:
     """Read a backup file, and verify its checksum and all its rows.
 
     Args:
@@ -94,6 +97,7 @@ def read_backup(path: Path, system: str, schemas: Mapping[str, Schema], program:
         system: the system that the backup must come from: "key-value store" or "file system".
         schemas: the durable tables of the program. Rows from an earlier version are converted to the current columns.
         program: the class that will get the state, to check that it inherits all classes of the backup's group.
+        retired: the names of classes that the program may lack. If the backup has one, tables that the program lacks are left out.
 
     Raises:
         BadBackup: if the file is damaged, is a backup of another system, or comes from a newer version.
@@ -110,9 +114,11 @@ def read_backup(path: Path, system: str, schemas: Mapping[str, Schema], program:
         for block in blocks:
             name, rows = decode(block)
             stored[name] += map(unpack, rows)
+        features = set(adopted_in(stored))
+        given_up = features & {CLASS + name for name in retired}
         if program is not None:
-            check_has_classes(adopted_in(stored), program, str(path))
-        return Backup(origin, _as_declared(path, header, stored, schemas))
+            check_has_classes(features - given_up, program, str(path))
+        return Backup(origin, _as_declared(path, header, stored, schemas, drops_unknown=bool(given_up)))
     except (MsgspecError, WireError, RowError, ValueError, TypeError, KeyError, StopIteration) as error:
         raise BadBackup(f"{path} has the right checksum, but bloompy did not write it: {error!r:.200}", hint="use another backup") from None
 
@@ -144,12 +150,15 @@ def _blocks(body: memoryview) -> Iterator[memoryview]:
 
 
 def _as_declared(
-    path: Path, header: Mapping[str, Any], stored: Mapping[str, list[PlainRow]], schemas: Mapping[str, Schema]
+    path: Path, header: Mapping[str, Any], stored: Mapping[str, list[PlainRow]], schemas: Mapping[str, Schema], drops_unknown: bool
 ) -> dict[str, list[PlainRow]]:
-    """Convert the rows of a file to the table names and columns that the program declares. Raise BadBackup for an unknown table."""
+    """Convert the rows of a file to the table names and columns that the program declares.
+
+    Raise BadBackup for an unknown table, unless `drops_unknown` is set.
+    """
     stored_tables = {name: StoredTable(columns, filled=True) for name, columns in header["tables"].items()}
     matched_tables = [table for table in plan(str(path), schemas, stored_tables, {}, adopt=True).tables if table.source]
-    if unknown := unknown_tables(stored, {table.source: table.schema for table in matched_tables}):
+    if not drops_unknown and (unknown := unknown_tables(stored, {table.source: table.schema for table in matched_tables})):
         message = f"{path} has tables that bloompy {version()} does not know: {unknown}"
         raise BadBackup(
             message, hint=f"restore it with {header['written_by']}, which wrote it, or a later version, and with the same --program"

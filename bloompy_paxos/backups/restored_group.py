@@ -22,6 +22,7 @@ from bloompy.program import Bloom
 from bloompy.schema import PlainRow
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.stores.embedded import EmbeddedStore
+from bloompy.stores.extension_notes import StoreExtensions
 from bloompy.stores.main_file_creation import SUFFIX
 from bloompy.stores.members.address_change import rewrite
 from bloompy.transports.addresses import is_unspecified, split_address
@@ -103,9 +104,14 @@ def restored_group_of(backup: Backup, members: Sequence[str], token: str | None)
     return founding
 
 
-def write_store(path: Path, program: type[Bloom], tables: Tables) -> None:
-    """Create a store with these rows. Any files that an interrupted restore has left at this path are deleted first."""
+def write_store(path: Path, program: type[Bloom], tables: Tables, extensions: StoreExtensions | None = None) -> None:
+    """Create a store with these rows. Any files that an interrupted restore has left at this path are deleted first.
+
+    `extensions` has the user's classes for the store of a server without a log.
+    """
     for ending in STORE_ENDINGS:
         Path(f"{path}{ending}").unlink(missing_ok=True)
-    rewrite(EmbeddedStore(path), tables_of(program), [DurableChanges(upserted={name: list(rows) for name, rows in tables.items() if rows})])
+    store = EmbeddedStore(path)
+    store.extensions = extensions
+    rewrite(store, tables_of(program), [DurableChanges(upserted={name: list(rows) for name, rows in tables.items() if rows})])
     path.chmod(0o600)

@@ -62,12 +62,16 @@ class OwnedStore(EmbeddedStore):
             Pass "" if the owner has promised nothing to others, so that a backup will do.
         claim: writes the owner file. It is called after the store has been opened.
         check: raises an error if the store has been lost. It is called before the store is opened.
+
+    Attributes:
+        check_rows: None, or a function that gets all rows before a starting node does. If it raises an error, the store stays unchanged.
     """
 
     def __init__(
         self, path: str | PathLike[str], remedy: str, claim: Callable[[], object], check: Callable[[], object] = lambda: None
     ) -> None:
         super().__init__(path)
+        self.check_rows: Callable[[dict[str, list[PlainRow]]], None] | None = None
         self._check = check
         self._claim = claim
         self._remedy = remedy
@@ -75,6 +79,13 @@ class OwnedStore(EmbeddedStore):
     def open(self, tables: Mapping[str, Schema]) -> None:
         """Check that the store has not been lost, open it, and write the owner file."""
         self._check()
+        if (check_rows := self.check_rows) is not None and (give_to_node := self.accept_rows) is not None:
+
+            def accept(rows: dict[str, list[PlainRow]]) -> None:
+                check_rows(rows)
+                give_to_node(rows)
+
+            self.accept_rows = accept
         with replacing_restore_hint(self._remedy):
             super().open(tables)
         # Create the store first, and write the owner file afterwards. In the other order, a crash in between would look like a lost store.

@@ -25,12 +25,12 @@ class Graveyard(NameNode, local="tried_here"):
 
     @rule
     def bury(self):
-        self.buried <+- ((a.path, Grave(self.epitaph)) for a in self.allowed(op="rm"))
-        self.tried_here <+ ((self.me,) for a in self.allowed(op="rm"))
+        self.buried < +-((a.path, Grave(self.epitaph)) for a in self.allowed(op="rm"))
+        self.tried_here < +((self.me,) for a in self.allowed(op="rm"))
         for a in self.attempt(op="mkdir"):
             for b in self.buried(a.path):
-                self.fault <= row(a, order=9, code="EPERM")
-                self.reason <= row(a, code="EPERM", words=b.grave.epitaph)
+                self.fault <= row(a, order=9, code="EACCES")
+                self.reason <= row(a, code="EACCES", words=b.grave.epitaph)
 
 
 class Cemetery(NameNode):
@@ -57,8 +57,8 @@ class LabelledDataNode(DataNode, MediumMessages):
 
     @rule
     def tell_medium(self):
-        self.medium_report <~ ((n.nn, self.node, self.medium) for b in self.beat for n in self.namenode)
-        self.had_medium <+ ((self.medium,) for b in self.beat if self.medium not in self.had_medium)
+        self.medium_report < ~((n.nn, self.node, self.medium) for b in self.beat for n in self.namenode)
+        self.had_medium < +((self.medium,) for b in self.beat if self.medium not in self.had_medium)
 
 
 class Tiers(ZonedNameNode, MediumMessages):
@@ -69,7 +69,7 @@ class Tiers(ZonedNameNode, MediumMessages):
 
     @rule
     def keep_hot_files_on_ssds(self):
-        self.medium_of <+ (row(r) for r in self.medium_report)
+        self.medium_of < +(row(r) for r in self.medium_report)
         self.zone <= ((m.medium, m.node) for m in self.medium_of)
         self.confined <= ((p.fid, "ssd") for p in self.fqpath if p.path == "/hot")
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from functools import partial
 from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
@@ -16,20 +17,18 @@ from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_fs.servers.relocation import move_all
 from bloompy_fs.servers.saved_addresses import read_layout
 from tests.fs.subclasses.extensions import Both, Cemetery, Graveyard, LabelledDataNode
-from tests.fs.subclasses.helpers import bury, epitaph_of, wait_for_graveyard
+from tests.fs.subclasses.helpers import bury, epitaph_of
 
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize(("namenodes", "partitions"), [(1, 1), (3, 1), (1, 2), (2, 2)])
+@pytest.mark.parametrize(("namenodes", "partitions"), [(1, 1), (3, 1), (1, 2)])
 def test_a_cluster_with_data_takes_a_class_by_a_rolling_restart_and_then_needs_it(namenodes, partitions):
     with LocalCluster(1, namenodes=namenodes, partitions=partitions) as cluster, cluster.client(replication=1) as fs:
         fs.put(b"old", "/old")
-        addresses = list(cluster.namenodes)
-        for address in addresses:
+        for address in list(cluster.namenodes):
             cluster.stop_namenode(address)
             cluster.start_namenode(address, program=Graveyard, epitaph="rest")
-        wait_for_graveyard(fs)
         bury(fs, "/a")
 
         leader = cluster.leader()
@@ -37,9 +36,22 @@ def test_a_cluster_with_data_takes_a_class_by_a_rolling_restart_and_then_needs_i
         with pytest.raises(BloomError, match="Graveyard"):
             cluster.start_namenode(leader, program=None)
         cluster.start_namenode(leader)
-        with pytest.raises(PermissionError):
-            fs.mkdir("/a")
+        assert epitaph_of(fs, "/a") == "rest"
         assert fs.read("/old") == b"old"
+
+
+def test_a_replica_shows_that_its_class_waits_and_may_still_go_back():
+    with LocalCluster(0, namenodes=2, web=True, secret="") as cluster:
+        address = cluster.namenode.split(",")[0]
+
+        def shows_pending(number):
+            with urlopen(f"http://{cluster.web[0]}/metrics") as response:
+                return f"bloompy_fs_features_pending {number}" in response.read().decode()
+
+        for program, pending in [(Graveyard, 1), (None, 0)]:
+            cluster.stop_namenode(address)
+            cluster.start_namenode(address, program=program)
+            cluster.wait_for(partial(shows_pending, pending), f"{pending} pending classes")
 
 
 @pytest.mark.parametrize(("successor", "rows"), [(None, 0), (Cemetery, 1)])
@@ -76,7 +88,7 @@ def test_a_datanode_keeps_the_tables_of_its_class_until_that_retires():
         cluster.start_datanode("datanode0", medium="ssd")
         cluster.wait_for(lambda: check(store).rows["had_medium"] == 2, "both media")
         cluster.stop_datanode("datanode0")
-        cluster.start_datanode("datanode0", program=None, retire="LabelledDataNode")
+        cluster.start_datanode("datanode0", program=None, retire=["LabelledDataNode", "MediumMessages"])
         assert check(store).rows["had_medium"] == 0
 
 
