@@ -7,7 +7,7 @@ The identity file also records that the store was created. So a replica that has
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -17,7 +17,6 @@ from bloompy.errors import BloomError, UsageError
 from bloompy.program.param_values import param_defaults
 from bloompy.runtime.node import Node
 from bloompy.runtime.oversized_replies import report_oversized_replies
-from bloompy.schema import PlainRow, Schema
 from bloompy.stores.main_file_creation import has_data
 from bloompy.stores.members.owner_file import OwnedStore, StoreOwner, tokens_in
 from bloompy.tools.serving.identity_files import MetadataFileFormat
@@ -113,30 +112,11 @@ def replica_server(
             raise lost_store(path, identity.address)
         identity.save(path)
 
-    store = _ReplicaStore(path, running, replica_class, check)
+    store = OwnedStore(path / STORE, replacing(running.address), lambda: running.save(path), check)
+    store.check_rows = lambda rows: check_has_classes(adopted_in(rows), replica_class, str(path))
     node = replica_node(replica, listen=listen, store=store, secret=secret, tls=tls)
     report_oversized_replies(node, "reply")
     return node
-
-
-class _ReplicaStore(OwnedStore):
-    """The store in a replica's directory. It does not open, and stays as it is, if the program lacks a class that the group uses."""
-
-    def __init__(self, directory: Path, identity: ReplicaIdentity, program: type[ReplicatedState], check: Callable[[], None]) -> None:
-        super().__init__(directory / STORE, replacing(identity.address), lambda: identity.save(directory), check)
-        self._directory = directory
-        self._program = program
-
-    def open(self, tables: Mapping[str, Schema]) -> None:
-        """Open the store. Check its classes before the node gets the rows."""
-        if (give_to_node := self.accept_rows) is not None:
-
-            def accept(rows: dict[str, list[PlainRow]]) -> None:
-                check_has_classes(adopted_in(rows), self._program, str(self._directory))
-                give_to_node(rows)
-
-            self.accept_rows = accept
-        super().open(tables)
 
 
 def replica_class_of(program: type[ReplicatedState] | None) -> type[ReplicatedState]:

@@ -32,6 +32,7 @@ from bloompy_paxos import Client as Keys
 from bloompy_paxos.commands import leader_of
 from tests.compat.load import SECRET
 from tests.compat.releases import ROOT, running, sources_of
+from tests.fs.subclasses.helpers import bury, epitaph_of, wait_for_graveyard
 
 pytestmark = pytest.mark.slow
 
@@ -252,6 +253,25 @@ def test_a_rolling_upgrade_loses_nothing(old, tmp_path_factory, seeds):
         print(f"\nThe upgrade of {name}")
         with closing(Servers(tmp_path_factory.mktemp("servers"))) as servers:
             UPGRADES[name](servers, old)
+
+
+@pytest.mark.parametrize("old", ["91beeea6"], indirect=True)
+@pytest.mark.parametrize("count", [1, 3])
+def test_namenodes_of_an_earlier_release_take_a_class_as_they_are_upgraded(servers, old, count):
+    members = free_addresses(count)
+    if count == 1:
+        servers.add(members[0], old, "fs", "namenode", "--listen", members[0], "--store", servers.directory / "names.db")
+    else:
+        start_namenodes(servers, old, members)
+    with Files(",".join(members), SECRET, timeout_s=PATIENCE_S) as files:
+        for number, address in enumerate(members):
+            # While one member lacks the class, no member applies its rules.
+            bury(files, f"/{number}")
+            assert epitaph_of(files, f"/{number}") is None
+            servers.words[address] += ["--program", f"{ROOT}/tests/fs/subclasses/extensions.py:Graveyard"]
+            servers.restart(address, ROOT)
+        wait_for_graveyard(files)
+        assert all(files.exists(f"/{number}") for number in range(count))
 
 
 @pytest.mark.parametrize("release", ["2ff4188", "3c82df5"])
