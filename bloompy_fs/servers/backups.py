@@ -23,7 +23,7 @@ from bloompy.stores.store_lock import is_in_use
 from bloompy.tools.serving.private_directories import private_directory
 from bloompy.transports.credentials import Secret
 from bloompy_fs.client import AsyncClient
-from bloompy_fs.client.namenode_status import namenode_statuses
+from bloompy_fs.client.namenode_status import REMOVED, namenode_statuses
 from bloompy_fs.common.client_namenode_schemas import ALONE
 from bloompy_fs.common.log_entry_compatibility import FEATURES
 from bloompy_fs.common.namenode_addresses import groups
@@ -78,7 +78,7 @@ def running_backup(namenodes: str, secret: Secret, timeout_s: float, program: ty
 
     # The fetch compares the names of the classes, but a user's class has the same name in every shape.
     if program is not None:
-        running = [status.address for status in run(statuses()) if status.role in ("leader", "follower", "candidate")]
+        running = [status.address for status in run(statuses()) if status.role not in ("silent", REMOVED)]
         if _is_partition((running or partitions[0])[0], secret, timeout_s):
             raise _partitions_error(f"{namenodes} is one of several partitions")
     return run(fetch())
@@ -218,7 +218,7 @@ def restore_store(backup: Backup, founding: RestoredGroup, store: Path, address:
     if founding.members:
         tables |= founding.log_tables(backup.origin.slot, index)
         if not backup.origin.members:  # the backup of a single NameNode lists only classes, although it used all features
-            tables[_ADOPTED] = [(feature,) for feature in (*FEATURES, *adopted_in(tables))]
+            tables[_ADOPTED] = [(feature,) for feature in (*FEATURES, *catalog_of(rules).features, *adopted_in(tables))]
     else:  # a single NameNode need not agree on features with others, so drop the tables that only replicas have
         tables = {name: rows for name, rows in tables.items() if name in tables_of(rules)}
     private_directory(store.parent)

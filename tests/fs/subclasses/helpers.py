@@ -1,5 +1,6 @@
 """What a client does to see whether the NameNodes run `Graveyard`."""
 
+import errno
 from itertools import count
 
 from bloompy.tools.serving.launchers import wait_for
@@ -15,7 +16,9 @@ def epitaph_of(fs, path):
     """Try to create a directory. Return the words of the refusal, or None if that works."""
     try:
         fs.mkdir(path)
-    except PermissionError as error:
+    except OSError as error:
+        if error.errno != errno.EACCES:
+            raise
         return error.strerror
     return None
 
