@@ -67,6 +67,7 @@ def write(
             An operation that concerns no path is at `EVERYWHERE`, and has the path "/".
         needs: who may use it. `READ`, `WRITE`, `READ_EXECUTE` and `ALL` ask for these permission bits of the path.
             The other values are `OWNER`, `SUPERUSER` and `ANYONE`. Each user also needs to reach the path.
+            A missing path has no bits and no owner, so reaching it is enough for these.
         below: the bits that the user needs on each non-empty directory at or below the path. Rules find the directories in `within`.
         optional: the defaults of arguments that a client may leave out. If such an argument has no type, it gets that of its default.
         returns: the type of the value that the rules put into `result`. You need it only if it names classes, such as a data class.

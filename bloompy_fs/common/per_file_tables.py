@@ -94,7 +94,7 @@ class PerFileTable:
         if "offered_cargo" not in program.by_name:
             return
         # In the text of a `Python` node, `_0` stands for its first operand, and so on.
-        operands = (Method("_packed_belonging", span), Const(name, span), *values)
+        operands: tuple[Expression, ...] = (Method("_packed_belonging", span), Const(name, span), *values)
         packed = Python(f"_0({', '.join(f'_{place}' for place in range(1, len(operands)))})", operands, span)
         yield Rule(label, 1, "rule", "belonging", "<=", for_rows_of("leaving", fid, Const(self.label, span), packed), span=span)
 

@@ -129,6 +129,10 @@ class Writers(Namespace, SafeMode):
         self.unfinished <- self.removed
 
     @rule
+    def move(self) -> None:
+        """This method remains for subclasses that name it. `per_file` generates the rules by which a lease follows its file."""
+
+    @rule
     def tend(self) -> None:
         # Each successful request of a writer shows that the writer is alive.
         self.tended <= (row(w) for w in self.working if w in self.allowed)

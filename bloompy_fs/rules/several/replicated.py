@@ -107,7 +107,7 @@ class ReplicatedNameNode(
     # The last jump that this replica proposed: its ballot, and how many indexes had been skipped by then.
     sprung = table("-> ballot: tuple, skipped: int")
 
-    @wraps(Bloom.__init__, assigned=())
+    @wraps(Bloom.__init__, assigned=())  # type: ignore[misc]  # It keeps the signature for `help`.
     def __init__(self, *arguments: Any, **named: Any) -> None:
         features = named.pop("log_features", cast(Any, type(self).log_features).default)
         if isinstance(features, tuple):  # `Bloom` rejects any other value.

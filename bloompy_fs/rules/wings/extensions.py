@@ -110,12 +110,18 @@ class ExtensionPoints(Permissions):
     @rule
     def rewrite_requests_for_subclasses(self) -> None:
         if self._ops.rewrites:
+            well_formed = (row(r) for r in self.asked if r not in self.answered
+                           and not self._ops.request_fault(r.session, r.reqid, r.acked, r.op, r.path, r.args))
             # A retry is rewritten again, perhaps differently. It keeps its number, so only one of its forms is applied.
-            self.rewritten_request <= (row(r, op=op, args=args, code=code, words=words) for r in self.asked if r not in self.answered
-                                       and not self._ops.request_fault(r.session, r.reqid, r.acked, r.op, r.path, r.args)
+            self.rewritten_request <= (row(r, op=op, args=args, code=code, words=words) for r in well_formed
                                        for given in [given_arguments(self._ops, r.op, r.args)]
                                        for new in [self.rewritten(r.op, r.path, given)]
                                        for op, args, code, words in [checked_rewriting(self._ops, r.op, r.path, new)])
+            # If `rewritten` looks up a missing row, the statement above derives nothing. The client must not wait in vain then.
+            for r in well_formed:
+                if r not in self.rewritten_request:
+                    self.unfit <= row(r, order=1, code="EINVAL")
+                    self.reason <= row(r, code="EINVAL", words="the NameNode's method `rewritten` has looked up a row that does not exist")
             for w in self.rewritten_request:
                 if w.code:
                     self.unfit <= row(w, order=1)

@@ -87,3 +87,7 @@ class Times(Lengths, FullDisk):
         # Set each time that the request gives.
         self.modified <+- (row(self.found[u.path], time=u.modified) for u in self.to_utime if u in self.allowed and u.modified >= 0)
         self.accessed <+- (row(self.found[u.path], time=u.accessed) for u in self.to_utime if u in self.allowed and u.accessed >= 0)
+
+    @rule
+    def travel(self) -> None:
+        """This method remains for subclasses that name it. `per_file` generates the rules by which the times follow their file."""
