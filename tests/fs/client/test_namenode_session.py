@@ -125,7 +125,7 @@ async def test_a_write_that_timed_out_may_have_been_done() -> None:
         with pytest.raises(FsTimeout, match="did not answer in 0.1 s; it may or may not have been done; is it running"):
             await asking.ask("mkdir", "/a")
         with pytest.raises(FsTimeout, match="did not answer in 0.1 s; is it running"):
-            await asking.ask("ls", "/a")
+            await asking.ask("ls", "/a", writes=False)
 
 
 @pytest.mark.parametrize(("mine", "theirs"), [(SECRET, b"another"), (SECRET, None), (None, SECRET)])
