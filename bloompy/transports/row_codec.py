@@ -170,7 +170,7 @@ class RowCodec:
         for row in rows:
             for i in self._dynamic_indexes:
                 value = row[i]
-                if type(value) not in SCALARS and not (type(value) is tuple and is_plain(value)):
+                if not (is_plain(value) if type(value) is tuple else type(value) in SCALARS):
                     row = (*row[:i], self._pack(value), *row[i + 1 :])
             packed.append(row)
         return packed

@@ -72,8 +72,7 @@ def encoded(value: Any) -> bytes:
 def is_plain(value: tuple[Any, ...], depth: int = NESTING_LIMIT) -> bool:
     """Return whether a tuple holds only scalars and nested tuples of scalars. It then needs no packing, unless an integer is large."""
     for item in value:
-        kind = type(item)
-        if kind not in SCALARS and not (kind is tuple and depth > 1 and is_plain(item, depth - 1)):
+        if type(item) not in SCALARS and not (type(item) is tuple and depth > 1 and (not item or is_plain(item, depth - 1))):
             return False
     return True
 
