@@ -73,6 +73,7 @@ def backup(
 @click.option("--local", type=click.IntRange(1, 9), metavar="N", help="Make a group of N replicas for `serve --local`.")
 @_program_option
 @_settings_option
+@click.option("--retire", multiple=True, metavar="CLASS", help="Give up this class of the old group, and leave out its tables.")
 def restore(
     source: Path,
     directory: Path,
@@ -82,6 +83,7 @@ def restore(
     local: int | None,
     program: type[ReplicatedState] | None,
     settings: dict[str, Any],
+    retire: tuple[str, ...],
 ) -> None:
     """Create one replica for a new group, from the state in SOURCE.
 
@@ -98,11 +100,11 @@ def restore(
     settings = typed_settings(program, settings)
     with termination():
         if local is not None:
-            _restore_local(source, directory, local, program, settings)
+            _restore_local(source, directory, local, program, settings, retire)
         elif listen is None:
             raise click.UsageError("give --listen HOST:PORT for the new replica, or --local N for a whole group on this machine")
         else:
-            _restore_member(source, directory, listen, addresses_in(members or listen), token, program, settings)
+            _restore_member(source, directory, listen, addresses_in(members or listen), token, program, settings, retire)
 
 
 def _restore_member(
@@ -113,6 +115,7 @@ def _restore_member(
     token: str | None,
     program: type[ReplicatedState] | None,
     settings: dict[str, Any],
+    retire: tuple[str, ...],
 ) -> None:
     """Restore one member of a new group, and print the commands that the operator must run next."""
     from bloompy_paxos.backups import kvs_backup
@@ -120,25 +123,28 @@ def _restore_member(
 
     check_members(address, members, token)
     kvs_backup.check_target(directory)
-    state = kvs_backup.backup_at(source, program, settings)
+    state = kvs_backup.backup_without(retire, source, program) if retire else kvs_backup.backup_at(source, program, settings)
     founding = restored_group_of(state, members, token)
     kvs_backup.restore_replica(state, founding, directory, address, program)
     print_origin(f"Restored {kvs_backup.content_text(state, program)} into {directory}, for the new group {founding.name}.", state)
     options = program_words(program, settings)
     if token is None and len(members) > 1:
         click.echo("Restore each other member from a copy of the same source:")
+        retire_options = "".join(f" --retire {name}" for name in retire)
         for other in members[1:]:
             group_options = f"--listen {other} --members {','.join(members)} --token {founding.token}"
-            click.echo(f"  bloompy paxos restore SOURCE DIRECTORY {group_options}{options}")
+            click.echo(f"  bloompy paxos restore SOURCE DIRECTORY {group_options}{options}{retire_options}")
     click.echo(f"Start this replica with: bloompy paxos serve {quoted(directory)}{options}")
 
 
-def _restore_local(source: Path, directory: Path, count: int, program: type[ReplicatedState] | None, settings: dict[str, Any]) -> None:
+def _restore_local(
+    source: Path, directory: Path, count: int, program: type[ReplicatedState] | None, settings: dict[str, Any], retire: tuple[str, ...]
+) -> None:
     """Restore a whole group of `count` replicas on this machine, and print the command that starts the group."""
     from bloompy_paxos.backups import kvs_backup
 
     kvs_backup.check_local_target(directory)
-    state = kvs_backup.backup_at(source, program, settings)
+    state = kvs_backup.backup_without(retire, source, program) if retire else kvs_backup.backup_at(source, program, settings)
     kvs_backup.restore_local_group(state, directory, count, program)
     print_origin(f"Restored {kvs_backup.content_text(state, program)} into {directory}, for {counted(count, 'replica')}.", state)
     click.echo(f"Start the group with: bloompy paxos serve {quoted(directory)} --local {count}{program_words(program, settings)}")

@@ -29,6 +29,7 @@ from bloompy_paxos.backups.offline_backup import survivor_backup
 from bloompy_paxos.backups.online_backup import RunningGroup, check_may_fetch, fetch_backup
 from bloompy_paxos.backups.restored_group import STORE_ENDINGS, RestoredGroup, restored_group_of, write_store
 from bloompy_paxos.backups.snapshot_data_types import Backup, unknown_tables
+from bloompy_paxos.class_features import users_classes
 from bloompy_paxos.client import AsyncClient
 from bloompy_paxos.client_channel_schemas import EMPTY_READ
 from bloompy_paxos.errors import RequestRefused
@@ -100,6 +101,25 @@ def backup_at(source: Path, program: type[ReplicatedState] | None = None, parame
         hint = f"give the same values: {' '.join(f'--set {name}=VALUE' for name in unset)}"
         raise UsageError(f"the replica in {source} ran with {', '.join(unset)} set, which may change what its log means", hint=hint)
     return survivor_backup(replica_class, tables, SYSTEM, str(source), parameters)
+
+
+def backup_without(retire: Sequence[str], source: Path, program: type[ReplicatedState] | None) -> Backup:
+    """Read a backup file, and leave out the classes with the names in `retire`. `program` has the classes that stay.
+
+    Raises:
+        UsageError: if the source is a directory, or the program still has one of these classes.
+        BadBackup, WrongProgram: as for `backup_at`.
+    """
+    if source.is_dir():
+        hint = f"first run `bloompy paxos backup FILE --from {source}`, with the --program that has the class"
+        raise UsageError(f"--retire needs a backup file, but {source} is a directory", hint=hint)
+    replica_class = replica_class_of(program)
+    if kept := [cls.__name__ for cls in users_classes(replica_class) if cls.__name__ in retire]:
+        raise UsageError(f"--retire names {kept[0]}, but the program still has that class", hint="give a --program without it, or none")
+    backup = read_backup(source, SYSTEM, tables_of(replica_class), replica_class, retire)
+    features = replica_class().log_features
+    adopted = [(feature,) for feature in adopted_in(backup.tables) if feature in features]
+    return evolve(backup, tables={**backup.tables, "adoption.adopted": adopted})
 
 
 def save_backup(backup: Backup, target: Path, program: type[ReplicatedState] | None = None) -> None:

@@ -54,6 +54,7 @@ class ReadableStore(ListingStore):
 class ExtensibleStore(ReplicatedKeyValueStore, stages=[with_reply_codes]):
     """The replicated key-value store, as a base for your own commands, queries, indexes and checks.
 
+        from bloompy import rule
         from bloompy_paxos import ExtensibleStore, SimulatedGroup
 
         class Copying(ExtensibleStore):

@@ -18,7 +18,7 @@ from bloompy_paxos.errors import CommandNotSendable
 from bloompy_paxos.program_checks import WrongProgram
 from bloompy_paxos.server import LostStore
 from tests.paxos.backups.disasters import CALM, done, run
-from tests.paxos.extending.extensions import Bank, Change, Counters, Deposit, Everything, FlexibleStore, Transaction
+from tests.paxos.extending.extensions import Bank, Change, Counters, Deposit, Everything, FlexibleStore, History, Transaction
 
 pytestmark = pytest.mark.slow
 
@@ -163,6 +163,19 @@ def test_a_subclass_sees_an_import_as_puts(tmp_path: Path) -> None:
         store.delete("x")
         done("paxos", "import", tmp_path / "keys", "--at", tmp_path / "store")
         assert store.query(("history", "x")) == (Change(None, 1), Change(1, None), Change(None, 1))
+
+
+def test_a_restore_can_give_a_class_up(tmp_path: Path) -> None:
+    program = f"--program={EXTENSIONS}:History"
+    with LocalCluster(1, tmp_path / "old", program=History, **CALM) as cluster, cluster.client() as store:
+        store.put("x", 1)
+        done("paxos", "backup", tmp_path / "backup", "--at", tmp_path / "old", program)
+    restore = ("restore", tmp_path / "backup", tmp_path / "new", "--local", 1)
+    assert "holds the state of History" in failure_of(*restore, "--retire", "Histroy")
+    assert "still has that class" in failure_of(*restore, "--retire", "History", program)
+    done("paxos", *restore, "--retire", "History")
+    with LocalCluster(1, tmp_path / "new", **CALM) as cluster, cluster.client() as store:
+        assert store.get("x") == 1
 
 
 def test_a_write_quorum_is_enough_for_a_leader_and_a_backup(tmp_path: Path) -> None:
