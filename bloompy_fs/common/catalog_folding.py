@@ -38,6 +38,8 @@ def _folded_clause(clause: Clause, catalog: OperationCatalog) -> Clause | bool:
             template = "{" + ", ".join(f"_{place}" for place in range(len(names))) + "}"
             literal = Python(template, tuple(Const(name, span) for name in sorted(names)), span)
             return Condition(Python("_0 in _1", (item, literal), span), span) if names else False
+        case Python("_0 not in _1", (_, container)) if _value_of(container, catalog) == frozenset():
+            return True
         case Python("not _0", (operand,)) if isinstance(flag := _value_of(operand, catalog), bool):
             return not flag
         case test if isinstance(flag := _value_of(test, catalog), bool):

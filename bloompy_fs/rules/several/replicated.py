@@ -22,7 +22,7 @@ from functools import wraps
 from math import inf
 from typing import Any, cast
 
-from bloompy import Bloom, agg, channel, invariant, module, param, row, rule, scratch, table
+from bloompy import Bloom, agg, channel, invariant, loopback, module, param, row, rule, scratch, table
 from bloompy_fs.common.internal_proposals import ADOPT, FOUND, LEAP, OWN
 from bloompy_fs.common.log_entry_compatibility import FEATURES, PIPELINES
 from bloompy_fs.common.operations import MEMBERS, UNKNOWN
@@ -93,6 +93,10 @@ class ReplicatedNameNode(
     look_now = scratch("session, reqid -> op, path, args, id, upto")
     # A read whose leadership check has succeeded.
     confirmed = scratch("session, reqid -> op, path, args, id, upto")
+    # A read that a user's class declares, and that may be answered from now on.
+    users_read = scratch("session, reqid -> op, path, args")
+    # The same read, one tick later.
+    isolated_read = loopback("session, reqid -> op, path, args")
     # Tells a DataNode about members of this group.
     fellows = channel("@address: str, nn: str, members: tuple")
     # The address at which this replica first ran. Its store belongs to that address.
@@ -261,9 +265,18 @@ class ReplicatedNameNode(
                            for x in self.log.readable for k in self.look_now(id=x.id, upto=UNKNOWN))
         self.confirmed <= (k for k in self.look_now if k.upto != UNKNOWN)
         # Answer the read once none of these entries is in the queue any more.
-        self.ready_read <= (row(k) for k in self.confirmed if k.upto < min((q.index for q in self.queue), default=inf))
-        # Until then, keep it in `looking`. Drop it if this replica no longer leads, or if no client waits for it.
-        self.looking <+- (k for k in self.confirmed if k not in self.ready_read and not self.looking(k, upto=k.upto))
+        self.ready_read <= (row(k) for k in self.confirmed
+                            if k.op not in self._ops.of_users and k.upto < min((q.index for q in self.queue), default=inf))
+        # A user's rules may raise an error for a read. The node then drops the message that caused the tick. That must not be a message of
+        # the log, or the leader would lose its followers. So such a read gets a message of its own.
+        self.users_read <= (row(k) for k in self.confirmed
+                            if k.op in self._ops.of_users and k.upto < min((q.index for q in self.queue), default=inf))
+        self.isolated_read <~ (k for k in self.users_read if k.op in self._ops.of_users)
+        self.ready_read <= (k for k in self.isolated_read if k.op in self._ops.of_users)
+        self.looking <- (row(k) for k in self.users_read if k.op in self._ops.of_users)
+        # Until a read is ready, keep it in `looking`. Drop it if this replica no longer leads, or if no client waits for it.
+        self.looking <+- (k for k in self.confirmed
+                          if k not in self.ready_read and k not in self.users_read and not self.looking(k, upto=k.upto))
         self.looking <+- (k for k in self.look_now(id=self.step) if k not in self.confirmed)
         self.looking <- (k for k in self.looking
                          if k in self.ready_read or not self.leads

@@ -8,10 +8,11 @@ from contextlib import contextmanager
 
 import pytest
 
+from bloompy import row, rule
 from bloompy.errors import IncompatibleVersion
 from bloompy.sim import Faults, Simulation
 from bloompy_fs import FsError, NameNode
-from bloompy_fs.extending import per_file
+from bloompy_fs.extending import ANYONE, EVERYWHERE, per_file, read
 from bloompy_paxos.class_features import class_feature
 from tests.campaigns.seeds import Seeds
 from tests.fs.extending.examples import Allowances, Audit, Everything, Expiry, Note, Notes, Tags, WriteOnce
@@ -156,3 +157,23 @@ def test_a_group_takes_no_new_operation_or_row_before_all_its_members_have_the_c
     root.mv("/a/f", "/b/g")
     root.call(Tags.to_tag, "/b", word="red")
     assert root.call(Tags.to_tagged, "/", word="red") == ("/b", "/b/g")
+
+
+def test_a_read_whose_rule_raises_does_not_disturb_the_log() -> None:
+    class Inverses(NameNode):
+        to_invert = read(EVERYWHERE, needs=ANYONE, number=int)
+
+        @rule
+        def inverting(self):
+            self.result <= (row(i, value=1 / i.number) for i in self.to_invert)
+
+    sim = Simulation(trace=False, pool=POOL, dead_letters="allow")
+    cluster = Cluster(sim, [Inverses], members=3)
+    assert cluster.root.call(Inverses.to_invert, number=2) == 0.5
+    [leader] = [node for node in cluster.nodes if len(node.leads)]
+    ballot = leader.leads.rows()
+    leader.request.insert((leader.address, "ann", "session", 1, 1, "invert", "/", (0,)))
+    sim.run(for_s=3)
+    assert [letter.channel for letter in leader.dead_letter] == ["isolated_read"]
+    assert leader.leads.rows() == ballot
+    sim.close()
