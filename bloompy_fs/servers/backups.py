@@ -6,6 +6,7 @@ In all functions here, `program` is the user's subclass of `NameNode`, or None.
 
 from __future__ import annotations
 
+import logging
 import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -42,8 +43,10 @@ from bloompy_paxos.backups.online_backup import RunningGroup, check_may_fetch, f
 from bloompy_paxos.backups.restored_group import STORE_ENDINGS, RestoredGroup, write_store
 from bloompy_paxos.backups.snapshot_data_types import Backup, BackupOrigin, Tables, last_change_s, state_in, unknown_tables
 from bloompy_paxos.extensions import CLASS
-from bloompy_paxos.program_checks import adopted_in, check_has_classes
+from bloompy_paxos.program_checks import added_params, adopted_in, check_has_classes
 from bloompy_paxos.status import Status
+
+log = logging.getLogger(__name__)
 
 SYSTEM = "file system"
 _ADOPTED = "adoption.adopted"
@@ -129,6 +132,8 @@ def backup_at(source: Path, program: type[NameNode] | None = None, parameters: M
             hint += f"; give a --program that declares {unknown_tables(contents.rows, tables_of(rules))}"
         raise BackupFailed(f"{source} is not the store of a NameNode of this version", hint=hint)
     if is_replica:
+        if unset := ", ".join(name for name in added_params(rules) if name not in (parameters or {})):
+            log.warning("applying the log of %s with the default of %s; if its NameNode had other values, add --set", source, unset)
         backup = survivor_backup(rules, tables, SYSTEM, str(source), parameters)
     else:
         backup = _single_namenode_backup(tables, source, began_s)

@@ -94,6 +94,15 @@ def file_system(directory: Path) -> None:
         _fill(client)
 
 
+def extended_file_system(directory: Path) -> None:
+    """A NameNode and a DataNode whose stores note the classes of a user."""
+    from tests.fs.subclasses.extensions import Graveyard, LabelledDataNode  # Releases up to 0.2.0 cannot import these classes.
+
+    with LocalCluster(1, directory, program=Graveyard, epitaph="kept", datanode_program=LabelledDataNode) as cluster, cluster.client() as client:
+        client.mkdir("/buried")
+        client.rm("/buried")
+
+
 def replicated_file_system(directory: Path) -> None:
     """Three NameNodes and a DataNode."""
     _serve(directory, "replicated-file-system")
@@ -175,7 +184,7 @@ def _wait(condition: Any) -> None:
         time.sleep(0.01)
 
 
-KINDS = (ledger, ledger_killed, replicas, file_system, replicated_file_system, partitioned_file_system, open_log, jobtracker, failure)
+KINDS = (ledger, ledger_killed, replicas, file_system, replicated_file_system, partitioned_file_system, open_log, jobtracker, failure, extended_file_system)
 
 
 def main(target: Path, *names: str) -> None:

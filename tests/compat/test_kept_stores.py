@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from bloompy import Node
-from bloompy.errors import InjectedNothing
+from bloompy.errors import InjectedNothing, StoreError
 from bloompy.stores.backup import check
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.stores.embedded import EmbeddedStore
@@ -26,6 +26,8 @@ from bloompy_paxos.cluster import LocalCluster as Replicas
 from bloompy_paxos.quorum_checks import OtherQuorum
 from tests.compat.kept_places import MEMBERS, SECRET, STORES, served, unpacked
 from tests.compat.kept_programs import COUNTS, FILES, KEYS, MERGED, ROWS, SEEN, Ledger
+from tests.fs.subclasses.extensions import Graveyard, LabelledDataNode
+from tests.fs.subclasses.helpers import epitaph_of
 from tests.paxos.quorums.flexible import FlexibleStore
 
 RELEASES = sorted(path.parent.name for path in STORES.glob("*/replicas.tar.xz"))
@@ -156,3 +158,13 @@ def test_a_saved_failure(kept: Any) -> None:
             test()  # type: ignore[operator]
     finally:
         install_session(before)
+
+
+@pytest.mark.slow
+def test_stores_that_note_the_classes_of_a_user(tmp_path: Path) -> None:
+    directory = unpacked("8432fa8", "extended-file-system", tmp_path)
+    for program, missing in [(None, "Graveyard"), (Graveyard, "LabelledDataNode")]:
+        with pytest.raises(StoreError, match=missing), LocalCluster(1, directory, program=program):
+            pass
+    with LocalCluster(1, directory, program=Graveyard, datanode_program=LabelledDataNode) as cluster, cluster.client() as client:
+        assert epitaph_of(client, "/buried") == "kept"

@@ -255,9 +255,7 @@ def test_a_rolling_upgrade_loses_nothing(old, tmp_path_factory, seeds):
             UPGRADES[name](servers, old)
 
 
-@pytest.mark.parametrize("old", ["91beeea6"], indirect=True)
-@pytest.mark.parametrize("count", [1, 3])
-def test_namenodes_of_an_earlier_release_take_a_class_as_they_are_upgraded(servers, old, count):
+def check_upgrade_with_a_class(servers, old, count):
     members = free_addresses(count)
     if count == 1:
         servers.add(members[0], old, "fs", "namenode", "--listen", members[0], "--store", servers.directory / "names.db")
@@ -272,6 +270,14 @@ def test_namenodes_of_an_earlier_release_take_a_class_as_they_are_upgraded(serve
             servers.restart(address, ROOT)
         wait_for_graveyard(files)
         assert all(files.exists(f"/{number}") for number in range(count))
+
+
+@pytest.mark.campaign(size=1)
+@pytest.mark.parametrize("old", ["91beeea6"], indirect=True)
+def test_namenodes_of_an_earlier_release_take_a_class_as_they_are_upgraded(old, tmp_path_factory, seeds):
+    for count in seeds.cases([1, 3]):
+        with closing(Servers(tmp_path_factory.mktemp("servers"))) as servers:
+            check_upgrade_with_a_class(servers, old, count)
 
 
 @pytest.mark.parametrize("release", ["2ff4188", "3c82df5"])

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from contextlib import closing
 from functools import partial
 from urllib.error import HTTPError
 from urllib.request import Request, urlopen
@@ -16,14 +17,20 @@ from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_fs.servers.relocation import move_all
 from bloompy_fs.servers.saved_addresses import read_layout
+from tests.fs.hdfs.rpc_client import ByHand
 from tests.fs.subclasses.extensions import Both, Cemetery, Graveyard, LabelledDataNode
 from tests.fs.subclasses.helpers import bury, epitaph_of
 
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize(("namenodes", "partitions"), [(1, 1), (3, 1), (1, 2)])
-def test_a_cluster_with_data_takes_a_class_by_a_rolling_restart_and_then_needs_it(namenodes, partitions):
+@pytest.mark.campaign(size=2)
+def test_a_cluster_with_data_takes_a_class_by_a_rolling_restart_and_then_needs_it(seeds):
+    for namenodes, partitions in seeds.cases([(1, 1), (3, 1), (1, 2), (2, 2)]):
+        check_rolling_restart(namenodes, partitions)
+
+
+def check_rolling_restart(namenodes, partitions):
     with LocalCluster(1, namenodes=namenodes, partitions=partitions) as cluster, cluster.client(replication=1) as fs:
         fs.put(b"old", "/old")
         for address in list(cluster.namenodes):
@@ -35,6 +42,9 @@ def test_a_cluster_with_data_takes_a_class_by_a_rolling_restart_and_then_needs_i
         cluster.stop_namenode(leader)
         with pytest.raises(BloomError, match="Graveyard"):
             cluster.start_namenode(leader, program=None)
+        if namenodes > 1:
+            with pytest.raises(BloomError, match="holds the state of Graveyard"):
+                cluster.start_namenode(leader, program=None, retire="Graveyard")
         cluster.start_namenode(leader)
         assert epitaph_of(fs, "/a") == "rest"
         assert fs.read("/old") == b"old"
@@ -112,6 +122,12 @@ def test_hadoops_clients_see_two_extensions_in_processes(hdfs_cluster):
     with urlopen(f"{hdfs_cluster.http_url}/metrics") as response:
         assert b"bloompy_fs_chunks 1" in response.read()
 
+    # A writer whose pipeline fails gets no replacement from outside the zone.
+    with closing(ByHand(hdfs_cluster.hdfs[0])) as rpc:
+        last = rpc.call(1, "append", src="/hot/data", client="c")["block"]
+        refused = rpc.call(2, "getAdditionalDatanode", src="/hot/data", client="c", block=last["block"], nodes=last["nodes"], count=1)
+    assert refused["message"] == "No further DataNode is there for /hot/data."
+
 
 @pytest.mark.parametrize(
     ("arguments", "message"),
@@ -122,7 +138,6 @@ def test_hadoops_clients_see_two_extensions_in_processes(hdfs_cluster):
         ({"program": Graveyard, "epitap": ""}, "epitaph"),
         ({"program": Both, "retire": "Graveyard"}, "Both still has it"),
         ({"retire": Graveyard}, "not the name of a class"),
-        ({"retire": "Graveyard", "members": ["127.0.0.1:1"]}, "restore --retire"),
     ],
 )
 def test_a_namenode_rejects_wrong_arguments_before_it_writes(arguments, message, tmp_path):
