@@ -42,7 +42,7 @@ from bloompy_paxos.backups.offline_backup import survivor_backup
 from bloompy_paxos.backups.online_backup import RunningGroup, check_may_fetch, fetch_backup
 from bloompy_paxos.backups.restored_group import STORE_ENDINGS, RestoredGroup, write_store
 from bloompy_paxos.backups.snapshot_data_types import Backup, BackupOrigin, Tables, last_change_s, state_in, unknown_tables
-from bloompy_paxos.extensions import CLASS
+from bloompy_paxos.class_features import CLASS
 from bloompy_paxos.program_checks import added_params, adopted_in, check_has_classes
 from bloompy_paxos.status import Status
 

@@ -6,7 +6,7 @@ Rules are slow to load, so each function imports only those that it needs.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from bloompy.errors import ParameterError, UsageError
 from bloompy.stores.extension_notes import StoreExtensions
@@ -65,7 +65,7 @@ def _shape_class(replicated: bool, partitioned: bool) -> type[NameNode]:
     if replicated:
         from bloompy_fs.rules.several.replicated import ReplicatedNameNode
 
-        return ReplicatedNameNode
+        return cast("type[NameNode]", ReplicatedNameNode)
     from bloompy_fs.rules.namenode import NameNode
 
     return NameNode
@@ -107,7 +107,7 @@ def store_extensions(program: type[Bloom] | None, retire: str | Sequence[str] = 
     if program is None:
         return StoreExtensions({}, names)
     from bloompy.stores.durable_table_schemas import tables_of
-    from bloompy_paxos.extensions import users_classes
+    from bloompy_paxos.class_features import users_classes
 
     tables = {base.__name__: sorted(tables_of(base)) for base in users_classes(program)}
     if kept := [name for name in names if name in tables]:

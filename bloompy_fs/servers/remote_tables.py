@@ -40,7 +40,7 @@ class RemoteTables(BlockingClient[ProtocolPeer]):
 
 def wait_for_adoption(members: Sequence[str], program: type, secret: Secret) -> None:
     """Wait until replicated NameNodes apply the rules of a user's class. All of them must run it. Raise TimeoutError after a minute."""
-    from bloompy_paxos.extensions import CLASS, class_feature, users_classes  # Only a cluster with a user's class needs this.
+    from bloompy_paxos.class_features import CLASS, class_feature, users_classes  # Only a cluster with a user's class needs this.
 
     features = set(map(class_feature, users_classes(program)))
     with RemoteTables(members, secret) as tables:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from contextlib import closing
 from functools import partial
 from urllib.error import HTTPError
 from urllib.request import Request, urlopen
@@ -123,7 +122,8 @@ def test_hadoops_clients_see_two_extensions_in_processes(hdfs_cluster):
         assert b"bloompy_fs_chunks 1" in response.read()
 
     # A writer whose pipeline fails gets no replacement from outside the zone.
-    with closing(ByHand(hdfs_cluster.hdfs[0])) as rpc:
+    rpc = ByHand(hdfs_cluster.hdfs[0])
+    with rpc.socket:
         last = rpc.call(1, "append", src="/hot/data", client="c")["block"]
         refused = rpc.call(2, "getAdditionalDatanode", src="/hot/data", client="c", block=last["block"], nodes=last["nodes"], count=1)
     assert refused["message"] == "No further DataNode is there for /hot/data."
