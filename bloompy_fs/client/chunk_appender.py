@@ -23,6 +23,7 @@ from bloompy_fs.dataport.certificate_user import certified_user
 from bloompy_fs.dataport.client import ChainHop, ChainSender, StoredReplicas
 from bloompy_fs.dataport.connection import LOST
 from bloompy_fs.errors import FsError, FsTimeout
+from bloompy_fs.files import Member
 
 T = TypeVar("T")
 _READ_BYTES = 1024 * 1024
@@ -295,7 +296,17 @@ class ChunkAppender:
                 if error.errno != errno.EAGAIN:
                     raise
                 if not await self._backoff.pause():
-                    details = "".join(f" ({node}: {message})" for node, message in self._last_failures[:1])
-                    message = f"no live DataNode can store it, and none came back within {self._timeout_s:g} s{details}"
-                    raise FsTimeout(errno.ETIMEDOUT, message, self.path) from None
+                    raise FsTimeout(errno.ETIMEDOUT, await self._why_no_datanode(), self.path) from None
             self._excluded_nodes.clear()  # no other DataNode is available, so try the failed ones again
+
+    async def _why_no_datanode(self) -> str:
+        """Return the message for a writer that has waited in vain for a DataNode."""
+        if not self._last_failures:
+            with suppress(FsError):
+                if any(Member(*fields).state == "live" for fields in await self._ask("datanodes", "/", writes=False)):
+                    return (
+                        f"DataNodes are live, but the NameNode allowed none of them for this file within {self._timeout_s:g} s; "
+                        "check their disks, and the zones and barred nodes if its class has any"
+                    )
+        details = "".join(f" ({node}: {message})" for node, message in self._last_failures[:1])
+        return f"no live DataNode can store it, and none came back within {self._timeout_s:g} s{details}"

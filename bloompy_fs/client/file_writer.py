@@ -21,7 +21,7 @@ from bloompy_fs.client.chunk_appender import ChunkAppender, ChunkTarget
 from bloompy_fs.client.namespace import NamespaceOperations
 from bloompy_fs.client.resend_buffer import ResendBuffer
 from bloompy_fs.common.argument_checks import checked_bytes
-from bloompy_fs.common.paths import join, name_of, parent_of
+from bloompy_fs.common.upload_names import temporary_path
 from bloompy_fs.errors import FsError, FsExists, FsNotADirectory, FsNotFound, FsTimeout
 from bloompy_fs.files import Status
 
@@ -227,9 +227,7 @@ class NewFileWriter(AsyncFileWriter):
         self._replication = replication
         self._permission = permission
         self._checks_target = checks_target
-        # Shorten the name, to leave room for the suffix. The cut may split a character, which `decode` then drops.
-        stem = name_of(path).encode()[:200].decode(errors="ignore")
-        self._temporary = join(parent_of(path), f".{stem}.{secrets.token_hex(8)}.part")
+        self._temporary = temporary_path(path, secrets.token_hex(8))
 
     async def _open(self) -> ChunkAppender:
         if self._checks_target:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import cached_property
 from typing import Any, NoReturn
 
+from bloompy.errors import BloomError
 from bloompy.schema import Column, schema_of
 from bloompy.schema.sendable_types import has_classes
 from bloompy.transports.row_codec import RowCodec
@@ -34,7 +35,11 @@ class TypedValue:
 
     def to_plain(self, value: Any) -> Any:
         """Check a value, and return its plain form."""
-        data = self._codec.encode([self._codec.schema.check(self._name, (value,))])
+        try:
+            data = self._codec.encode([self._codec.schema.check(self._name, (value,))])
+        except BloomError as error:
+            # The message names the codec's only column, which the user has never declared.
+            raise ValueError(problem_in(error).replace(f"{self._name}.value", self._name, 1)) from error
         # A named tuple loses its class on the way. So the sender, too, goes on with the value that a receiver gets.
         received = self._decoded(data)
         return data if self.has_classes else received

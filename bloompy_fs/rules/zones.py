@@ -23,6 +23,8 @@ class ZonedNameNode(NameNode):
     When either scratch changes, the NameNode moves the replicas. It deletes those outside only when the zone has as many as the file
     asks for. A file whose zone is too small stays under-replicated. A writer whose zone has no live DataNode with room gets a timeout.
 
+    A DataNode in a third scratch, `barred_node(node)`, gets no new data of any file. Its replicas stay, and still count.
+
     Example:
         from bloompy import rule
         from bloompy_fs import ZonedNameNode
@@ -38,18 +40,25 @@ class ZonedNameNode(NameNode):
     zone = scratch("name, node")
     # The chunks of this file, or of all files below this directory, must lie in this zone. A subclass fills this scratch.
     confined = scratch("fid, zone")
+    # This DataNode gets no new data, but keeps its replicas. A subclass fills this scratch.
+    barred_node = scratch("node")
 
     # The rows of `confined`, and those that files and directories inherit from the directories above them.
     effective_zone = scratch("fid, zone")
     # A good replica that lies outside a zone of its file.
     outside_zone = scratch("chunk, node")
-    # An under-replicated chunk of a confined file, which a DataNode of its zones could take in this round.
+    # An under-replicated chunk that a DataNode could take in this round, in spite of zones and bars.
     with_target = scratch("chunk")
 
     @rule
     def inherit_zones(self) -> None:
         self.effective_zone <= self.confined
         self.effective_zone <= ((i.fid, z.zone) for z in self.effective_zone for i in self.inode(parent=z.fid))
+
+    @rule
+    def avoid_barred_nodes(self) -> None:
+        self.barred_from_chain <= (row(f, node=b.node) for f in self.unprepared for b in self.barred_node)
+        self.barred_from_copy <= ((x.chunk, b.node) for x in self.weighed for b in self.barred_node)
 
     @rule
     def write_within_zones(self) -> None:
@@ -65,8 +74,10 @@ class ZonedNameNode(NameNode):
         self.barred_from_copy <= ((x.chunk, d.node) for x in self.weighed for o in self.owner(x) for z in self.effective_zone(fid=o.fid)
                                   for d in self.datanode if (z.zone, d.node) not in self.zone)
         # A chunk whose zone is too small stays under-replicated. It must not take the turn of other chunks in each round.
-        waiting = (row(o) for t in self.acting for s in self.short for o in self.owner(s) if self.effective_zone(fid=o.fid))
+        waiting = (row(o) for t in self.acting for s in self.short for o in self.owner(s)
+                   if self.barred_node or self.effective_zone(fid=o.fid))
         self.with_target <= (row(w) for w in waiting for d in self.roomy if (d.node, w.chunk) not in self.hb_chunk
+                             and d.node not in self.barred_node
                              and all((z.zone, d.node) in self.zone for z in self.effective_zone(fid=w.fid)))
         self.without_target <= (row(w) for w in waiting if w not in self.with_target)
 

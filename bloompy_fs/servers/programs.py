@@ -30,6 +30,7 @@ def namenode_class(program: type[NameNode] | None = None, *, replicated: bool = 
 
     Raises:
         ParameterError: `program` is not a subclass of `NameNode`, or it inherits from the class of another shape.
+            Or it sets `NEEDS_ALL_FILES`, and `partitioned` is true.
 
     Example:
         from bloompy import table
@@ -50,6 +51,9 @@ def namenode_class(program: type[NameNode] | None = None, *, replicated: bool = 
     from bloompy_paxos.extensions import combined
 
     checked_program(program, NameNode)
+    if partitioned and program.NEEDS_ALL_FILES:
+        message = f"{program.__name__} cannot run in partitions: it has NEEDS_ALL_FILES, but each partition sees only its own files"
+        raise ParameterError(message, hint="run it on a single NameNode, or on one group of replicas")
     for base in program.__mro__:
         if base.__module__.startswith("bloompy_fs.rules.several.") and not issubclass(shape, base):
             message = f"{program.__name__} inherits from {base.__name__}, so it cannot run as a {shape.__name__}"

@@ -44,7 +44,7 @@ from bloompy_fs.common.two_phase_messages import (
 )
 from bloompy_fs.placement import COORDINATOR
 from bloompy_fs.rules.several.moving import Moving
-from bloompy_fs.rules.wings.extensions import not_adopted
+from bloompy_fs.rules.wings.extensions import added_path, not_adopted
 from bloompy_paxos.rules.wings.adoption import stop_at
 
 
@@ -382,10 +382,10 @@ class Transactions(Moving):
     def show_transactions_to_subclasses(self) -> None:
         # A write that needs a transaction ends at the coordinator: at once if it is hopeless, or else with the decision.
         self.write_outcome <= (row(b, index=b.tx, code=v.code, arguments=self._ops.named_arguments(b.op, b.args),
-                                   user=user_of(b.session) or self.superuser.user)
+                                   target=added_path(b.op, b.path, v.code, v.result), user=user_of(b.session) or self.superuser.user)
                                for b in self.begins if b not in self.begun for v in self.verdict(b))
         self.write_outcome <= (row(t, index=t.tx, code=v.code, arguments=self._ops.named_arguments(t.op, self._ops.as_logged(t.op, t.args)),
-                                   user=user_of(t.session) or self.superuser.user)
+                                   target=added_path(t.op, t.path, v.code, v.result), user=user_of(t.session) or self.superuser.user)
                                for r in self.ruling for t in self.transaction(r) for v in self.verdict(t))
 
     @rule

@@ -17,8 +17,10 @@ from bloompy_fs.common.extension_checks import (
     verdict_without_result,
 )
 from bloompy_fs.common.internal_proposals import TRANSACTIONS
+from bloompy_fs.common.paths import name_of, parent_of
 from bloompy_fs.common.permissions import denied_to_all_but_superuser
 from bloompy_fs.common.session_names import is_bound, user_of
+from bloompy_fs.common.upload_names import final_path
 from bloompy_fs.rules.sessions import REFUSED
 from bloompy_fs.rules.wings.permissions import Permissions
 
@@ -31,16 +33,34 @@ def not_adopted(op: str) -> str:
     return f"the operation {op} has to wait until all NameNodes run the class that declares it; restart the others with that program"
 
 
+def added_path(op: str, path: str, code: str, result: tuple[Any, ...]) -> str:
+    """Return the path that a write with this answer has added for clients to see, or ""."""
+    if code or op not in ("create", "mkdir", "rename"):
+        return ""
+    return str(result[0]) if op == "rename" else path
+
+
+def upload_step(op: str, path: str, args: tuple[Any, ...]) -> tuple[str, str]:
+    """Return the operation and the path under which `write_outcome` shows a write to an unfinished file."""
+    if op == "rename":
+        return "upload", args[0]
+    return "cancel_upload" if op == "rm" else op, final_path(path)
+
+
 class ExtensionPoints(Permissions):
     """The collections and the method through which a subclass takes part in all requests."""
 
+    # A subclass sets this if its rules must see all files, for example to limit a subtree. It then refuses to run in partitions.
+    NEEDS_ALL_FILES = False
+
     # A read or write that this tick checks. `arguments` has its arguments by name. `target` is the path that a `create`, `mkdir` or
-    # `rename` would add to the tree, or else "".
+    # `rename` would add to the tree, the final path of the upload that a `begin` starts, or else "".
     checked_request = scratch("session, reqid -> index, op, path, target, arguments, user, time")
     # A subclass refuses a request that this tick checks, with an errno and a message. A request may have several such rows.
     refused_request = scratch("session, reqid, code, words")
     # A write of a client ends in this tick. `code` is "" or an errno name. Each write appears once, at all replicas of one partition.
-    write_outcome = scratch("session, reqid -> index, op, path, arguments, user, time, code")
+    # `target` is the path that it has added, or "". The steps of an upload have its final path, and end with "upload" or "cancel_upload".
+    write_outcome = scratch("session, reqid -> index, op, path, target, arguments, user, time, code")
     # A subclass wants the leader to send this request to itself, as the superuser. It may get lost.
     own_request = scratch("op, path, args")
 
@@ -76,15 +96,24 @@ class ExtensionPoints(Permissions):
     @rule
     def show_requests_to_subclasses(self) -> None:
         # `Moving` and `Transactions` add what concerns several partitions.
-        self.checked_request <= (row(a, target=a.path if a.op in ("create", "mkdir") else "",
+        self.checked_request <= (row(a, target=a.path if a.op in ("create", "mkdir") else final_path(a.path) if a.op == "begin" else "",
                                      arguments=self._ops.named_arguments(a.op, a.args),
                                      user=user_of(self.speaker[a].who) or self.superuser.user)
                                  for a in self.attempt if a.op in self._ops.of_clients and a.op != "rename")
         self.checked_request <= (row(a, target=self.goal[a].path, arguments=self._ops.named_arguments(a.op, a.args),
                                      user=user_of(self.speaker[a].who) or self.superuser.user) for a in self.attempt(op="rename"))
-        self.write_outcome <= (row(a, code=v.code, arguments=self._ops.named_arguments(a.op, a.args),
-                                   user=user_of(a.session) or self.superuser.user)
-                               for a in self.attempt if a.op in self._ops.writes and a.session != TRANSACTIONS for v in self.verdict(a))
+        self.write_outcome <= (row(a, op=op, path=path, target=added_path(a.op, a.path, v.code, v.result), code=v.code,
+                                   arguments=self._ops.named_arguments(a.op, a.args), user=user_of(a.session) or self.superuser.user)
+                               for a in self.attempt if a.op in self._ops.writes and a.session != TRANSACTIONS for v in self.verdict(a)
+                               for is_upload in [a.op == "begin" or any(p.fid in self.unfinished for p in self.found(a.path))]
+                               for op, path in [upload_step(a.op, a.path, a.args) if is_upload else (a.op, a.path)])
+
+    @rule
+    def look_up_targets_of_uploads(self) -> None:
+        # A subclass may ask whether the target of a `begin` exists. All replicas must find the same, so it counts as a written path.
+        if self._ops.is_extended:
+            self.lookup <= ((path, parent_of(path), name_of(path)) for d in self.decree(op="begin") for path in [final_path(d.path)])
+            self.writes <= (row(q, path=final_path(q.path), above=parent_of(q.path)) for q in self.rivals(op="begin"))
 
     @rule
     def take_refusals_of_subclasses(self) -> None:

@@ -7,6 +7,7 @@ import pytest
 from bloompy import rule
 from bloompy.sim import Simulation
 from bloompy_fs import ZonedNameNode
+from bloompy_fs.cluster import LocalCluster
 from tests.fs.rules.disks import Disks
 from tests.fs.rules.simulated_cluster import SECONDS, Client
 
@@ -28,6 +29,10 @@ class Regions(ZonedNameNode):
     def by_datanode(self):
         self.zone <= [("fast", "eu0"), ("fast", "us0")]
         self.confined <= ((i.fid, "fast") for i in self.inode if i.name.endswith(".fast"))
+
+    @rule
+    def bar_datanodes_that_have_a_directory(self):
+        self.barred_node <= ((i.name,) for i in self.inode if i.name in RACKS)
 
 
 class Cluster:
@@ -117,3 +122,28 @@ def test_a_zone_that_is_too_small_does_not_hold_up_other_repairs(cluster):
     cluster.ask("setrep", "/eu/a", 2)
     cluster.sim.run(for_s=3)
     assert cluster.holders(chunk) == {"eu0", "eu1"}
+
+
+def test_a_barred_datanode_keeps_its_replicas_and_gets_no_new_data(cluster):
+    old = cluster.write("/old", 1)
+    cluster.ask("mkdir", "/us1")
+    new = cluster.write("/new", 4)
+    cluster.sim.run(for_s=3)
+    assert cluster.holders(old) == {"us1"}
+    assert cluster.holders(new) == {"eu0", "eu1", "us0"}
+    _, _, chain, *_ = cluster.ask("append", "/old", "us1", ())
+    assert chain == ()
+    cluster.ask("rm", "/us1", False)
+    cluster.sim.run(for_s=3)
+    assert "us1" in cluster.holders(new)
+
+
+def test_a_writer_whose_zone_is_empty_learns_that_datanodes_are_live(monkeypatch):
+    async def give_up(backoff):
+        return False
+
+    monkeypatch.setattr("bloompy_fs.client.backoff.DataNodeBackoff.pause", give_up)
+    with LocalCluster(1, program=Regions) as servers, servers.client() as fs:
+        fs.mkdir("/moon")
+        with pytest.raises(TimeoutError, match="DataNodes are live, .* zones"):
+            fs.put(b"data", "/moon/a")
