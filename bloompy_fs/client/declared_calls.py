@@ -64,7 +64,7 @@ def _plain(op: str, argument: Argument, value: Any) -> Any:
         raise WrongArgument(f"{op} cannot take {argument.name}={value!r:.80} ({problem_in(error)})", hint=hint) from None
     if argument.fault(plain):
         hint = f"give a value that meets the condition in the declaration of {PREFIX}{op}"
-        raise WrongArgument(f"{op} cannot take {argument.name}={value!r:.80} ({argument.name} fails the check in its Annotated type)", hint=hint)
+        raise WrongArgument(f"{op} cannot take {argument.name}={value!r:.80} (it fails the check in its Annotated type)", hint=hint)
     return plain
 
 

@@ -127,7 +127,7 @@ def test_a_write_asks_for_a_datanode_until_its_time_is_over(monkeypatch: pytest.
     answers = iter([*["EAGAIN"] * 20, "EXDEV"])
     monkeypatch.setattr(backoff, "_MAX_PAUSE_S", 0.001)
 
-    async def ask(op: str, path: str, *args: Any) -> Any:
+    async def ask(op: str, path: str, *args: Any, writes: bool = True) -> Any:
         raise error_of(next(answers, "EAGAIN"), path)
 
     async def write(timeout_s: float) -> None:

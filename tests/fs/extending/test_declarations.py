@@ -79,7 +79,7 @@ WRONG_CALLS = {
     "tag has no argument colour": (Tags.to_tag, {"colour": "red"}),
     "tag cannot take word=7": (Tags.to_tag, {"word": 7}),
     "word: 7 is not of type str": (Tags.to_tag, {"word": 7}),
-    "key fails the check in its Annotated type": (Notes.to_annotate, {"note": Note("text"), "key": "two words"}),
+    "it fails the check in its Annotated type": (Notes.to_annotate, {"note": Note("text"), "key": "two words"}),
     "the limit is 65,536": (Tags.to_tag, {"word": "x" * 70_000}),
     "cannot take note='text'": (Notes.to_annotate, {"note": "text"}),
     "meets the condition": (Notes.to_annotate, {"note": Note("text"), "key": "two words"}),
