@@ -43,12 +43,16 @@ class Accepted:
 
 @frozen
 class LeftOut:
-    """How many rules, points of order and warnings a report leaves out, because the program inherits them from these `classes`."""
+    """How many rules, points of order and warnings a report leaves out, because the program inherits them from these `classes`.
+
+    With `of_server`, they are servers, and the report also leaves out the points that the server's order of requests solves.
+    """
 
     classes: tuple[str, ...]
     rules: int
     points: int
     warnings: int
+    of_server: bool = False
 
 
 @frozen
@@ -80,6 +84,11 @@ class CheckResults:
     natures: CollectionBehaviors = field(repr=False)
     about: Mapping[int, str] = field(repr=False)
     left_out: LeftOut | None = field(default=None, repr=False)
+
+    @property
+    def extends_server(self) -> bool:
+        """Whether the report has only what a subclass adds to one of bloompy's servers."""
+        return self.left_out is not None and self.left_out.of_server
 
     @property
     def confluent(self) -> bool:

@@ -10,6 +10,7 @@ from bloompy.analysis.check_results import LeftOut
 from bloompy.analysis.checking import Report, check
 from bloompy.analysis.lint import Finding
 from bloompy.analysis.order import Point
+from bloompy.analysis.server_extensions import for_extension, is_server
 from bloompy.ir.nodes import Rule
 from bloompy.user_code.ownership import Owner, is_our_file, owner_of_module
 
@@ -18,6 +19,7 @@ def without_inherited(report: Report, program: type[Any]) -> Report:
     """Return the report of `program` without everything that the reports of bloompy's classes among its bases have, too.
 
     So a point of order in an inherited rule stays if the subclass causes it. The report of one of bloompy's own classes stays whole.
+    For a subclass of a server, `server_extensions` narrows the report further.
     """
     bases = _inherited_classes(program)
     if not bases:
@@ -35,11 +37,15 @@ def without_inherited(report: Report, program: type[Any]) -> Report:
         loaded=tuple(name for name in report.loaded if name not in known_collections),
         same=tuple(name for name in report.same if name not in known_collections),
     )
+    extends_server = any(map(is_server, bases))
+    if extends_server:
+        narrowed = for_extension(narrowed, [base.program for base in base_reports])
     left_out = LeftOut(
         classes=tuple(base.__name__ for base in bases),
         rules=len(report.rules) - len(narrowed.rules),
         points=len(report.points) - len(narrowed.points),
         warnings=len(report.warnings) - len(narrowed.warnings),
+        of_server=extends_server,
     )
     return evolve(narrowed, left_out=left_out)
 

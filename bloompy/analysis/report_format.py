@@ -42,7 +42,8 @@ def text(report: CheckResults) -> str:
     for title, findings in (("Warnings", report.warnings), ("Notes", [finding for finding in report.findings if finding.level == "note"])):
         if findings:
             lines += [title, *_findings(findings), ""]
-    lines += _rules(report)
+    if not report.extends_server:
+        lines += _rules(report)
     lines += _accepted(report)
     return "\n".join(lines).rstrip()
 
@@ -63,6 +64,8 @@ def verdict(report: CheckResults) -> str:
     if report.points:
         changes = "which message arrives first, which arrive together and which twice"
         return f"The order of messages can matter: the final tables, or what is sent, may depend on {changes}."
+    if report.extends_server:
+        return "The server decides the order of its requests, and your rules leave no other point of order open."
     if not report.confluent:
         return "Your own rules leave no point of order open, but the inherited rules do."
     if any(isinstance(accepted.what, Point) for accepted in report.accepted):
@@ -165,7 +168,8 @@ def _accepted(report: CheckResults) -> Iterator[str]:
     if left_out := report.left_out:
         issues = f"{counted(left_out.points, 'point')} of order and {counted(left_out.warnings, 'warning')}"
         inherited = f"{counted(left_out.rules, 'rule')} of {', '.join(left_out.classes)}"
-        yield from _wrapped(f"Not shown: {inherited}, with {issues}. --inherited shows them.", "", "  ")
+        details = "and the points that depend only on the server's own messages" if left_out.of_server else f"with {issues}"
+        yield from _wrapped(f"Not shown: {inherited}, {details}. --inherited shows them.", "", "  ")
 
 
 def place(span: Span) -> str:

@@ -45,7 +45,8 @@ def check(
     MODULE:CLASS names a class, such as bloompy_fs.namenode:NameNode or routes.py:Routes. bloompy imports the module, which runs its code.
     The report ends with the columns by which the program can be partitioned.
 
-    For a subclass of one of bloompy's classes, the report has only what your subclass adds or causes.
+    For a subclass of one of bloompy's classes, the report has only what your subclass adds or causes. A server, such as the NameNode,
+    orders its requests itself. So its subclass gets points of order only for its own channels and inputs, and no advice on partitions.
 
     The exit status is 0 if there is nothing to report. It is 1 if there is a warning or an unaccepted point of order, or if an accepted
     point no longer exists. It is 2 if the program cannot be checked.
@@ -74,11 +75,13 @@ def check(
     elif as_html:
         from bloompy.analysis.dataflow.graph import Dataflow
 
-        partitioning = f"<h2>Partitioning</h2><pre>{html.escape(_choices_text(choices))}</pre>"
+        partitioning = "" if report.extends_server else f"<h2>Partitioning</h2><pre>{html.escape(_choices_text(choices))}</pre>"
         picture = Dataflow.of(program.program_ir, report.points).svg()
         write_page(
             report.program.name, f"<body style='font-family:sans-serif'>{report._repr_html_()}{partitioning}<h2>Dataflow</h2>{picture}"
         )
+    elif report.extends_server:
+        write_out(str(report))
     else:
         write_out(f"{report}\n\nPartitioning\n{_choices_text(choices)}")
     raise SystemExit(0 if report.ok else 1)
