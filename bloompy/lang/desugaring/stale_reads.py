@@ -44,12 +44,21 @@ def kept_columns(names: MethodNames, table: Collection, operator: str, right_sid
     return frozenset()
 
 
+def only_selects_rows(names: MethodNames, table: Collection, query: ast.expr, reads: list[Read]) -> bool:
+    """Return whether a query is like `(r for r in self.table if …)`, and does not read the table again, for example to count its rows."""
+    match query:
+        case ast.GeneratorExp(ast.Name(result), [ast.comprehension(ast.Name(variable), source, [_, *_])]) if result == variable:
+            return names.scanned_collection(source) is table and sum(read.collection == table.name for read in reads) == 1
+    return False
+
+
 def warn_of_stale_reads(names: MethodNames, reads: list[Read], changes: Iterable[Change], path: Path, at: ast.AST) -> None:
     """Warn for each table that the line `at` reads, if Python could get there after one of the changes."""
     stale = {change.table: change for change in changes if any(map(change.concerns, reads)) and not _exclude(names, change.path, path)}
     for table, change in stale.items():
         message = f"self.{table} still has its old rows here, because the {change.operator} in line {change.line} waits for the next tick"
-        warn_at(names, at, message, "name the old or the new value above that line, or move this line above it")
+        hint = "if you mean the old rows, move this line above that one to end this warning; otherwise name the new value above it"
+        warn_at(names, at, message, hint)
 
 
 def _exclude(names: MethodNames, first: Path, second: Path) -> bool:
