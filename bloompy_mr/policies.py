@@ -114,6 +114,7 @@ def jobtracker_class(
 
     Raises:
         ParameterError: there is no such choice, or your class already inherits a different kind of speculation.
+            Also if both the program and the policy fill `pool_of` or `share`.
         InheritanceConflict: your class uses a name that the policy or the speculation has, too.
     """
     policy_class = _look_up("policy", policy, POLICIES) if isinstance(policy, str) else policy
@@ -126,7 +127,25 @@ def jobtracker_class(
     base = _base_class(policy_class, speculation)
     parts = (policy_class, Delay, base) if wait_s else (policy_class, base)
     all_parts = parts if program is None else _with_program(program, parts, speculation)
-    return _combined_class(all_parts, wait_s)  # type: ignore[arg-type]  # mypy does not see that classes are hashable
+    combined = _combined_class(all_parts, wait_s)  # type: ignore[arg-type]  # mypy does not see that classes are hashable
+    if program is not None:
+        _check_pools(combined, program, policy_class)
+    return combined
+
+
+def _check_pools(combined: type[Fcfs], program: type[Fcfs], policy: type[Fcfs]) -> None:
+    """Raise ParameterError if both the program and the policy define pools. The first job would stop the JobTracker with a KeyConflict."""
+    for collection in ("pool_of", "share"):
+        running = _methods_that_fill(collection, combined)
+        of_program = running - _methods_that_fill(collection, policy)
+        of_policy = running - _methods_that_fill(collection, program)
+        if of_program and of_policy:
+            message = f"{min(of_program)} and the policy's {min(of_policy)} both fill {collection}, but only one class can do that"
+            raise ParameterError(message, hint=f"choose the policy 'fcfs', or remove the rules for {collection} from {program.__name__}")
+
+
+def _methods_that_fill(collection: str, cls: type[Fcfs]) -> set[str]:
+    return {statement.label for statement in cls.program_ir.rules if statement.head == collection}
 
 
 def _with_program(program: type[FcfsJobTracker], parts: tuple[type[Fcfs], ...], speculation: str) -> tuple[type[Fcfs], ...]:

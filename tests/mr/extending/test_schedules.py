@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
+from bloompy import row, rule
 from bloompy.errors import ParameterError
 from bloompy_mr import JobTracker
 from bloompy_mr.commands import mr
@@ -103,3 +104,14 @@ def test_the_command_reads_values_from_columns_and_adds_the_scheduling(tmp_path:
     result = CliRunner().invoke(mr, arguments.split(), catch_exceptions=False)
     assert result.exit_code == 0, result.stderr
     assert [job["status"] for job in json.loads(result.stdout)["jobs"]] == ["KILLED", "SUCCEEDED", "SUCCEEDED", "SUCCEEDED"]
+
+
+def test_a_program_and_a_policy_cannot_both_define_pools() -> None:
+    class PoolPerJob(JobTracker):
+        @rule
+        def separate_the_jobs(self):
+            self.pool_of <= (row(j, pool=str(j.jobid)) for j in self.job)
+
+    with pytest.raises(ParameterError, match="separate_the_jobs and the policy's Fair.* both fill pool_of"):
+        jobtracker_class("fair", program=PoolPerJob)
+    assert issubclass(jobtracker_class("fcfs", program=PoolPerJob), PoolPerJob)
