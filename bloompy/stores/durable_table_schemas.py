@@ -27,6 +27,7 @@ class ProgramTables(dict[str, Schema]):
         plain: two texts of a table's schema: as the program wrote it, and with type aliases resolved.
             Only tables whose two texts differ are listed.
         generic: the tables that the member of any group may have. They do not tell one program from another.
+        misses_subclasses: whether the program is a server that warns if it starts without a class that has written its store.
     """
 
     def __init__(self, program: type[Bloom]) -> None:
@@ -37,6 +38,7 @@ class ProgramTables(dict[str, Schema]):
             collection.name for collection in program.program_ir.collections if collection.kind == "table" and not collection.durable
         )
         self.generic: frozenset[str] = frozenset()
+        self.misses_subclasses: bool = getattr(program, "__misses_subclasses__", False)
         texts = {name: (str(schema), plain_text(schema)) for name, schema in self.items()}
         # The pairs are lists, so that they still compare equal after the store has saved them as JSON.
         self.plain = {name: [written, resolved] for name, (written, resolved) in texts.items() if written != resolved}

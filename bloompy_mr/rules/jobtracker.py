@@ -25,6 +25,8 @@ class FcfsJobTracker(Users, Signatures, Attempts, Trackers, Fcfs):
     __needs_store__ = False
     # With standbys, the server replicates the class. So `bloompy group backup` and `restore` do that, too.
     __replicated_by_server__ = True
+    # Its store logs a warning if a user's subclass has written it, and the JobTracker starts without that class.
+    __misses_subclasses__ = True
     # For the cluster page: the channels that carry client requests, the table of live TaskTrackers, and the table of lost ones.
     __requests__ = REQUESTS
     __known__ = {"TaskTracker": "tracker"}

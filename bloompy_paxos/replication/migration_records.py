@@ -51,7 +51,8 @@ def check_left_out(program: type[Bloom], path: Path, source: StoppedStore) -> No
     declared = {_full_name(table, method) for table, method in migration_names(program.program_ir)}
     unknown = ", ".join(sorted(finished_migrations(source) - declared - {_BOOTSTRAP}))
     if not unknown:
-        _LOG.warning("%s; the new group lacks them", problem)
+        remedy = "To keep them, repeat the command with the class that has these tables, and with a new directory"
+        _LOG.warning("%s; the new group lacks them, but that file is unchanged. %s", problem, remedy)
     elif source.is_of_other_version:
         hint = "name the class that the group ran last; you can start the new group with another version"
         raise UsageError(f"{problem}, and the migration {unknown} would not run again to fill them", hint=hint)

@@ -7,10 +7,11 @@ new table starts empty.
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from bloompy.schema import Schema
 from bloompy.stores.durable_table_schemas import ProgramTables
+from bloompy.user_code.ownership import OUR_PACKAGES
 
 _LOG = logging.getLogger("bloompy.store")
 
@@ -41,6 +42,24 @@ def warn_of_orphans(place: str, tables: Mapping[str, Schema], filled: Mapping[st
         _LOG.warning("%s has rows only in %s, which %s does not declare; they are kept", place, ", ".join(orphans), tables.program[0])
 
 
+def warn_of_missing_classes(place: str, tables: Mapping[str, Schema], writer: Sequence[str]) -> None:
+    """Log a warning if a server lacks a user's class. `writer` has the class that opened the store last, and its bases."""
+    if not (isinstance(tables, ProgramTables) and tables.misses_subclasses):
+        return
+    if missing := _users_classes(writer) - _users_classes(tables.program):
+        _LOG.warning(_MISSING_CLASSES_WARNING, place, ", ".join(sorted(missing)))
+
+
+def _users_classes(full_names: Sequence[str]) -> set[str]:
+    """Return the plain names of the classes that a user has written. A generated class has a name such as "JobTracker<Fair>"."""
+    names = {name.rpartition(".")[2] for name in full_names if name.partition(".")[0] not in OUR_PACKAGES}
+    return set(filter(str.isidentifier, names))
+
+
+_MISSING_CLASSES_WARNING = (
+    "%s was last used with %s, which this program lacks. Those rules do not run, and their calls fail. "
+    "If that is a mistake, give the class again, as with --program FILE.py:CLASS; its rows are still there."
+)
 _RENAMED_WARNING = (
     "%s: %r is empty, and %r, which the program no longer declares, has rows of the same columns. "
     "If it was renamed, write table(…, was=%r), or module(…, was=…) for an inner module; if not, its rows are kept."

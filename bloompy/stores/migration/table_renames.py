@@ -22,7 +22,7 @@ from bloompy.errors import StoreError
 from bloompy.ir.migration_rules import is_migrations_table
 from bloompy.schema import Schema
 from bloompy.stores.durable_table_schemas import ProgramTables
-from bloompy.stores.migration.orphan_tables import warn_of_orphans
+from bloompy.stores.migration.orphan_tables import warn_of_missing_classes, warn_of_orphans
 from bloompy.stores.migration.program_identity import check_program
 from bloompy.stores.migration.schema_changes import SchemaMigration, plan_migration
 
@@ -139,6 +139,7 @@ def plan(place: str, tables: Mapping[str, Schema], stored: Mapping[str, StoredTa
         common = sum(bool(sources[name]) for name in declared)
         check_program(place, program, notes.get("program", ()), declared, filled.keys() - generic, common)
     warn_of_orphans(place, tables, filled, sources)
+    warn_of_missing_classes(place, tables, notes.get("program", ()))
     origins = []
     for name, source in sources.items():
         order = _noted(notes, "order", source, stored) or ()

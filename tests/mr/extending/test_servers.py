@@ -104,7 +104,7 @@ def test_users_make_only_the_calls_that_are_open_to_them(tmp_path: Path) -> None
         assert ann.call("bill", RED, returns=Bill) == Bill(RED, 0)
 
 
-def test_a_start_without_the_class_loses_no_rows_and_no_values(tmp_path: Path, text: Path) -> None:
+def test_a_start_without_the_class_loses_no_rows_and_no_values(tmp_path: Path, text: Path, caplog: pytest.LogCaptureFixture) -> None:
     @contextmanager
     def running(program: Any) -> Iterator[tuple[Any, Client]]:
         jobtracker = make_jobtracker(program=program, speculation="none", secret=SECRET)
@@ -115,6 +115,8 @@ def test_a_start_without_the_class_loses_no_rows_and_no_values(tmp_path: Path, t
     with running(Everything) as (_, client):
         client.call("charge", Bill(RED, 5))
     with running(None) as (_, client):
+        assert "was last used with Accounting, " in caplog.text
+        caplog.clear()
         jobid = client.submit(wordcount.make(), text, tmp_path / "out", values={"account": RED, "deadline_s": "soon"})
         with Client(client.jobtracker, secret=SECRET, timeout_s=0.1) as hasty, pytest.raises(CallTimeout) as raised:
             hasty.call("bill", RED)
@@ -122,9 +124,10 @@ def test_a_start_without_the_class_loses_no_rows_and_no_values(tmp_path: Path, t
     with running(Everything) as (jobtracker, client):
         assert client.call("bill", RED, returns=Bill).maps == 5
         assert list(jobtracker.job_value) == [(jobid, "account", RED)]
+    assert "was last used with" not in caplog.text
 
 
-def test_standbys_take_a_class_give_it_up_and_are_restored_with_its_rows(tmp_path: Path, text: Path) -> None:
+def test_standbys_take_a_class_give_it_up_and_are_restored_with_its_rows(tmp_path: Path, text: Path, caplog: pytest.LogCaptureFixture) -> None:
     members = free_addresses(3)
     address = ",".join(members)
     plain = type(make_jobtracker(speculation="none", group_address=address))
@@ -144,10 +147,14 @@ def test_standbys_take_a_class_give_it_up_and_are_restored_with_its_rows(tmp_pat
         jobid = client.submit(wordcount.make(), text, tmp_path / "out")
         restart_each(extended)
         client.call("charge", Bill(RED, 5))
+        assert "was last used with" not in caplog.text
         restart_each(plain)
+        assert "was last used with Accounting, which this program lacks" in caplog.text
         client.set_priority(jobid, 3)
         bloompy("group", "backup", target, tmp_path / "backup", "--group", address)
 
+    bloompy("group", "restore", "bloompy_mr:JobTracker", tmp_path / "backup", "--into", tmp_path / "without")
+    assert "used, which the class does not declare; the new group lacks them, but that file is unchanged" in caplog.text
     new_members = free_addresses(3)
     address = ",".join(new_members)
     bloompy("group", "restore", target, tmp_path / "backup", "--new-group", address, "--into", tmp_path / "new")
