@@ -377,8 +377,10 @@ def _serve_all(
     from bloompy.tools.serving.launchers import ProcessServer
     from bloompy.transports.credentials import credentials_of
     from bloompy_paxos.cluster import LocalCluster
-    from bloompy_paxos.server import state_machine_name
+    from bloompy_paxos.server import check_replica_params, state_machine_name
 
+    if settings:
+        check_replica_params(program, settings)
     credentials = credentials_of(secret)
     if len(credentials.secrets) > 1:
         raise click.UsageError("--local cannot be used with a second secret: its replicas restart together, so give only the new one")

@@ -86,7 +86,10 @@ class ReplicasDiffer(BloomError):
 
 
 _REASONS: dict[str, tuple[str, str | None]] = {
-    "EINVAL": ("the replicas do not know this request", "check that all run the right --program, and that its `fits` accepts the request"),
+    "EINVAL": (
+        "the replicas do not know this request, or do not accept its arguments",
+        "check that all run the right --program, and that its `fits` accepts the request",
+    ),
     "E2BIG": ("it is larger than command_bytes allows", "split it, or store large values elsewhere and only their names here"),
     "EAGAIN": (
         "the membership change did not start: the new replica has not caught up, or a majority of the new members is not running",

@@ -119,6 +119,12 @@ def replica_server(
     return node
 
 
+def check_replica_params(program: type[ReplicatedState] | None, parameters: dict[str, Any]) -> None:
+    """Raise the ParameterError that a replica would raise for these params, without starting one."""
+    replica_class = replica_class_of(program)
+    replica_class("local", **_completed(replica_class, parameters))
+
+
 def replica_class_of(program: type[ReplicatedState] | None) -> type[ReplicatedState]:
     """Return the class that a replica runs for the argument `program`. Raise ParameterError if that is not a `ReplicatedState`."""
     return ReplicatedKeyValueStore if program is None else deployed(checked_program(program, ReplicatedState))

@@ -33,7 +33,7 @@ Cause: TypeAlias = Literal["disk", "ticks", "processor", "hung up"]
 
 _CAUSES: dict[Cause, str] = {
     "disk": "waited up to {:.1f} s for its disk (fsync)",
-    "ticks": "had ticks that took up to {:.1f} s",
+    "ticks": "had ticks that took up to {:.1f} s (make the rules faster, or set the param election_s well above that)",
     "processor": "did not run for up to {:.1f} s (a busy machine, or a stopped or blocked process)",
     "hung up": "lost its connection from the leader again and again: leaders end, or the network fails",
 }

@@ -47,7 +47,7 @@ def test_a_client_sends_instances_and_says_why_a_request_fails() -> None:
         for command, error, text in [
             (("add", "x", 1), RequestRefused, "x is not a number"),
             (("put", "x", Change(1, 2)), RequestRefused, "keys and values can be"),
-            (5, RequestRefused, "write 5: the replicas do not know this request"),
+            (5, RequestRefused, "write 5: the replicas do not know this request, or do not accept its arguments"),
             (Transaction(puts=(("x", "x" * 1_000),)), RequestRefused, r"write Transaction\(.*larger than command_bytes"),
             (Transaction(puts=((float("nan"), 1),)), RequestRefused, "NaN"),
             (Transaction(puts=1), CommandNotSendable, "Transaction.puts is 1"),
@@ -124,7 +124,9 @@ def test_a_state_machine_of_its_own_is_saved_moved_and_restored(tmp_path: Path) 
     deposit = Deposit("ann", Decimal("2.50"))
     with LocalCluster(1, old, program=Bank, fee=1, processes=True) as cluster, cluster.client() as bank:
         assert bank.command(deposit) == Deposit("ann", Decimal("1.50"))
-        assert "runs a Bank" in failure_of("backup", tmp_path / "online", "--at", old)
+        failure = failure_of("backup", tmp_path / "online", "--at", old)
+        assert "runs a Bank" in failure
+        assert "partitions" not in failure
         assert "Saved 1 row of Bank" in done("paxos", "backup", tmp_path / "online", "--at", old, program)
         bank.command(deposit)
         cluster.kill(cluster.addresses[0])

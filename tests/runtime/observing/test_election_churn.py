@@ -26,7 +26,12 @@ def elect(one: Watched, times: int, apart_s: float = 5.0, held_up_by: str = "") 
 
 @pytest.mark.parametrize(
     ("held_up_by", "cause"),
-    [("disk", "waited up to 0.9 s for its disk"), ("ticks", "ticks that took up to 0.9 s"), ("machine", "did not run"), ("", "knows no cause")],
+    [
+        ("disk", "waited up to 0.9 s for its disk"),
+        ("ticks", "ticks that took up to 0.9 s (make the rules faster, or set the param election_s"),
+        ("machine", "did not run"),
+        ("", "knows no cause"),
+    ],
 )
 def test_many_elections_are_one_line_with_their_cause(held_up_by: str, cause: str, caplog: pytest.LogCaptureFixture) -> None:
     one = Watched()
