@@ -19,7 +19,7 @@ import click
 from click.core import ParameterSource
 
 from bloompy.base.human_readable_text import closest
-from bloompy.errors import BloomError, ParameterError
+from bloompy.errors import BloomError
 from bloompy.tools.config_file import PROGRAM, Configuration, options_of, path_of, variable_of, walk_commands
 from bloompy.tools.output import as_click_error, discard_stdout, escape_unencodable_output
 from bloompy.tools.serving.stop_signals import Terminated
@@ -65,15 +65,6 @@ class ConfigurableCommand(click.Command):
             if not place:
                 raise
             raise click.BadParameter(f"{error.message} (from {place})", context, error.param) from None
-
-    def invoke(self, context: click.Context) -> Any:
-        """Run the command. A wrong param in --set ends it with the status of a wrong option."""
-        try:
-            return super().invoke(context)
-        except ParameterError as error:
-            if not context.params.get("settings"):
-                raise
-            raise click.UsageError(as_click_error(error).message, context) from None
 
     def format_epilog(self, context: click.Context, formatter: click.HelpFormatter) -> None:
         """End the help with the names of the options' environment variables."""

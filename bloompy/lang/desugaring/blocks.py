@@ -21,7 +21,7 @@ from bloompy.lang.desugaring.missing_rows import MissingRows
 from bloompy.lang.desugaring.paths import Assignment, Path, Test, clauses_of, conditions_of
 from bloompy.lang.desugaring.row_idioms import as_bool, as_row
 from bloompy.lang.desugaring.shapes import aggregate_in, calls, has_star, holds_queries, is_choice, is_query, is_row
-from bloompy.lang.desugaring.stale_reads import Change, kept_columns, only_selects_rows, warn_of_stale_reads
+from bloompy.lang.desugaring.stale_reads import Change, kept_columns, warn_of_stale_reads
 from bloompy.lang.desugaring.templates import Query, all_of, built, negated, placed, tuple_of
 from bloompy.lang.helper_methods import may_inline
 from bloompy.lang.mistakes.statement_errors import statement_error
@@ -209,9 +209,7 @@ class BlockFlattener:
             return
         if parsed.operator == "<-":
             # To delete rows, a statement must read them. It does not expect another deletion to have happened.
-            # Nor does it mean a row that was just added, if it only selects rows by their values.
-            harmless = ("<-", "<+") if only_selects_rows(self._names, target, parsed.query, rewriter.reads) else ("<-",)
-            has_insert = any(change.table == target.name and change.operator not in harmless for change in self._changes)
+            has_insert = any(change.table == target.name and change.operator != "<-" for change in self._changes)
             rewriter.reads = [read for read in rewriter.reads if read.collection != target.name or has_insert]
         self._accept_rewriting(statement, path)
         if target.kind == "table" and parsed.operator != "<=":

@@ -44,14 +44,6 @@ def kept_columns(names: MethodNames, table: Collection, operator: str, right_sid
     return frozenset()
 
 
-def only_selects_rows(names: MethodNames, table: Collection, query: ast.expr, reads: list[Read]) -> bool:
-    """Return whether a query is like `(r for r in self.table if …)`, and does not read the table again, for example to count its rows."""
-    match query:
-        case ast.GeneratorExp(ast.Name(result), [ast.comprehension(ast.Name(variable), source, [_, *_])]) if result == variable:
-            return names.scanned_collection(source) is table and sum(read.collection == table.name for read in reads) == 1
-    return False
-
-
 def warn_of_stale_reads(names: MethodNames, reads: list[Read], changes: Iterable[Change], path: Path, at: ast.AST) -> None:
     """Warn for each table that the line `at` reads, if Python could get there after one of the changes."""
     stale = {change.table: change for change in changes if any(map(change.concerns, reads)) and not _exclude(names, change.path, path)}

@@ -189,5 +189,5 @@ def test_a_pace_that_cannot_be_meant_is_refused(tmp_path: Path, name: str, value
     with pytest.raises(ParameterError, match=f"{name}=.*"):
         DataNodeServer("127.0.0.1:1", tmp_path, **{name: value})
     asked = CliRunner().invoke(commands, ["--namenode", "a:1", "datanode", "--data-dir", str(tmp_path), "--set", f"{name}={value}"])
-    assert asked.exit_code == 2
+    assert asked.exit_code == 1
     assert f"{name}=" in asked.stderr

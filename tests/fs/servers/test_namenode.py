@@ -36,10 +36,9 @@ OF_SEVERAL = "window=0 election_s=-1 election_s=0.05 pulse_s=0 keep=-5 lease_s=-
 ])  # fmt: skip
 def test_a_setting_with_which_it_could_not_work_is_named_and_nothing_starts(tmp_path: Path, members: str, settings: str, said: str) -> None:
     place = ["--listen", FIRST, "--members", members] if members else ["--listen", "127.0.0.1:0"]
-    status = 2 if "BLM305" in said else 1
     for setting in settings.split():
         told = CliRunner().invoke(fs, ["namenode", *place, "--store", str(tmp_path / "names.db"), "--set", setting])
-        assert (told.exit_code, said.format(setting.partition("=")[0]) in told.stderr, told.stdout) == (status, True, ""), setting
+        assert (told.exit_code, said.format(setting.partition("=")[0]) in told.stderr, told.stdout) == (1, True, ""), setting
     assert list(tmp_path.iterdir()) == []
 
 
