@@ -9,7 +9,7 @@ from bloompy.errors import BloomError
 from bloompy.program import Bloom
 from bloompy.schema import PlainRow
 from bloompy.tools.serving.program_option import own_defaults
-from bloompy_paxos.class_features import missing_classes
+from bloompy_paxos.class_features import missing_classes, users_classes
 
 
 class WrongProgram(BloomError):
@@ -32,7 +32,8 @@ def check_has_classes(features: Iterable[str], program: type[Bloom], source: str
     `source` names the data in the message. `alternative` is a further remedy for the hint.
     """
     if missing := missing_classes(features, program):
-        message = f"{source} holds the state of {', '.join(missing)}, which {program.__name__} does not inherit"
+        problem = f"which {program.__name__} does not inherit" if users_classes(program) else "but no class of yours was given"
+        message = f"{source} holds the state of {', '.join(missing)}, {problem}"
         hint = "give the class that the servers run: --program FILE.py:CLASS, or in Python program="
         raise WrongProgram(message, hint=f"{hint}; {alternative}" if alternative else hint)
 

@@ -266,7 +266,7 @@ class Configuration:
             for file in self.files:
                 if name in file.content:
                     place = ConfigEntry(file, (), name, file.content[name]).place
-                    heading = ".".join(option.section or path)
+                    heading = ".".join(option.sections[0] if option.sections else path)
                     click.echo(f"warning: {place}: this command ignores {name} at the top of the file; write it in [{heading}]", err=True)
 
     def check(self, root: click.Command, path: Sequence[str]) -> None:
@@ -280,7 +280,7 @@ class Configuration:
 def _sections_of(path: tuple[str, ...], option: click.Option) -> list[tuple[str, ...]]:
     """Return the sections that can set an option of the command at `path`, highest precedence first."""
     if isinstance(option, ServerOption):
-        return [path, option.section or path]
+        return [path, *option.sections]
     return [path[:depth] for depth in range(len(path), -1, -1)]
 
 

@@ -81,12 +81,12 @@ class ServerOption(click.Option):
 
     Args:
         names: the names of the option, as for any click option.
-        section: a further section that sets the option, such as "fs.namenode". The command's own section wins.
+        section: further sections that set the option, such as "fs.namenode fs.serve". The command's own section wins, then the first.
     """
 
     def __init__(self, names: Sequence[str], section: str = "", **settings: Any) -> None:
         super().__init__(names, **settings)
-        self.section = tuple(section.split(".")) if section else ()
+        self.sections = [tuple(heading.split(".")) for heading in section.split()]
 
 
 def shared_option(*names: str, **settings: Any) -> Decorator:

@@ -39,7 +39,7 @@ no_authentication_option = click.option(
 hdfs_option = click.option("--hdfs", metavar="HOST:PORT", help="Serve hdfs://HOST:PORT here, without authentication, for Hadoop and Spark.")
 namenode_program_option = program_option("NameNode", "bloompy_fs:NameNode")
 stored_program_option = program_option(
-    "NameNode", "bloompy_fs:NameNode", section="fs.namenode", about="Your subclass of NameNode, if the NameNodes run one."
+    "NameNode", "bloompy_fs:NameNode", section="fs.namenode fs.serve", about="Your subclass of NameNode, if the NameNodes run one."
 )
 retire_option = click.option(
     "--retire", multiple=True, metavar="CLASS", help="Give up this class of an earlier --program; delete its rows."

@@ -33,7 +33,7 @@ def program_option(server: str, base: str, *, section: str = "", about: str = ""
         server: the kind of server, such as "NameNode". It names the variable, here BLOOMPY_NAMENODE_PROGRAM.
         base: the class that the program must inherit, by its public name, such as "bloompy_fs:NameNode".
         section: for a command that works on a server's data, that server's section of `bloompy.toml`, such as "fs.namenode".
-            The command takes the program from there, unless its own section names one.
+            The command takes the program from there, unless its own section names one. Spaces separate several sections.
         about: the help text, if the command does not run the program as a server.
         name: the name of the option, for the second program of a command that runs two kinds of servers.
     """

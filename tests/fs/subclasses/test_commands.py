@@ -96,3 +96,16 @@ def test_serve_takes_both_classes_and_their_params_from_the_configuration(tmp_pa
                 fs.put(b"needs an SSD", "/hot/data")
         finally:
             server.terminate()
+
+
+@pytest.mark.parametrize("section", ["fs.namenode", "fs.serve"])
+def test_restore_and_backup_take_the_class_from_the_section_of_a_server(backups, section, tmp_path):
+    configuration = tmp_path / "bloompy.toml"
+    configuration.write_text(f'[{section}]\nprogram = "{extensions.__name__}:Graveyard"')
+    done("--config", configuration, "fs", "restore", backups / "single", tmp_path / "names.db")
+    done("--config", configuration, "fs", "backup", tmp_path / "backup", "--from", tmp_path / "names.db")
+
+
+def test_the_error_for_a_missing_class_names_none_of_ours(backups, tmp_path):
+    refused = run("fs", "restore", backups / "group", tmp_path / "names.db")
+    assert "holds the state of Graveyard, but no class of yours was given" in refused.stderr
