@@ -174,7 +174,6 @@ LOGS_TRACEBACK = re.compile(r"\b_?(log|LOG)\.exception\(|\bexc_info=")
 OUTSIDE_OUR_THREADS = {
     "bloompy/base/thread_safe_parse.py": "is the safe parse",
     "bloompy/base/traceback_logger.py": "is the safe traceback",
-    "bloompy/tools/run_command.py": "reads the command line",
     "bloompy/tools/serving/log_setup.py": "runs in a server's own process",
     "bloompy/tools/tour/fault_trial.py": "runs in the main thread of a command",
     "bloompy_mr/flows/command_helpers.py": "reads the command line",

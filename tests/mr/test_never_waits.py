@@ -55,7 +55,7 @@ def arguments(text, tmp_path):
 def test_a_client_that_was_never_started_refuses_calls_and_so_does_its_executor(arguments):
     with mute_server() as server:
         client = Client(server.address, secret=SECRET)
-        assert_all_refuse(client, arguments, ["identity", "executor"], says=f"never started, so it cannot ask the JobTracker at {server.address}")
+        assert_all_refuse(client, arguments, ["identity", "value_settings", "executor"], says=f"never started, so it cannot ask the JobTracker at {server.address}")
         with client.executor() as executor:
             assert_clear(in_thread(lambda: executor.submit(abs, 1)), says="never started")
             assert_clear(in_thread(lambda: executor.map(abs, [1])), says="never started")
@@ -89,7 +89,7 @@ def test_the_end_of_a_client_reaches_all_waiting_and_later_calls(cause, argument
         else:
             kill_thread_of(client._rpc)
         assert_clear(wait, cause=cause)
-        assert_all_refuse(client, arguments, ["identity"], ClientClosed, cause=cause)
+        assert_all_refuse(client, arguments, ["identity", "value_settings"], ClientClosed, cause=cause)
         with suppress(SystemExit):
             client.__exit__(None, None, None)
 

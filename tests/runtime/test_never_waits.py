@@ -23,6 +23,7 @@ from bloompy.transports.tcp import TcpTransport
 from bloompy.transports.udp import UdpTransport
 from bloompy.ui.cluster.poller import ClusterPoller, LiveClusterSource
 from bloompy.ui.run_page_serving import Shown, live_site
+from bloompy_fs.extending import ANYONE, EVERYWHERE, read
 from bloompy_fs.files import Chunk, Layout
 from bloompy_paxos import replicated
 from tests.never_waits import (
@@ -187,11 +188,16 @@ def test_an_unexpected_error_in_connecting_does_not_cut_a_peer_off_for_ever(monk
 # --- clients ------------------------------------------------------------------------------------------------------
 
 
+class Pinging(Bloom):
+    to_ping = read(EVERYWHERE, needs=ANYONE)
+
+
 def client_arguments(address, directory):
     """Return the arguments for the methods of all clients, by name. "method.name" is for one method only."""
     (directory / "local").write_bytes(b"data")
     return {
-        **dict.fromkeys(("key", "value", "name", "question"), "now"),
+        **dict.fromkeys(("key", "value", "name", "question", "command", "query"), "now"),
+        "operation": Pinging.to_ping,
         **dict.fromkeys(("path", "paths", "pattern"), "/a"),
         **dict.fromkeys(("address", "node"), address),
         **dict.fromkeys(("length", "replication", "after", "moment", "since", "until"), 1),

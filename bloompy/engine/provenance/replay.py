@@ -81,6 +81,10 @@ class BatchRecorder:
         """Return whether the last tick's pending changes (`<+`, `<-`, `<+-`) would change anything in the next tick."""
         return self._evaluator.pending()
 
+    def pending_collections(self) -> list[str]:
+        """Return the collections that the last tick's pending changes will change in the next tick."""
+        return cast(LookaheadEvaluator, self._evaluator).pending_collections()
+
     def waiting(self) -> Mapping[str, Mapping[Key, PendingKeyChange]]:
         """Return the last tick's pending changes (`<+`, `<-`, `<+-`), by collection and key."""
         return cast(LookaheadEvaluator, self._evaluator).waiting()

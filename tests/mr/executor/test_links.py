@@ -86,7 +86,11 @@ def test_a_worker_gives_up_a_port_that_has_never_answered(monkeypatch):
 
 def test_a_call_runs_again_if_its_outcome_never_arrives(way, monkeypatch):
     client = SimpleNamespace(
-        secret=SECRET, identity=dict, submit_file=lambda *_: 1, status=lambda jobid: SimpleNamespace(over=True, status="SUCCEEDED")
+        secret=SECRET,
+        identity=dict,
+        value_settings=dict,
+        submit_file=lambda *_: 1,
+        status=lambda jobid: SimpleNamespace(over=True, status="SUCCEEDED")
     )
     batches = CallBatches(client, way.server.work, "calls", 0)
     batches.submit([way.call])
