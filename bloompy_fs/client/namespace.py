@@ -246,9 +246,7 @@ class NamespaceOperations(ClientConnection):
     async def call(self, operation: Any, /, path: str = "/", **arguments: Any) -> Any:
         """Use an operation that a subclass of the NameNode declares with `write` or `read` of `bloompy_fs.extending`.
 
-        ```
-        fs.call(Tags.to_tag, "/a", word="red")
-        ```
+        For example, `fs.call(Tags.to_tag, "/a", word="red")` sends the operation `tag` of the class `Tags`.
 
         Args:
             operation: the attribute of the class that declares it.
