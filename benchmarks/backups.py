@@ -32,12 +32,12 @@ def costs(directory: Path, size: int) -> dict[str, float]:
     def restore() -> int:
         backup = kvs_backup.backup_at(directory / "first")
         kvs_backup.restore_replica(backup, restored_group_of(backup, [address], None), directory / "replica", address)
-        return kvs_backup.key_count(backup)
+        return len(backup.tables["kvs.store"])
 
     def back_up() -> int:
         backup = kvs_backup.running_backup([address], None, 60)
         kvs_backup.save_backup(backup, directory / "second")
-        return kvs_backup.key_count(backup)
+        return len(backup.tables["kvs.store"])
 
     rows = [(f"user/{number * 7_919 % size}", f"{number:0100}") for number in range(size)]
     kvs_backup.save_backup(Backup(BackupOrigin(kvs_backup.SYSTEM, "", (), 1, size), {"kvs.store": rows}), directory / "first")

@@ -104,6 +104,8 @@ class _Linter:
     def reading_and_filling(self) -> Iterator[Finding]:
         """Yield a finding for each collection that no rule reads, or that no rule fills."""
         for collection in self.own():
+            if collection.optional and collection.kind != "periodic":
+                continue
             filled = collection.name in self._fills or collection.counts
             read = collection.name in self._read_collections
             level: Level
@@ -183,6 +185,7 @@ class _Linter:
         kinds = {collection.name: collection.kind for collection in self.program.collections if collection.kind in filled_from_outside}
         sources = {name for name, kind in kinds.items() if kind != "input" or name not in self._fills}
         sources |= {collection.name for collection in self.program.collections if collection.owner == MIRROR or collection.counts}
+        sources |= {collection.name for collection in self.program.collections if collection.optional}
         rules = [rule for rule in self.program.rules if rule.head]
         return closure_of(sources, lambda reached: (rule.head for rule in rules if self._can_fire(rule, reached)))
 

@@ -82,6 +82,7 @@ class Collection:
             The compiler stage `asked` uses this field too. It computes a view on demand, and adds a collection that holds the requests for
             that view. `of` is then the name of the view.
         optional: for a "periodic", whether a param of 0 switches the timer off.
+            For another kind, whether it exists for subclasses, so that no rule of this program needs to read or fill it.
         form: for a temporary that the compiler made for a subquery such as `len(…)`, a template of the subquery's source text.
             In the template, _0, _1, … stand for the key columns of the temporary.
         records: whether the collection keeps duplicate rows (bag semantics), as in a `Flow` with `records=True`.

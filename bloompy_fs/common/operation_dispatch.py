@@ -37,6 +37,8 @@ KEY = ("session", "reqid")
 
 _OPTIONAL_VIEWS = ("checked_request", "write_outcome")
 """These collections exist for subclasses. They are filled only if a rule reads them."""
+_HOOKS = ("belonging", "refused_request", "own_request", "unadopted_feature", "barred_from_chain", "barred_from_copy", "without_target")
+"""Only subclasses fill these collections."""
 
 
 def __getattr__(name: str) -> Any:
@@ -68,9 +70,13 @@ def declared(cls: type[Operations], program: Program) -> Program:
     """The stage of `Operations`: add the rules that follow from the declarations, and drop those that the class does not need."""
     catalog = catalog_of(cls)
     unread = _unread_views(cls)
-    needed = (folded(rule, catalog) for rule in naming(program, catalog.operations).rules if rule.head not in unread)
+    rules = naming(program, catalog.operations).rules
+    needed = [*filter(None, (folded(rule, catalog) for rule in rules if rule.head not in unread))]
     of_tables = (rule for table in catalog.per_file.values() for rule in table.rules(program))
-    return attrs.evolve(program, rules=(*filter(None, needed), *of_tables))
+    # `bloompy check` must not take the collections of the dropped rules for mistakes.
+    idle = {rule.head for rule in rules}.difference(rule.head for rule in needed).union(_HOOKS)
+    collections = (attrs.evolve(collection, optional=True) if collection.name in idle else collection for collection in program.collections)
+    return attrs.evolve(program, collections=tuple(collections), rules=(*needed, *of_tables))
 
 
 def _unread_views(cls: type[Operations]) -> set[str]:

@@ -127,7 +127,7 @@ async def test_a_replica_stops_at_a_command_that_it_does_not_understand_and_goes
 async def test_a_feature_is_used_when_all_members_have_it_and_then_there_is_no_way_back(group):
     for number in (0, 1):
         await group.start(number, LaterGuests)
-    with pytest.raises(RequestRefused, match="a member has an earlier version or is down"):
+    with pytest.raises(RequestRefused, match="a member has an earlier version, lacks a class, or is down"):
         await group.write("uninvite", "ann")
     await group.start(2, Guests)
     await group.write("invite", "bob")
