@@ -28,7 +28,8 @@ def warn_doubtful(message: str, *, hint: str) -> None:
     decorated = _DECORATED.get()
     frame: FrameType | None = sys._getframe()
     level = 1
-    while frame is not None and is_core_frame(frame):
+    # Python enters and leaves the context managers of bloompy through frames of contextlib.
+    while frame is not None and (is_core_frame(frame) or frame.f_globals.get("__name__") == "contextlib"):
         if decorated is not None:
             decorator_frame, test_code = decorated
             if frame is decorator_frame:

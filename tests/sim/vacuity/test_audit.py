@@ -264,6 +264,12 @@ def test_a_script_is_warned_once_when_the_run_returns(test):
     assert complaints(lambda: sim.run(for_s=1)) == []
 
 
+def test_the_warning_of_a_script_points_at_its_own_line():
+    with pytest.warns(DoubtfulTest, match="separate classes") as warned:
+        cluster_of_two_classes(Simulation())
+    assert [warning.filename for warning in warned] == [__file__]
+
+
 def test_a_node_that_joins_later_may_miss_messages():
     def test(sim):
         talk(sim, to="c")
