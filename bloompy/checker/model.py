@@ -39,6 +39,7 @@ class Model(ModelDescription):
     - "coarse steps": the default `step_s` does not divide a param that ends in `_s`, or a number beside `self.now` in a rule.
     - "no dead letters": a rule reads `dead_letter`, and the model has `dead_letters="drop"`.
     - "asymmetry": the rules tell interchangeable nodes apart, for example because they compare addresses.
+    - "separate classes": a cluster invariant seems meant for the nodes of another class too, such as a subclass. It does not see them.
     - "batch", "atomic", "whole steps", "row order", "no group commit": a property fails in a second search of `explore`.
     - "no properties": there is no property and no invariant. Only `raise_if_failed` warns of this, and `@exhaustive` without `states`.
 
@@ -95,6 +96,7 @@ class Model(ModelDescription):
         - With `atomic=False`, properties and `when` are asked only while there is no pending work, and `every_step` is left out.
         - With real timers, `at_end` and the properties of fair runs are left out. If `timer` names every timer, only a thorough search goes
           beyond their `times`.
+        - If a predicate raises an error in a state that only a second search has, that search leaves out all properties.
         - Without `thorough`, the search with real timers stops after 5,000 states and some walks. The others evaluate some hundred ticks
           each. In a model of more than 20,000 states, there are only a few walks.
 

@@ -3,6 +3,9 @@
 
 from __future__ import annotations
 
+import math
+from itertools import pairwise
+
 import pytest
 
 from bloompy import Bloom, channel, param, rule, table
@@ -144,6 +147,20 @@ def test_orders_are_not_skipped_when_there_are_clients():
     assert not register([WRITE, READ]).explore(reduce=True).reduced
 
 
+def test_a_check_may_compare_and_print_the_times_of_a_history():
+    def is_sequential(history):
+        assert len(history.text().splitlines()) == len(history.json_lines().splitlines())
+        assert history.timeline().svg()
+        return all(0 <= (first.end_s or math.inf) < second.start_s for first, second in pairwise(history))
+
+    assert register([WRITE, READ], check=is_sequential).explore().ok
+    assert register([WRITE], [READ], check=is_sequential).explore().counterexample.what == "atomic: it does not hold"
+
+
+def stale_read(check):
+    return register([WRITE, READ], ask=asking("backup"), check=check).explore()
+
+
 def interchangeable_clients():
     model = register([READ], [READ])
     model.interchangeable("ann", "bob")
@@ -159,6 +176,13 @@ def interchangeable_clients():
     (lambda: register([READ], ask=lambda *_: Ask("get", ("main", "ann", 1), "answer")), UsageError, "has no collection 'answer'"),
     (lambda: register([READ], ask=lambda *_: Ask("get", ("main",), "done")), RowError, "get"),
     (lambda: register([READ], check=lambda history: (op.ok for op in history)).explore(), UsageError, "every_history"),
+    (lambda: stale_read(lambda history: atomic(history).verdict), UsageError, "returned the text 'linearizable'"),
+    (lambda: stale_read(lambda history: (atomic(history), "stale")), UsageError, "a tuple of results"),
+    (lambda: stale_read(lambda history: {"x": atomic(history)}), UsageError, "a dict of results"),
+    (lambda: stale_read(lambda history: {"x": atomic(history).valid}), UsageError, "always true"),
+    (lambda: stale_read(lambda history: all(op.end_s - op.start_s < 5 for op in history if op.ok)), UsageError, "as seconds"),
+    (lambda: stale_read(lambda history: all(op.end_s < 5 + op.start_s for op in history if op.ok)), UsageError, "as seconds"),
+    (lambda: stale_read(lambda history: all(op.end_s <= 5.0 for op in history if op.ok)), UsageError, "as seconds"),
     (interchangeable_clients, UsageError, "a history tells clients apart"),
 ])
 def test_a_mistake_about_clients_is_named(mistake, error, words):

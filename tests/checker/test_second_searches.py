@@ -60,7 +60,22 @@ def test_a_counterexample_never_has_the_row_order_of_another_run():
 def test_a_property_that_fails_only_within_an_atomic_step_gives_no_warning():
     model = races.cluster(races.Relayed, "a", ("a", "ask", (1,)), atomic=True)
     model.always("no half steps", lambda view: view["a"].asked.rows() == view["a"].holder.rows())
-    assert "also searched with larger batches and atomic=False" in str(model.explore())
+    reservation = "but checked always('no half steps') only while no work was pending"
+    assert f"also searched with larger batches and atomic=False, {reservation}\n" in str(model.explore())
+
+
+def test_a_second_search_names_the_properties_that_it_leaves_out():
+    model = races.cluster(races.Relayed, "a", ("a", "ask", (1,)), atomic=True)
+    model.every_step("grows", lambda before, after: len(before["a"].holder) <= len(after["a"].holder))
+    remarks = str(model.explore()).splitlines()[0].split("; ")
+    assert "also searched with larger batches" in remarks
+    assert "also searched with atomic=False, but did not check every_step('grows')" in remarks
+
+
+def test_a_predicate_that_raises_in_a_second_search_does_not_count_as_checked():
+    model = races.cluster(races.Expiring, "a", ("a", "put", (1,)), ("a", "put", (2,)), allow="no expiry")
+    model.every_step("one by one", lambda before, after: {0: True, 1: True}[len(after["a"].soft) - len(before["a"].soft)])
+    assert "also searched with larger batches, but did not check every_step('one by one')" in str(model.explore())
 
 
 def test_a_condition_is_not_asked_within_an_atomic_step():

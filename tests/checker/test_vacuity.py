@@ -478,3 +478,30 @@ def test_rules_of_every_operator_count_as_fired():
         "self.again <~ self.put",
     ]
     assert "6 of 6 rules" in then(then(Model(), "add", program(rules), "a"), "input", "a", "put", (1, 2)).explore().coverage
+
+
+class Election(Bloom):
+    leads = table("term: int")
+
+    @invariant(scope="cluster")
+    def one_leader(self):
+        (a.term for a in self.leads for b in self.leads(term=a.term) if a.at_node < b.at_node)
+
+
+class NewerElection(Election):
+    note = table("text")
+
+
+@pytest.mark.filterwarnings("error::bloompy.errors.DoubtfulTest")
+def test_a_cluster_invariant_that_does_not_see_a_subclass_warns():
+    def two_leaders(second, **options):
+        model = Model(**options)
+        for address, node_class in (("a", Election), ("b", second)):
+            model.add(node_class, address)
+            model.input(address, "leads", (1,))
+        return model.explore()
+
+    assert "one_leader" in two_leaders(Election).counterexample.what
+    with pytest.warns(DoubtfulTest, match="class Election, and never compares them with those of NewerElection"):
+        two_leaders(NewerElection)
+    assert two_leaders(NewerElection, allow="separate classes").ok

@@ -6,7 +6,7 @@ only the histories that the monitor cannot vouch for.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from bloompy.base.memo_dict import Memo
@@ -128,7 +128,7 @@ class HistoryChecker:
             if isinstance(verdict, Result):
                 if not verdict:
                     return f"{prop.name}: {verdict}", prop
-            elif not is_true_answer(prop.title, verdict):
+            elif not _is_true_verdict(prop.title, verdict):
                 return f"{prop.name}: it does not hold", prop
         return None
 
@@ -138,3 +138,17 @@ class HistoryChecker:
             if not self._has_answered_history and "no answers" not in prop.allow:
                 hint = 'see that each reply has the key of its request; if you intend this, give the property allow="no answers"'
                 yield NothingChecked(f"{prop.title} checked too little: in no run do all operations get a reply", hint=hint)
+
+
+def _is_true_verdict(title: str, verdict: object) -> bool:
+    """Convert the answer of a check to a bool. Raise UsageError for an answer that Python takes for true even if the history is wrong."""
+    from bloompy.histories import Result
+
+    if isinstance(verdict, str | bytes):
+        hint = "return the result of the checker itself, or True or False"
+        raise UsageError(f"{title} returned the text {verdict!r:.80}, but a text is true whatever it says", hint=hint)
+    parts = list(verdict.values()) if isinstance(verdict, Mapping) else verdict
+    if isinstance(parts, list | tuple) and any(isinstance(part, Result) and not part for part in parts):
+        message = f"{title} returned a {type(verdict).__name__} of results, which is true although one of them fails"
+        raise UsageError(message, hint="join the results with `and`, or write all(…) around them")
+    return is_true_answer(title, parts)

@@ -54,6 +54,7 @@ MODEL_ALLOWS = (
     "coarse steps",
     "no dead letters",
     "asymmetry",
+    "separate classes",
     BATCH,
     ATOMIC,
     WHOLE_STEPS,
@@ -409,7 +410,8 @@ class ModelDescription:
         Args:
             name: the name in reports.
             check: a function of a `History`, such as `lambda history: linearizable(history, models.register(0))`. It returns the result
-                of a checker, or True or False. Operations that are still running have the status `info`.
+                of a checker, or True or False. Operations that are still running have the status `info`. The history says only which
+                operations ended before others began, so computing with `start_s` or `end_s` raises a `UsageError`.
             allow: "no answers" if no run needs to answer all operations. Otherwise, the property fails in that case.
         """
         self._add_property("every_history", name, check, None, allowed("every_history", allow, ["no answers"]))

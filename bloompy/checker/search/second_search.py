@@ -13,12 +13,14 @@ from __future__ import annotations
 
 import math
 import time
+from collections.abc import Iterator
 
 from attrs import define, evolve, field, frozen
 
 from bloompy.base.human_readable_text import counted
 from bloompy.checker.checks.unmodeled_features import TIME_FEATURES, limited_timers, unmodeled_features
 from bloompy.checker.description.model import ATOMIC, BATCH, NO_GROUP_COMMIT, REAL_TIMERS, ROW_ORDER, WHOLE_STEPS, ModelDescription
+from bloompy.checker.description.properties import beginning
 from bloompy.checker.search.model_search import ModelSearch, SearchOptions, search_model
 from bloompy.checker.semantics.assumptions import ASSUMPTIONS, relaxed, with_only_limits
 from bloompy.checker.semantics.state import Failure
@@ -151,12 +153,21 @@ def run_second_searches(first: ModelSearch, options: SearchOptions) -> SecondSea
 
 @frozen
 class _Attempt:
-    """One second search: the assumptions that it did without, a phrase for the summary, its finding, and whether it has seen all states."""
+    """One second search.
+
+    Attributes:
+        names: the assumptions that it did without.
+        remark: a phrase for the summary.
+        finding: the run that fails, or None.
+        is_complete: whether it has seen all states.
+        lacks_properties: whether it is complete, but has left out a property of the model.
+    """
 
     names: tuple[str, ...]
     remark: str
     finding: Finding | None = None
     is_complete: bool = False
+    lacks_properties: bool = False
 
     @property
     def is_certain(self) -> bool:
@@ -185,7 +196,10 @@ class _Runner:
         if finding is not None:
             return _Attempt(names, f"it fails with {tried}", finding)
         if search.complete:
-            return _Attempt(names, f"also searched with {tried}", is_complete=True)
+            left_out = _left_out_titles(self._model, search)
+            reservations = ", and ".join(_reservations(search, left_out))
+            remark = f"also searched with {tried}, but {reservations}" if reservations else f"also searched with {tried}"
+            return _Attempt(names, remark, is_complete=True, lacks_properties=bool(left_out))
         walks = f" and {counted(search.walker.walk_count, 'random walk')}" if search.walker.walk_count else ""
         return _Attempt(names, f"with {tried}, only {counted(len(search.breadth_first.codes), 'state')}{walks} tried")
 
@@ -195,9 +209,8 @@ class _Runner:
             return True
         if not together.is_complete:
             return not self._is_large
-        # Real timers do not fire at any time, as those of `Model.timer` do. And a relaxed model may have lost some properties.
-        kept_properties = relaxed(self._model, together.names).properties
-        return REAL_TIMERS in together.names or len(kept_properties) < len(self._model.properties)
+        # Real timers do not fire at any time, as those of `Model.timer` do.
+        return REAL_TIMERS in together.names or together.lacks_properties
 
     def _limited(self, names: tuple[str, ...]) -> SearchOptions:
         """Return the options for one search."""
@@ -274,6 +287,28 @@ def _search_without(model: ModelDescription, names: tuple[str, ...], options: Se
         return search, doubt
 
 
+def _left_out_titles(model: ModelDescription, search: ModelSearch) -> list[str]:
+    """Return the titles of a model's properties that a second search lacks. A `sometimes` has its example from the first search."""
+    kept_names = {prop.name for prop in search.space.model.properties}
+    return [prop.title for prop in model.properties if prop.name not in kept_names and prop.kind != "sometimes"]
+
+
+def _reservations(search: ModelSearch, left_out: list[str]) -> Iterator[str]:
+    """Yield a phrase for each way in which a complete second search has proved less than the properties say."""
+    space = search.space
+    if left_out:
+        yield f"did not check {_listed(left_out)}"
+    if any(automaton.is_within_atomic_step(local) for automaton in space.automata for local in automaton.local_states):
+        kinds = ("always", "leads_to", "eventually_always")
+        if excused := [prop.title for prop in space.model.properties if prop.kind in kinds and prop.cause is not beginning]:
+            yield f"checked {_listed(excused)} only while no work was pending"
+    yield from (error.message for error in search.unchecked)
+
+
 def _tried(names: tuple[str, ...]) -> str:
-    *first, last = [_WORDINGS[name].without for name in names]
+    return _listed([_WORDINGS[name].without for name in names])
+
+
+def _listed(phrases: list[str]) -> str:
+    *first, last = phrases
     return f"{', '.join(first)} and {last}" if first else last

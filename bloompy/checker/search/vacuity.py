@@ -7,6 +7,7 @@ Other weaknesses may be intended, so they give only a warning. A `VacuityWarning
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import combinations
 
 from attrs import frozen
 
@@ -20,6 +21,7 @@ from bloompy.checker.semantics.state import State
 from bloompy.checker.semantics.state_space import StateSpace
 from bloompy.checker.semantics.timing import lifetimes_s, numbers_beside_clock
 from bloompy.errors import NothingChecked
+from bloompy.sim.cluster_invariants import blind_spots
 
 # -- properties that had nothing to check
 
@@ -101,6 +103,7 @@ def vacuity_warnings(
     ]
     weaknesses += _message_weaknesses(space)
     weaknesses += [("refused values", error.message, error.hint or "use another value") for error in refused_values(space)]
+    weaknesses += _class_weaknesses(space)
     weaknesses += _horizon_weaknesses(space)
     weaknesses += _step_size_weaknesses(space)
     if complete:
@@ -143,6 +146,14 @@ def _message_weaknesses(space: StateSpace) -> Iterator[tuple[str, str, str]]:
             message = f"a property reads view.sent({channel!r}), which never shows the messages to {', '.join(addresses)}"
             remedy = "write model.outside(…, seen=True) for an address outside; no view shows what a node sends to itself"
             yield "unseen messages", message, remedy
+
+
+def _class_weaknesses(space: StateSpace) -> Iterator[tuple[str, str, str]]:
+    """Yield a weakness, as `_step_weaknesses` does, for each pair of classes that a cluster invariant seems meant to compare."""
+    classes = dict.fromkeys(type(member.make()) for member in space.model.members)
+    for first, second in combinations(classes, 2):
+        if messages := [*blind_spots(first, second), *blind_spots(second, first)]:
+            yield "separate classes", messages[0], "run one class on all these nodes, or check them with model.always"
 
 
 def _horizon_weaknesses(space: StateSpace) -> Iterator[tuple[str, str, str]]:

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from bloompy.base.memo_dict import Memo
 from bloompy.checker.description.stimuli import ClientOperation
+from bloompy.checker.semantics.event_positions import EventPosition
 from bloompy.engine.rows.tick_types import Tick
 from bloompy.ir.nodes import Program
 
@@ -170,5 +171,5 @@ def _operation(began: int, beginning: HistoryEvent, ended: int | None, end: Hist
     from bloompy.histories.history import operation_of_events
     from bloompy.histories.operation import Event
 
-    ending = None if end is None or ended is None else Event(*end, float(ended))
-    return operation_of_events(began, Event(*beginning, float(began)), ended, ending)
+    ending = None if end is None or ended is None else Event(*end, EventPosition(ended))
+    return operation_of_events(began, Event(*beginning, EventPosition(began)), ended, ending)
