@@ -14,6 +14,7 @@ import pytest
 from click.testing import CliRunner, Result
 
 from bloompy import Bloom, Node, agg, bootstrap, channel, invariant, module, rule, scratch, table
+from bloompy.engine.incremental.evaluator import WARM
 from bloompy.errors import BloomError, InvariantViolation, UsageError
 from bloompy.monitoring import Monitor, counts
 from bloompy.program import machine_of
@@ -133,6 +134,50 @@ def test_a_view_that_numpy_fills_counts_all_its_rows() -> None:
     found = of_tick(roads)
     assert "filled with numpy:" in str(roads.explain())
     assert (found.get("base", 0) + found["longer"], found["group"]) == (len(roads.path), len(roads.fan))
+
+
+class Visits(Bloom):
+    """Input fills a table, and a scratch that also has persistent rows. A second table reads that scratch."""
+
+    front = scratch("name")
+    back = scratch("name")
+    seen = table("name")
+    resident = table("name")
+    present = scratch("name")
+    greeted = table("name")
+
+    @rule
+    def by_front(self):
+        self.seen <= self.front
+
+    @rule
+    def by_back(self):
+        self.seen <= self.back
+
+    @rule
+    def live(self):
+        self.present <= self.resident
+
+    @rule
+    def visit(self):
+        self.present <= self.front
+
+    @rule
+    def greet(self):
+        self.greeted <= self.present
+
+
+def test_a_row_that_its_collection_has_already_never_counts_again() -> None:
+    visits = Visits()
+    counts(visits)
+    visits.resident.insert("ann")
+    ticks = 2 * WARM  # Half of them run as one generated function.
+    for number in range(ticks):
+        visits.front.insert("ann", "bob")
+        visits.back.insert("ann", f"guest {number}")
+        visits.tick()
+    rows_by_rule = {count.label.removeprefix("Visits."): count.rows for count in counts(visits)}
+    assert rows_by_rule == {"by_front": 2, "by_back": ticks, "live": 1, "visit": ticks, "greet": 2}
 
 
 def test_silent_rules_and_modules_are_named() -> None:

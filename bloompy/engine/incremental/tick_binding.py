@@ -17,7 +17,7 @@ from typing import Any, TypeAlias
 from bloompy.engine.incremental.tick_delta import Rows
 from bloompy.engine.rows.pending_changes import PendingChanges, RightSide
 from bloompy.engine.rows.relation import UNCOUNTED, Relation, RelationKind
-from bloompy.engine.rows.rule_tally import RuleCounts, count_new
+from bloompy.engine.rows.rule_tally import RuleCounts, count_new, discount_old
 from bloompy.engine.rows.tick_agenda import TickAgenda
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.engine.rule_codegen.prepared_program import PreparedProgram
@@ -118,6 +118,7 @@ class TickRunner:
             "_Lasting": InvariantRows,
             "_passed": self._new_selection_masks,
             "_count_new": count_new,
+            "_discount_old": discount_old,
         }
         self._selection_masks: list[SelectionMasks] = []
         self._sized_rules: list[int] = []  # the numbers of the rules whose names are bound to a plan that depends on table sizes

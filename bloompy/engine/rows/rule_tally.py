@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 from itertools import islice
 from typing import Any, TypeAlias
 
@@ -78,4 +78,16 @@ def count_new(counts: RuleCounts, old_rows: Mapping[Any, PlainRow], rows: Mappin
         for key, row in islice(items, end - start):
             if old_rows.get(key) != row:
                 counts[rule_number] += 1
+        start = end
+
+
+def discount_old(counts: RuleCounts, old_keys: Container[Any], rows: Mapping[Any, PlainRow], ends: Iterable[tuple[int, int]]) -> None:
+    """Correct the counts of rules that have counted all of `rows`, although their relation has `old_keys` already.
+
+    `counts`, `rows` and `ends` are as for `count_new`.
+    """
+    are_old = map(old_keys.__contains__, rows)
+    start = 0
+    for rule_number, end in ends:
+        counts[rule_number] -= sum(islice(are_old, end - start))
         start = end

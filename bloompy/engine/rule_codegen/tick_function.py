@@ -272,7 +272,7 @@ class TickFunctionWriter:
         self._set_causes(name)
         self._publish(name)
 
-    def _call_rules(self, variable: str, head: str, derivations: Sequence[LoweredRule], starts_empty: bool) -> None:
+    def _call_rules(self, variable: str, head: str, derivations: Sequence[LoweredRule], starts_empty: bool, ends: str = "") -> None:
         """Add a guarded call for each of the given rules. All of them add their rows to one variable.
 
         Args:
@@ -280,6 +280,7 @@ class TickFunctionWriter:
             head: the name under which other statements read these rows.
             derivations: the rules.
             starts_empty: whether the variable is certain to have no rows before the first of these rules.
+            ends: a variable to which each rule that runs appends its position in the program, and the size of `variable`.
         """
         causes = [] if starts_empty else [self.causes[variable]]
         is_empty = starts_empty
@@ -295,7 +296,10 @@ class TickFunctionWriter:
             causes.append(self._causes_of(needed))
             call = f"_rule{self.rule_numbers[id(derivation)]}({', '.join(arguments)})"
             reads = [reference.collection for reference in derivation.references]
-            self._add(reads, [head], needed, *self._with_tally(derivation, call, variable, is_empty))
+            lines = self._with_tally(derivation, call, variable, is_empty)
+            if ends:
+                lines.append(f"if {variable}: {ends} = (*{ends}, ({derivation.number}, len({variable})))")
+            self._add(reads, [head], needed, *lines)
             is_empty = False
         self.causes[variable] = _either(causes)
 
@@ -402,9 +406,16 @@ class TickFunctionWriter:
         self._if_woken(number, component.inputs, [name], f"_components[{number}].update_standing(False); _woken[{number}] = 0")
         if transient_rules := [derivation for derivation in component.derivations if not derivation.standing]:
             self.extra_variables.append(variable)
-            self._call_rules(variable, variable, transient_rules, starts_empty=True)
+            ends = f"e{number}" if self.counting else ""
+            self._call_rules(variable, variable, transient_rules, starts_empty=True, ends=ends)
+            head = self._table(name)
             # Inserting the rows sets the component's own `_woken` flag. The component has nothing more to do, so we clear the flag again.
-            self._add([variable], [name], [variable], f"_put({self._table(name)}, {variable}); _woken[{number}] = 0")
+            lines = [f"_put({head}, {variable}); _woken[{number}] = 0"]
+            if self.counting:
+                # The rules have counted each row that was new to the variable, but the head may have had it already.
+                self.extra_variables.append(ends)
+                lines.insert(0, f"if {head}.rows: _discount_old(_tally, {head}.rows, {variable}, {ends})")
+            self._add([variable], [name], [variable], *lines)
 
     def _rows(self, name: str) -> str:
         """Return the source text for the rows of a relation.
