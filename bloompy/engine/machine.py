@@ -286,6 +286,11 @@ class Machine:
         if on_stage is not None:
             on_stage()
 
+    def stage_unchecked(self, table: str, operation: str, row: PlainRow) -> None:
+        """Stage an operation for a table, with a row that another machine has held. The row is not checked, and no callback runs."""
+        with self.lock:
+            self._stage(table, self.program.by_name[table].schema.key_of(row), operation, row)
+
     def stage_again(self) -> None:
         """Take all staged and delivered rows, and stage them again. So `intercept` also sees the rows that came before it was set."""
         with self.lock:
@@ -539,6 +544,11 @@ class Machine:
         """Save the messages of a tick, so that `tick_by_hand` can include them in its result."""
         for channel, rows in tick.sent.items():
             self._unreported.setdefault(channel, []).extend(rows)
+
+    def has_rows_to_notify(self, tick: Tick) -> bool:
+        """Return whether `notify` would call any listener for this tick."""
+        inserted, _ = tick.changes_of(self._listeners)
+        return not inserted.keys().isdisjoint(self._listeners)
 
     def notify(self, tick: Tick, run: Callable[[Callable[[Any], object], Any], None] = run_callback) -> None:
         """Call the listeners for each row that a tick has inserted. The function `run` gets each listener and row, and makes the call.

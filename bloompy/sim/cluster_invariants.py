@@ -113,7 +113,7 @@ class Watchdog(ClusterProgram):
         Raises:
             InvariantViolation: a cluster invariant does not hold.
         """
-        node_rows = self._rows_of(address)
+        node_rows = self._rows_by_node.get(address) or self._rows_of(address)
         inserted, deleted = tick.changes_of(self._watched_set)
         if not inserted and not deleted:
             return
@@ -123,12 +123,12 @@ class Watchdog(ClusterProgram):
                 # All values of `rows` are None, so None means that the row was there.
                 if rows.pop(row, 0) is None:
                     changed = True
-                    self._machine.stage(name, "delete", (self._placed(address, row),))
+                    self._machine.stage_unchecked(name, "delete", self._placed(address, row))
             for row in inserted.get(name, ()):
                 if row not in rows:
                     changed = True
                     rows[row] = None
-                    self._machine.stage(name, "upsert", (self._placed(address, row),))
+                    self._machine.stage_unchecked(name, "upsert", self._placed(address, row))
         if changed:
             self.check(now)
 
@@ -146,7 +146,7 @@ class Watchdog(ClusterProgram):
             for row in restored_rows:
                 if row not in rows:
                     rows[row] = None
-                    self._machine.stage(name, "upsert", (self._placed(address, row),))
+                    self._machine.stage_unchecked(name, "upsert", self._placed(address, row))
 
     def _rows_of(self, address: str) -> dict[str, dict[PlainRow, None]]:
         """Return our copy of a node's rows, by collection. For a new node, create an empty copy."""
@@ -158,7 +158,7 @@ class Watchdog(ClusterProgram):
     def _delete_rows(self, address: str, name: str, rows: Mapping[PlainRow, None]) -> None:
         """Delete rows of one node from the collection `name`, both in the machine and in our copy."""
         for row in list(rows):
-            self._machine.stage(name, "delete", (self._placed(address, row),))
+            self._machine.stage_unchecked(name, "delete", self._placed(address, row))
             self._rows_by_node[address][name].pop(row, None)
 
     def check(self, now: float) -> None:

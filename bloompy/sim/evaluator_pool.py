@@ -36,7 +36,7 @@ class EvaluatorPool:
 
     def serve(self, machine: Machine) -> None:
         """Let a new machine take its evaluator from this pool. The simulation calls this."""
-        machine.make_with(self._reuse_or_create)
+        machine.make_with(self._lend)
 
     def take_back(self, machine: Machine, reason: str) -> None:
         """Take back the evaluator of a machine. After that, reading the machine's rows raises NodeStopped. The simulation calls this."""
@@ -45,6 +45,13 @@ class EvaluatorPool:
             unused = self._unused.setdefault((id(evaluator.program), evaluator.environment.me), [])
             if len(unused) < _MAX_UNUSED and evaluator.reset():
                 unused.append(evaluator)
+
+    def _lend(self, make: Callable[[Program, Environment], Evaluator], program: Program, environment: Environment) -> Evaluator:
+        """Return an evaluator that needs no warm-up. A new one skips it too, so that a run does not depend on the runs before it."""
+        evaluator = self._reuse_or_create(make, program, environment)
+        if type(evaluator) is IncrementalEvaluator:
+            evaluator.skip_warm_up()
+        return evaluator
 
     def _reuse_or_create(self, make: Callable[[Program, Environment], Evaluator], program: Program, environment: Environment) -> Evaluator:
         """Take the newest unused evaluator that fits the program and environment. If there is none, create one with `make`."""

@@ -170,6 +170,11 @@ class IncrementalEvaluator:
         self._forget()
         return True
 
+    def skip_warm_up(self) -> None:
+        """Take the fast path from the second tick on, until the next `reset`. That pays off if the evaluator is reused many times."""
+        if self._warmup_left != math.inf:
+            self._warmup_left = 0
+
     def _build(self) -> None:
         """Create empty relations for the program, and an agenda with all updates that a tick may run."""
         prepared = self._prepared = prepared_for(self.program, self._staged_views, self.environment.debug, self.environment.parameters)

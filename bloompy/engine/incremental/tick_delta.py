@@ -6,7 +6,7 @@ This code runs only if a caller reads one of the two attributes, or calls `Tick.
 
 from __future__ import annotations
 
-from collections.abc import Container, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import TypeAlias
 
 from bloompy.engine.rows.relation import Difference, Relation
@@ -32,7 +32,7 @@ def row_changes(
     current_rows: VariableRows,
     relations: Mapping[str, Relation],
     positions: Mapping[str, int],
-    collections: Container[str] | None = None,
+    collections: Collection[str] | None = None,
 ) -> RowChanges:
     """Return the rows that a tick has inserted, and the rows that it has deleted, each by collection.
 
@@ -45,6 +45,13 @@ def row_changes(
         positions: for each relation that is a collection, its position in the program. All other relations are internal.
         collections: the names of the wanted collections, or None for all.
     """
+    # Callbacks and cluster invariants ask after each tick, but most ticks touch none of their collections.
+    if collections is not None and current_rows.keys().isdisjoint(collections) and previous_rows.keys().isdisjoint(collections):
+        for entry in (*deltas, *emptied):
+            if entry[0].name in collections:
+                break
+        else:
+            return {}, {}
     wanted = positions if collections is None else collections
 
     # `changes` has the inserted and the deleted rows of each relation.

@@ -6,7 +6,7 @@ returns a `Tick`.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import Any, TypeAlias
 
@@ -227,7 +227,7 @@ class Tick:
     ahead: Mapping[str, Mapping[Key, PlainRow | None]] | None = field(default=None, repr=False, eq=False)
     relations: Sequence[Any] = field(default=(), repr=False, eq=False)
     # computes the changes of some collections only; None if that would be no faster than `_tell`
-    _tell_some: Callable[[Container[str]], RowChanges] | None = field(default=None, repr=False, eq=False)
+    _tell_some: Callable[[Collection[str]], RowChanges] | None = field(default=None, repr=False, eq=False)
     # all rows of some collections that have only transient rows, by key
     _transient: Mapping[str, Mapping[Key, PlainRow]] | None = field(default=None, repr=False, eq=False)
 
@@ -252,7 +252,7 @@ class Tick:
             return self._transient[collection].values()
         return self.changes_of((collection,))[0].get(collection, ())
 
-    def changes_of(self, collections: Container[str]) -> RowChanges:
+    def changes_of(self, collections: Collection[str]) -> RowChanges:
         """Return the inserted and the deleted rows of some collections. The result may have the rows of other collections too.
 
         If you need only a few collections of a large program, this is faster than reading `inserted` and `deleted`.
