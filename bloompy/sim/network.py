@@ -285,6 +285,11 @@ class Network:
         """Return a link, or None if it does not exist yet. Unlike `link`, this never draws a random number."""
         return self._links.get((source, destination))
 
+    @property
+    def default_latency_s(self) -> float:
+        """The latency of a link for which neither the test nor "pct" has chosen another one."""
+        return self._latency_s
+
     def latency_s(self, source: str, destination: str) -> float:
         """Return the latency of a link, or the default if the link does not exist yet. Unlike `link`, this never draws a random number."""
         link = self._links.get((source, destination))

@@ -38,8 +38,10 @@ from bloompy.sim.coroutines.asyncio_loop import SimulatedLoop, node_stopped
 from bloompy.sim.coroutines.insert_sites import InsertSites
 from bloompy.sim.coroutines.running_node import RunningNode
 from bloompy.sim.disk import Disk, DiskStore
+from bloompy.sim.earlier_rows import EarlierRows
 from bloompy.sim.network import SimFrame
 from bloompy.sim.node_transport import SimCodec, SimTransport
+from bloompy.sim.node_variations import NodeVariations
 from bloompy.sim.replica_comparison import FindDifference
 from bloompy.sim.slow_transfers import SlowTransfers
 from bloompy.sim.tasks import Task
@@ -142,6 +144,7 @@ class SimHost:
         batch: the batching mode, which says how many of the waiting messages a tick takes.
         start: for a node from an incident (a recording of a real cluster), the state in which its first incarnation begins.
         stand_in: whether the node only resends the messages that it sent in an incident. No random fault hits such a node.
+        variations: varies which frames share a tick, and which ticks share an fsync. None in a run without variations.
         disk: the disk with the durable tables, or None.
         own_clock: the clock of the node, which may have skew and drift.
         ended_by: the error that stopped the node. None if the node is running or has crashed.
@@ -173,6 +176,7 @@ class SimHost:
         self.batch: Batching = "all"
         self.start: IncidentNodeStart | None = None
         self.stand_in = False
+        self.variations: NodeVariations | None = None
         self.disk = Disk() if store else None
         self.own_clock = NodeClock(sim.agenda, self)
         self.incarnation = 0
@@ -407,15 +411,33 @@ class SimHost:
         self.down_since_s = self.sim.now
         self.planned_restart = self.sim.agenda.at(self.sim.now + down_s, self.start_again)
 
+    @property
+    def computed_tick_count(self) -> int:
+        """`tick_count`, plus the ticks that wait for their fsync."""
+        return self.tick_count + len(self._unreported_ticks)
+
     def tell_ticks(self) -> None:
         """Report the ticks whose messages may now leave. The simulation adds them to the trace, and checks its invariants."""
         ticks, self._unreported_ticks = self._unreported_ticks, []
-        for batch, tick in ticks:
+        while ticks:
+            batch, tick = ticks.pop(0)
             self.tick_count += 1
             self.safe_step = batch.step
-            self.sim.ticked(self, batch, tick)
+            if ticks:
+                self._tell_earlier_tick(batch, tick, [later_tick for _, later_tick in ticks])
+            else:
+                self.sim.ticked(self, batch, tick)
         if self._find_difference is not None and (difference := self._find_difference()) is not None:
             self.sim.fail(difference, self)
+
+    def _tell_earlier_tick(self, batch: TickBatch, tick: Tick, later_ticks: Sequence[Tick]) -> None:
+        """Report a tick that is not the last of its group commit. Meanwhile, the node shows the rows that it had after this tick."""
+        machine = self.machine
+        machine.committed = EarlierRows(machine, tick, later_ticks)
+        try:
+            self.sim.ticked(self, batch, tick)
+        finally:
+            machine.committed = None
 
     def on_disk(self) -> dict[str, list[PlainRow]] | None:
         """Return the durable rows that a restart would find, by table. Return None if the node has no disk, or the disk is damaged."""
@@ -620,6 +642,25 @@ class SimDriver(Driver):
         This flag is part of the node's state, so the fingerprint of the state includes it.
         """
         return self._consequential
+
+    @property
+    def has_turn(self) -> bool:
+        """Whether a turn is scheduled, so that the driver is about to tick."""
+        return self._turn_scheduled
+
+    def turn(self) -> None:
+        """Take a turn as in production. First read the frames that have found the node busy."""
+        if self._node.variations is not None and not self.stopped:
+            self._node.variations.before_turn()
+        super().turn()
+
+    def _run_due_tick(self) -> bool:
+        """Run a tick as in production, unless a variation ends the group commit before it."""
+        if self._needs_sync and (variations := self._node.variations) is not None:
+            is_ready = self.mailbox.size or self.machine.has_input() or (self._consequential and self.machine.pending())
+            if is_ready and variations.ends_group_commit(self._node.computed_tick_count):
+                return False
+        return super()._run_due_tick()
 
     def resume_after_tick(self, mailbox: Sequence[tuple[str, PlainRow]]) -> None:
         """Continue a node from an incident (a recording), in which the node has already run its first tick.

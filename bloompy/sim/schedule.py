@@ -22,6 +22,9 @@ Saved replay tokens contain `kind`, `at` and `value` of each decision, so these 
 | jump                   | node, number of jump                | [time, skew after the jump, new speed or None]           |
 | rot                    | node, incarnation                   | position of the byte                                     |
 | disk                   | node, number of fsync               | [error message, seconds down or None]                    |
+| busy                   | sender, receiver, number of frame   | the longest wait, in seconds                             |
+| split                  | sender, receiver, number of frame   | how many ticks the frame misses                          |
+| fsync                  | node, number of tick                | True                                                     |
 | draw                   | number of the test's random choice  | the chosen integer                                       |
 | skip                   | number of the test's operation      | True                                                     |
 """
@@ -39,7 +42,7 @@ from typing import Any, TypeAlias
 
 from attrs import field, frozen
 
-from bloompy.base.human_readable_text import time_text
+from bloompy.base.human_readable_text import counted, time_text
 from bloompy.base.notebook_cells import print_as_text
 from bloompy.errors import UsageError
 
@@ -52,6 +55,8 @@ _ANY_VERSION_PREFIX = re.compile(r"bloompy\d+:")
 """Matches the prefix of a replay token of any version."""
 _MAX_TOKEN_BYTES = 16 * 1024 * 1024
 """The limit for the decompressed size of a replay token."""
+VARIATIONS = ("busy", "split", "fsync")
+"""The kinds of decisions that a real node makes without any fault: which frames share a tick, and where an fsync falls."""
 _NON_FAULT_KINDS = ("draw", "skip", "link")
 """The kinds of decisions that still apply after `calm`: the choices of the test, and the latencies of links."""
 
@@ -62,7 +67,7 @@ class Decision:
 
     Attributes:
         kind: "drop", "duplicate", "delay", "corrupt", "link", "partition", "crash", "pause", "skew", "drift", "jump", "rot", "disk",
-            "draw" or "skip".
+            "busy", "split", "fsync", "draw" or "skip".
         at: the point in the run. For the first four kinds, this is the sender, the receiver, and the frame's number on their link, from 1.
             The module docstring lists the points of the other kinds.
         value: the details, such as the length of a pause.
@@ -74,8 +79,8 @@ class Decision:
 
     @property
     def is_fault(self) -> bool:
-        """Whether this decision is a fault. Random choices of the test, latencies of links and delays of frames do not count."""
-        return self.kind not in _NON_FAULT_KINDS and self.kind != "delay"
+        """Whether this decision is a fault. Random choices of the test, latencies of links, delays and `VARIATIONS` do not count."""
+        return self.kind not in (*_NON_FAULT_KINDS, *VARIATIONS, "delay")
 
     @property
     def words(self) -> str:
@@ -210,6 +215,7 @@ class DecisionLog:
     Attributes:
         draws: the generator, or None if nothing is drawn. Callers may draw from it themselves, and record the result with `note`.
         is_calm: whether `calm` has ended the faults.
+        has_variations: whether the run may have `VARIATIONS`. A caller that prescribes them must set this before it adds nodes.
     """
 
     def __init__(self, schedule: Schedule | None, random: Random | None) -> None:
@@ -223,6 +229,7 @@ class DecisionLog:
         self._prescribed: dict[tuple[str, Point], Any] = {}
         self._scheduled_kinds = frozenset(kind for kind, _ in self._given)
         self.is_calm = False
+        self.has_variations = not self._scheduled_kinds.isdisjoint(VARIATIONS)
 
     def calm(self) -> None:
         """Make `decide` return the default for every fault from now on."""
@@ -370,6 +377,9 @@ _DESCRIBERS: dict[str, Callable[[Point, Any], str]] = {
     "jump": _jump_text,
     "rot": lambda at, value: f"a bit flips on the disk of {at[0]} before its {nth(int(at[1]) - 1)} restart",
     "disk": _disk_error_text,
+    "busy": lambda at, value: f"{_frame_text(at)} finds {at[1]} busy for up to {time_text(value)}, and shares a tick with any new input",
+    "split": lambda at, value: f"{_frame_text(at)} just misses {counted(int(value), 'tick')} of {at[1]}",
+    "fsync": lambda at, value: f"{at[0]} fsyncs between its {nth(at[1])} tick and the next one",
     "draw": lambda at, value: f"draw {at[0]} of the test gives {value}",
     "skip": lambda at, value: f"operation {at[0]} of the test is left out",
 }

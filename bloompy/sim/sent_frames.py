@@ -7,8 +7,8 @@ from collections.abc import Iterable
 from bloompy.recording.trace_events import Event
 from bloompy.sim.schedule import Decision
 
-FRAME_FAULTS = frozenset({"corrupt", "delay", "drop", "duplicate"})
-"""The kinds of faults that hit a single frame."""
+FRAME_FAULTS = frozenset({"busy", "corrupt", "delay", "drop", "duplicate", "split"})
+"""The kinds of faults and variations that hit a single frame."""
 
 
 class SentFrames:

@@ -14,6 +14,7 @@ Read the modules in this order:
 5. `simulation.py` is a simulation that observes its nodes, and carries out a plan. `triggers.py` decides when each fault is due.
 6. `injector.py` begins a fault. `targets.py` chooses its nodes, and `fault_durations.py` its length.
 7. `outages.py` and `frame_delivery_faults.py` have the classes of the running faults.
+   `variation_chooser.py` varies which frames share a tick, and where an fsync falls.
 8. `situations.py` notes what a run has reached, with the help of `peer_standings.py`. `bloompy.search.archive` goes on from there.
 
 All faults become ordinary decisions in the run's schedule, so replays and shrinking do not depend on this package.

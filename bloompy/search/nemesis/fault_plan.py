@@ -135,6 +135,7 @@ class FaultPlan:
         overtaking_wait_s: how long a frame that `focus` delays or duplicates waits at most for other input to overtake it. With 0, such a
             frame is late by a random time instead.
         extreme_clocks: whether each clock is as wrong as the mix allows.
+        has_variations: whether the run varies which frames share a tick, and where an fsync falls.
         exposed_s: for how many seconds faults were possible in the first run.
         has_timetable: whether faults will be possible for about as long in this run.
         frames: how many frames the first run sent while faults were possible.
@@ -148,6 +149,7 @@ class FaultPlan:
     focus: Mapping[str, Mapping[str, float]] = field(factory=dict)
     overtaking_wait_s: float = 0.0
     extreme_clocks: bool = False
+    has_variations: bool = False
     exposed_s: float = 0.0
     has_timetable: bool = False
     frames: int = 0

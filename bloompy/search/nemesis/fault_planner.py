@@ -36,6 +36,9 @@ _OVERTAKE_CHANCE = 0.5
 _OVERTAKING_WAITS_S = {0.1: 2, 0.3: 1, 1.0: 1}
 """The shares of the times for which those frames wait at most. After a long wait, the receiver may have given up on a frame."""
 
+_VARIATIONS_CHANCE = 0.4
+"""The chance that a run after the catch-up runs varies which frames share a tick, and where an fsync falls."""
+
 _CATCH_UP_RUNS = 3
 """The number of catch-up runs, which follow the first run.
 
@@ -93,6 +96,7 @@ class FaultPlanner:
             background=background,
             focus=focus,
             extreme_clocks=random.random() < 0.5,
+            has_variations=statistics.runs > _CATCH_UP_RUNS and Random(f"{seed} has variations").random() < _VARIATIONS_CHANCE,
             exposed_s=statistics.first.exposed_s,
             has_timetable=statistics.has_timetable,
             frames=statistics.first.frames.total(),

@@ -23,6 +23,7 @@ from bloompy.search.nemesis.targets import TargetChooser
 from bloompy.search.nemesis.tick_novelty import RecentTicks
 from bloompy.search.nemesis.tick_signatures import TickSignature, TickSignatureReader
 from bloompy.search.nemesis.triggers import FaultTriggers
+from bloompy.search.nemesis.variation_chooser import VariationChooser
 from bloompy.sim.core.manual_faults import Restart
 from bloompy.sim.faults import Faults
 from bloompy.sim.network import Link, SimFrame
@@ -68,6 +69,10 @@ class NemesisSimulation(Simulation):
         self._weights = plan.weights
         self._branches = list(plan.branches)  # The branches that the run has not reached yet.
         self._exposed_ticks = 0
+        self._variations: VariationChooser | None = None
+        if plan.has_variations:
+            self._decisions.has_variations = True
+            self._variations = VariationChooser(seed, self._decisions, self.network.default_latency_s, plan.frames)
         self.network.on_send = self._frame_sent
 
     def run_statistics(self) -> RunStatistics:
@@ -195,6 +200,8 @@ class NemesisSimulation(Simulation):
                 self._run_statistics.frames[channel] += 1
             self._targets.record_send(frame)
             self._frame_faults.on_send(frame, link)
+            if self._variations is not None:
+                self._variations.on_send(frame, link)
 
     def _deliver(self, frame: SimFrame) -> None:
         self._targets.record_arrival(frame)
@@ -223,6 +230,8 @@ class NemesisSimulation(Simulation):
             statistics.ticks_by_node[node.address, signature] += 1
         else:
             self._follow_plan(node, tick, signature, self._weights)
+        if self._variations is not None:
+            self._variations.on_tick(node)
 
     def _follow_plan(self, node: SimHost, tick: Tick, signature: TickSignature, weights: TickWeights) -> None:
         """Do what the plan has for a tick: branch, note situations, let late frames arrive, and begin or end faults."""

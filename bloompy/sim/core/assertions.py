@@ -15,6 +15,8 @@ class Assertions(VirtualCluster):
     def always(self, check: Callable[[], object], name: str | None = None) -> Callable[[], object]:
         """Check a condition after every tick of any node.
 
+        Ticks that share an fsync are checked after that fsync, one by one. The function sees the rows that the node had after each.
+
         Args:
             check: a function without arguments. The run fails if the function returns False or rows, or raises an error.
                 The run continues if the function returns True, None or no rows.

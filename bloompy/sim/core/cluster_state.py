@@ -33,6 +33,7 @@ from bloompy.sim.network import Network, SimFrame
 from bloompy.sim.node import SimNode
 from bloompy.sim.node_faults import NodeFaults
 from bloompy.sim.node_host import IncidentNodeStart, Make, SimHost
+from bloompy.sim.node_variations import NodeVariations
 from bloompy.sim.replica_comparison import DIFFERENT_REPLICAS, FindDifference, ReplicaComparison
 from bloompy.sim.schedule import DecisionLog, Schedule
 from bloompy.sim.tasks import Task, Work
@@ -212,6 +213,8 @@ class VirtualCluster:
         host.batch = batch
         host.start = start
         host.stand_in = stand_in
+        if self._decisions.has_variations and not stand_in:
+            host.variations = NodeVariations(address, self.network, self._decisions, host.take_frame)
         if start is not None:
             # The clock of the node continues from its recorded time.
             host.own_clock.set(start.now - self.now)
@@ -467,5 +470,7 @@ class VirtualCluster:
         if node is None:
             self.network.lose(frame, "there is no such node")
             self.audit.no_receiver(frame.source, frame.destination, frame.channels)
+        elif node.variations is not None and node.up:
+            node.variations.take_frame(frame, node.driver.has_turn or node.front.has_turn)
         else:
             node.take_frame(frame)
