@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from bloompy.analysis.dependencies import expressions
+from bloompy.analysis.transient_collections import reads
 from bloompy.ir.nodes import Clause, Exists, Field, Get, Lookup, Member, Program, RowVariable, Rule, Scan
 
 
@@ -23,6 +24,11 @@ def timer_columns_read(program: Program, rule: Rule) -> set[tuple[str, str]]:
     for scan in (scan for body in bodies for scan in _unpacking_scans(body) if scan.collection in timers):
         columns |= {(scan.collection, name) for name, target in zip(timers[scan.collection], scan.target, strict=False) if target != "_"}
     return columns
+
+
+def reads_clock(program: Program) -> bool:
+    """Return whether any rule reads `self.now`, or the time of a timer."""
+    return reads(program, "now") or any(column == "time" for rule in program.rules for _, column in timer_columns_read(program, rule))
 
 
 def _unpacking_scans(body: tuple[Clause, ...]) -> Iterator[Scan]:
