@@ -1,6 +1,9 @@
-"""Finds the causes of a failing run, for the sections "what goes wrong" and "why" of its report.
+"""Finds the causes of a failing run, for its report, its picture and its page.
 
-- `explanation.py` calls the other modules. Begin here.
+- `diagnosis.py` selects the rows and changes to show. Begin here.
+- `run_steps.py` reads the trace as steps, `step_ranking.py` ranks them, and `step_text.py` words them.
+- `wrong_rows.py` says which rows are wrong, and `near_misses.py` finds the rule that nearly put one right.
+- `explanation.py` asks why a row exists or is missing, with the help of the modules below.
 - `failed_assertions.py` finds the row that made an `assert` false.
 - `violating_replies.py` finds the reply that a history checker rejected.
 - `poison_messages.py` explains a message that made a tick fail.

@@ -3,18 +3,23 @@
 A moment is one thing that happens at one node, such as a tick or a crash. The focus is the moment to explain, usually the failure.
 If there are too many moments, we select them by priority. The focus has the highest priority. Next come faults, starts, stops and client
 calls. Then come the causes of the focus, nearest first, and finally all other moments, latest first.
+
+The diagram of a failed test shows the events that its report has selected (`bloompy/failures/diagnosis.py`).
 """
 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from attrs import frozen
 
 from bloompy.pictures.spacetime_model import DiagramModel, DiagramMoment
 
 _ESSENTIAL = frozenset({"failure", "crash", "restart", "fault", "stop", "start", "operation"})
+
+_SHORT_RUN = 40
+"""A run with at most this many moments is shown whole, whatever its report has selected."""
 
 
 @frozen
@@ -31,7 +36,9 @@ class OmittedMoments:
     count: int
 
 
-def choose(story: DiagramModel, limit: int, focus: int | None = None) -> list[DiagramMoment | OmittedMoments]:
+def choose(
+    story: DiagramModel, limit: int, focus: int | None = None, selected: Collection[int] = ()
+) -> list[DiagramMoment | OmittedMoments]:
     """Return the moments to show, in order, with an `OmittedMoments` for each gap.
 
     Idle ticks are dropped without marking a gap, because the reader can see that the tick numbers jump.
@@ -40,12 +47,22 @@ def choose(story: DiagramModel, limit: int, focus: int | None = None) -> list[Di
     Args:
         limit: how many moments to select. The result may have more, because we never leave a gap of just one moment.
         focus: the number of the event to explain. By default, the focus is the first failure, or else the last moment.
+        selected: the numbers of the events to show, unless the run is short or there is a `focus`. Faults are always shown.
     """
     wanted = {moment.index for moment in story.moments if not moment.idle or moment is story.moments[-1]}
+    if selected and focus is None and len(wanted) > _SHORT_RUN:
+        wanted = {moment.index for moment in story.moments if moment.index in wanted and _is_selected(moment, selected)}
     if len(wanted) > limit:
         ranked = [moment.index for moment in _ranked(story, focus) if moment.index in wanted]
         wanted = set(ranked[:limit])
     return list(_with_gaps(story, wanted))
+
+
+def _is_selected(moment: DiagramMoment, selected: Collection[int]) -> bool:
+    """Return whether a moment is selected, is a fault, or is the loss of a message from a selected moment."""
+    if moment.kind == "lost":
+        return any(arrow.begin is not None and arrow.begin.first_no in selected for arrow in moment.arrivals)
+    return moment.first_no in selected or (moment.kind in _ESSENTIAL and moment.kind != "operation")
 
 
 def causes(moment: DiagramMoment) -> list[DiagramMoment]:

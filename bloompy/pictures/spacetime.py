@@ -45,6 +45,7 @@ class SpaceTime:
         programs: the compiled program of each node, by address. By default, the programs come from the trace.
         partitions: the partitions to shade. By default, they come from the trace.
         width: the width of the picture in pixels. The default of 760 fits into a notebook. A picture of many nodes is wider.
+        selected: the numbers of the events to show of a long run, besides its faults.
     """
 
     def __init__(
@@ -58,6 +59,7 @@ class SpaceTime:
         programs: Mapping[str, Program] | None = None,
         partitions: Iterable[Partition] | None = None,
         width: float = WIDTH,
+        selected: Iterable[int] = (),
     ) -> None:
         node_programs = programs if programs is not None else getattr(events, "programs", None)
         cuts = partitions if partitions is not None else getattr(events, "partitions", ())
@@ -65,10 +67,13 @@ class SpaceTime:
         self._limit = limit
         self._focus = focus
         self._width = width
+        self._selected = frozenset(selected)
 
     def svg(self) -> str:
         """Return the diagram as an SVG document. You can also put it into HTML."""
-        return draw(self.story, lines_of(self.story, choose(self.story, self._limit or SHOWN_MOMENTS, self._focus)), self._width)
+        return draw(
+            self.story, lines_of(self.story, choose(self.story, self._limit or SHOWN_MOMENTS, self._focus, self._selected)), self._width
+        )
 
     def page(self, caption: str = "Space-time diagram") -> str:
         """Return the diagram as a complete HTML page."""
@@ -81,7 +86,7 @@ class SpaceTime:
             width: how many columns the text can have.
             ascii: use only ASCII characters.
         """
-        lines = lines_of(self.story, choose(self.story, self._limit or SHOWN_LINES, self._focus))
+        lines = lines_of(self.story, choose(self.story, self._limit or SHOWN_LINES, self._focus, self._selected))
         return TextDiagram(self.story, lines, width, ascii).text()
 
     def summary(self) -> str:

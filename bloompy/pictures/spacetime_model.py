@@ -79,6 +79,7 @@ class DiagramMoment:
         text: a description to show beside the moment.
         before: the previous moment at the same node.
         changes: the rows that a tick inserted (+) or deleted (-), as text.
+        first_no: the number of the event that began the moment.
     """
 
     index: int
@@ -93,6 +94,7 @@ class DiagramMoment:
     text: str = ""
     before: DiagramMoment | None = field(default=None, repr=False)
     changes: list[str] = Factory(list)
+    first_no: int = 0
 
     @property
     def note(self) -> str:
@@ -331,6 +333,7 @@ class DiagramBuilder:
         """Append a moment for an event, and return the moment. `node` overrides the event's node."""
         where = event.node if node is None else node
         moment = DiagramMoment(len(self.moments), event.no, event.time, where, kind, event.step, event.incarnation, text=one_line(text))
+        moment.first_no = event.no
         self.moments.append(moment)
         if where:
             moment.before = self.last.get(where)

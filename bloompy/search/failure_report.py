@@ -1,25 +1,30 @@
 """Builds the report of a failing run.
 
 A *schedule* records the faults and random choices of a run. *Shrinking* removes as many of them as possible, while the run still fails.
-The report lists the remaining faults, draws a space-time diagram, explains the rows behind the failure, and says how to repeat the run.
+The report says which rows are wrong, which faults and inputs that takes, which changes led there, and how to repeat the run.
+The text has a limited length. The derivations and the space-time diagram get the lines that the changes leave over.
 """
 
 from __future__ import annotations
 
 import shutil
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from types import TracebackType
 
 from attrs import field, frozen
 
+from bloompy.base.human_readable_text import short_place
 from bloompy.base.markup import result_cards
-from bloompy.base.markup.value_format import one_line
+from bloompy.base.markup.value_format import cut, one_line
 from bloompy.base.notebook_cells import print_as_text, shows_html
-from bloompy.errors import NodeStopped, OutcomeMissing
+from bloompy.errors import InvariantViolation, NodeStopped, OutcomeMissing
 from bloompy.failures import fault_descriptions
+from bloompy.failures.diagnosis import MAX_FAULT_LINES, Diagnosis, report_length
 from bloompy.failures.explanation import why_lines
+from bloompy.failures.step_text import WIDTH
 from bloompy.search import run_display
-from bloompy.search.running import Outcome
+from bloompy.search.passing_twin import diagnosis_of
+from bloompy.search.running import Outcome, Test
 from bloompy.search.shrinking import Shrunk
 from bloompy.sim.address_names import AddressNames
 from bloompy.sim.schedule import Decision, Schedule
@@ -28,6 +33,9 @@ from bloompy.user_code.ownership import is_core_frame
 
 REPORT = "bloompy_report"
 """The name of the attribute in which an exception carries its `Report`."""
+
+_LEAST_WHY_LINES = 4
+"""A derivation that is cut to fewer lines says nothing."""
 
 _DOWN = "{} was down"
 _PAUSED = "{} was paused"
@@ -55,6 +63,9 @@ class Report:
         call: the Python call that repeats the run, if no test function does.
         is_failure: False for a run that only shows an example. Its report has no section about faults.
         picture: the space-time diagram as HTML. It is drawn only in a notebook.
+        error: the first line of the run's error, or "" if `origin` has it.
+        diagnosis: the wrong rows, and the changes that led to them. The run of a model has none, and its text is not limited in length.
+        folded: a sentence that says how to see what the trace leaves out, or "".
     """
 
     origin: str
@@ -73,6 +84,9 @@ class Report:
     call: str = ""
     is_failure: bool = True
     picture: str = field(default="", repr=False, eq=False)
+    error: str = ""
+    diagnosis: Diagnosis = field(factory=Diagnosis, repr=False)
+    folded: str = ""
 
     def __str__(self) -> str:
         return "\n".join(self._lines())
@@ -87,36 +101,51 @@ class Report:
     def _sections(self) -> str:
         """Return the sections of the report as HTML."""
         return result_cards.run_sections(
+            wrong=self.diagnosis.wrong,
+            changes=self.diagnosis.changes,
             faults=[line.removeprefix("  ") for line in self._fault_lines()] if self.is_failure else [],
             picture=self.picture or result_cards.text_picture(self.diagram),
-            why=self.why,
+            why=(*self.diagnosis.near_miss, *self.why),
             final_state=self.final_state,
             again=self.again if self.word else "",
         )
 
-    def _lines(self) -> Iterator[str]:
-        """Yield the lines of the report. Sections without content are left out."""
-        yield one_line(self.origin)
-        if self.shrunk:
-            yield one_line(self.shrunk)
-        if self.is_failure:
-            yield from ("", "what goes wrong:", *self._fault_lines())
-        if self.diagram:
-            yield from ("", "what happens:", self.diagram)
-        if self.why:
-            yield from ("", "why:", *self.why)
-        if self.final_state:
-            yield from ("", "at the end:", *self.final_state)
-        if self.word:
-            yield from ("", "again:", f"  {self.again}")
-        if self.page:
-            yield from ("", f"as a page: {self.page}")
+    def _lines(self) -> list[str]:
+        """Return the lines of the report. Sections without content are left out."""
+        diagnosis = self.diagnosis
+        head = [
+            *(one_line(line) for line in (self.origin, self.shrunk) if line),
+            *_section("what is wrong", [f"  {line}" for line in (self.error, *diagnosis.wrong) if line]),
+            *_section("what it takes", list(self._fault_lines()) if self.is_failure else []),
+            *_section(f"what led there ({diagnosis.legend})", diagnosis.changes),
+        ]
+        tail = [
+            *([self.folded] if self.folded else []),
+            *_section("at the end", self.final_state),
+            *_section("again", [f"  {self.again}"] if self.word else []),
+        ]
+        why = _section("why", [*diagnosis.near_miss, *self.why])
+        diagram = _section("what happens", self.diagram.splitlines())
+        if diagnosis.changes:
+            room = report_length(self.schedule) - len(head) - len(tail) - 1  # The last line names the page.
+            if room < min(len(why), len(diagnosis.near_miss) + _LEAST_WHY_LINES + 2):
+                why = _section("why", diagnosis.near_miss)
+            elif room < len(why):
+                why = [*why[: room - 1], "  …"]
+            if room < len(why) + len(diagram):
+                diagram = []
+        return [*head, *diagram, *why, *tail, *([f"as a page: {self.page}"] if self.page else [])]
 
     def _fault_lines(self) -> Iterator[str]:
-        """Yield the lines of the section "what goes wrong"."""
+        """Yield the lines of the section "what it takes"."""
         faults = [one_line(line) for line in self.faults or fault_lines(self.schedule)] or ["nothing: the test fails without faults"]
-        yield from (f"  {number}. {line}" if len(faults) > 1 else f"  {line}" for number, line in enumerate(faults, 1))
-        yield from _test_decision_lines(self)
+        lines = [f"  {number}. {line}" if len(faults) > 1 else f"  {line}" for number, line in enumerate(faults, 1)]
+        if self.diagnosis.changes and len(lines) > MAX_FAULT_LINES:
+            lines[MAX_FAULT_LINES - 2 : -1] = ["  …"]
+        yield from lines
+        if self.diagnosis.has_twin:
+            yield f"  without {'the last of these' if len(faults) > 1 else 'this'}, the run passes"
+        yield from [f"  {line}" for line in self.diagnosis.inputs] or _test_decision_lines(self)
         if self.note:
             yield f"  note: {one_line(self.note)}"
 
@@ -128,12 +157,18 @@ class Report:
         return self.call or f'bloompy.testing.replay({self.test}, "{self.word}")'
 
 
+def _section(title: str, lines: Sequence[str]) -> list[str]:
+    return [f"{title}:", *lines] if lines else []
+
+
 def fault_lines(schedule: Schedule) -> list[str]:
     """Return a line for each fault of a schedule. The test's own random choices and skipped operations are left out."""
     return [decision.words for decision in schedule.decisions if decision.kind not in ("skip", "draw")]
 
 
-def report_of(outcome: Outcome, origin: str, test: str, *, shrunk: str = "", under_pytest: bool = False) -> Report:
+def report_of(
+    outcome: Outcome, origin: str, test: str, *, shrunk: str = "", under_pytest: bool = False, function: Test | None = None
+) -> Report:
     """Build the report of a failing run.
 
     Args:
@@ -142,7 +177,9 @@ def report_of(outcome: Outcome, origin: str, test: str, *, shrunk: str = "", und
         test: pytest's id of the test, or the name of its function.
         shrunk: a sentence that says what shrinking did.
         under_pytest: whether to show a pytest command that repeats the run. Otherwise a Python call is shown.
+        function: the test itself. With it, the report compares the run with one that lacks the last fault.
     """
+    diagnosis = diagnosis_of(outcome, function)
     skipped = sum(decision.kind == "skip" for decision in outcome.schedule.decisions)
     with_node_names = AddressNames.of(outcome.sim).text
     return Report(
@@ -152,12 +189,26 @@ def report_of(outcome: Outcome, origin: str, test: str, *, shrunk: str = "", und
         word=outcome.word,
         test=test,
         operations=(outcome.sim.operation_count, skipped),
-        diagram=diagram_of(outcome.sim, outcome.error),
-        picture=run_display.picture_html(outcome.sim, outcome.error) if shows_html() else "",
+        error=_headline(outcome),
+        diagnosis=diagnosis,
+        folded=outcome.sim.notes.folded_log_note(),
+        diagram=run_display.diagram_of(outcome.sim, outcome.error, diagnosis).text(report_width()) if len(outcome.sim.trace) else "",
+        picture=run_display.picture_html(outcome.sim, outcome.error, diagnosis) if shows_html() else "",
         why=tuple(map(with_node_names, why_lines(outcome.sim, outcome.error))),
         faults=tuple(map(with_node_names, fault_descriptions.describe_faults(outcome.schedule, outcome.sim))),
         under_pytest=under_pytest,
     )
+
+
+def _headline(outcome: Outcome) -> str:
+    """Return the first line of a run's error. The place of an invariant loses its folders."""
+    if outcome.error is None:
+        return ""
+    line = run_display.error_text(outcome.sim, outcome.error).partition("\n")[0]
+    if isinstance(outcome.error, InvariantViolation):
+        place = outcome.error.rule.partition(" at ")[2]
+        line = line.replace(place, short_place(place))
+    return cut(line, 2 * WIDTH)
 
 
 def unfinished_fault_note(first: Outcome, shrunk: Outcome) -> str:
@@ -203,14 +254,6 @@ def shrinking_summary(shrunk: Shrunk) -> str:
     return shrunk._summary
 
 
-def diagram_of(sim: Simulation, error: BaseException | None = None) -> str:
-    """Return the space-time diagram of a simulation as text, as wide as the terminal. Return "" if the simulation has no trace."""
-    if not len(sim.trace):
-        return ""
-    diagram = run_display.diagram_of(sim, error).text(report_width())
-    return f"{diagram}\n{note}" if (note := sim.notes.folded_log_note()) else diagram
-
-
 def report_width() -> int:
     """Return how many columns a report may have: those of the terminal, within sensible limits."""
     return max(60, min(shutil.get_terminal_size((110, 24)).columns, 160))
@@ -245,7 +288,7 @@ def _traceback_without_bloompy(error: BaseException) -> TracebackType | None:
 
 
 def _test_decision_lines(report: Report) -> Iterator[str]:
-    """Yield the lines about the test's own decisions: the operations that shrinking left out, and the random choices."""
+    """Yield the operations that shrinking left out, and the test's random choices. They stand in if the trace has no inputs."""
     total, skipped = report.operations
     decisions = report.schedule.decisions
     # For a draw or a skip, `at[0]` is the number of the random choice or of the operation.

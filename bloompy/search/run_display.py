@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from bloompy.base.markup import result_cards
 from bloompy.errors.rule_notes import rule_lines
+from bloompy.failures.diagnosis import Diagnosis, diagnose
 from bloompy.failures.explanation import why_lines
 from bloompy.failures.fault_descriptions import describe_faults
 from bloompy.pictures.spacetime import SpaceTime
@@ -19,16 +20,16 @@ def error_text(sim: SimulationCore, error: BaseException) -> str:
     return AddressNames.of(sim).text("\n".join([message, *(note for note in notes if note not in message)]))
 
 
-def diagram_of(sim: SimulationCore, error: BaseException | None) -> SpaceTime:
+def diagram_of(sim: SimulationCore, error: BaseException | None, diagnosis: Diagnosis) -> SpaceTime:
     """Return the space-time diagram of a run that has a trace. `error` is the error that ended the run."""
     naming = AddressNames.of(sim)
     failure = None if error is None else naming.text(f"{type(error).__name__}: {error}")
-    return SpaceTime(naming.trace(sim.trace), failure=failure)
+    return SpaceTime(naming.trace(sim.trace), failure=failure, selected=diagnosis.events)
 
 
-def picture_html(sim: SimulationCore, error: BaseException | None) -> str:
+def picture_html(sim: SimulationCore, error: BaseException | None, diagnosis: Diagnosis) -> str:
     """Return the space-time diagram of a run as HTML, or "" if the run has no trace."""
-    return diagram_of(sim, error)._repr_html_() + result_cards.remarks(sim.notes.folded_log_note()) if len(sim.trace) else ""
+    return diagram_of(sim, error, diagnosis)._repr_html_() + result_cards.remarks(sim.notes.folded_log_note()) if len(sim.trace) else ""
 
 
 def run_html(sim: SimulationCore, schedule: Schedule, error: BaseException | None, token: str = "") -> str:
@@ -37,9 +38,12 @@ def run_html(sim: SimulationCore, schedule: Schedule, error: BaseException | Non
     faults = [with_node_names(line) for line in describe_faults(schedule, sim)]
     if error is not None and not faults:
         faults = ["nothing: the test fails without faults"]
+    diagnosis = diagnose(sim, error)
     return result_cards.run_sections(
-        faults=faults,
-        picture=picture_html(sim, error),
-        why=[] if error is None else [with_node_names(line) for line in why_lines(sim, error)],
+        wrong=diagnosis.wrong,
+        faults=[*faults, *diagnosis.inputs],
+        changes=diagnosis.changes,
+        picture=picture_html(sim, error, diagnosis),
+        why=[] if error is None else [*diagnosis.near_miss, *map(with_node_names, why_lines(sim, error))],
         again=token and f'bloompy.testing.replay(test, "{token}")',
     )

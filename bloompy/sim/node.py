@@ -116,6 +116,8 @@ class SimNode:
             return getattr(host, name)
         if not host.up:
             raise NodeStopped(f"{host.address} is down", hint="restart() it first, or ask only nodes that are `up`")
+        if host.sim.notes.is_on:
+            host.sim.notes.read(host.address, name)
         return getattr(program, name)
 
     def __dir__(self) -> list[str]:

@@ -32,6 +32,8 @@ class TraceWriter:
 
     Attributes:
         is_on: whether events are recorded. If not, a caller need not build the text of an event.
+        reads: for each (address, attribute) of a program that the test has read, how many events the trace had at the last read.
+        reads_at_failure: what the test had read between the last failure and the event before. A failed `always` has read these.
     """
 
     def __init__(self, trace: Trace, agenda: CallQueue, nodes: Mapping[str, SimHost], keep: bool) -> None:
@@ -39,6 +41,8 @@ class TraceWriter:
         self._agenda = agenda
         self._nodes = nodes
         self.is_on = keep
+        self.reads: dict[tuple[str, str], int] = {}
+        self.reads_at_failure: list[tuple[str, str]] = []
         # The number and the rows of the frame that was decoded last. Consecutive events are often about the same frame.
         self._last_decoded: tuple[int, Rows] = (0, {})
 
@@ -109,9 +113,18 @@ class TraceWriter:
             replica_set = self._nodes[node].shown_as if node in self._nodes else None
             self._append_event("fault", node if replica_set is None or replica_set.show_log else replica_set.address, text)
 
+    def read(self, address: str, name: str) -> None:
+        """Note that the test reads an attribute of a node's program. This is not an event."""
+        self.reads[address, name] = len(self._events)
+
+    def latest_reads(self) -> list[tuple[str, str]]:
+        """Return each (address, attribute) that the test has read since the last event."""
+        return [place for place, event_count in self.reads.items() if event_count == len(self._events)]
+
     def failure(self, error: BaseException) -> None:
         """Record the error that ends the run."""
         if self.is_on:
+            self.reads_at_failure = self.latest_reads()
             name = type(error).__name__
             event = self._append_event("fault", "", f"{name}: {getattr(error, 'message', error)}")
             event.rows = {"failure": [(name,)]}

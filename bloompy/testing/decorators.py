@@ -473,7 +473,7 @@ def _reported_error(
     error = outcome.error
     assert error is not None
     shrinking = failure_report.shrinking_summary(shrunk) if shrunk is not None else ""
-    report = failure_report.report_of(outcome, origin, name, shrunk=shrinking, under_pytest=session.under_pytest)
+    report = failure_report.report_of(outcome, origin, name, shrunk=shrinking, under_pytest=session.under_pytest, function=test)
     report = evolve(report, note=failure_report.unfinished_fault_note(shrunk.before, outcome) if shrunk is not None else "")
     report = evolve(report, page=session.show(test, outcome, report, shrunk))
     setattr(error, failure_report.REPORT, report)

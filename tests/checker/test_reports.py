@@ -216,7 +216,7 @@ def example():
 
 def test_an_example_has_a_diagram_and_reasons_but_no_word_of_failure():
     report = str(example().report())
-    assert report.startswith("wanted: it is true after 2 steps\n\nwhat happens:\n")
+    assert report.startswith("wanted: it is true after 2 steps\nwhat happens:\n")
     assert "\nwhy:\n  last('x', ''), tick 3 of b (step 2)" in report
     assert re.findall("fail|wrong|✗|again", report) == []
 

@@ -47,19 +47,30 @@ def _wrapping_line(line: str) -> str:
 
 
 def run_sections(
-    *, faults: Sequence[str] = (), picture: str = "", why: Sequence[str] = (), final_state: Sequence[str] = (), again: str = ""
+    *,
+    wrong: Sequence[str] = (),
+    changes: Sequence[str] = (),
+    faults: Sequence[str] = (),
+    picture: str = "",
+    why: Sequence[str] = (),
+    final_state: Sequence[str] = (),
+    again: str = "",
 ) -> str:
     """Return the sections about one run. Sections without content are left out.
 
     Args:
-        faults: the lines that say what goes wrong.
+        wrong: the lines that say which rows are wrong.
+        changes: the lines of the steps that led to the failure.
+        faults: the lines that say which faults and inputs the failure takes.
         picture: the space-time diagram, as markup.
         why: the lines that explain the rows behind the failure.
         final_state: the lines that list the last rows of all nodes.
         again: the text that repeats the run.
     """
     sections = (
-        ("what goes wrong", text_block(faults), True),
+        ("what is wrong", text_block(wrong), True),
+        ("what it takes", text_block(faults), True),
+        ("what led there", text_picture("\n".join(changes)), True),
         ("what happens", picture, True),
         ("why", text_picture("\n".join(map(printable, why))), True),
         ("at the end", text_block(final_state), False),

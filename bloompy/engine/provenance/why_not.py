@@ -108,6 +108,12 @@ def why_not(
     return search.explain_missing(prover, collection, values, tick, DEPTH)
 
 
+def attempt_in_tick(prover: Prover, rule: Rule, row: PlainRow, tick: int) -> Attempt:
+    """Return how close a rule came in one tick to inserting a row, or to deleting it if the rule deletes."""
+    values = [row[i] for i in prover.program.schemas[rule.head].key_indexes] if rule.by_key else row
+    return WhyNotSearch(SingleNodeMessages())._try_rule(prover, rule, dict(enumerate(values)), tick, "rule", "").attempt
+
+
 class _Trial(NamedTuple):
     """An `Attempt`, plus the context that the search needs to ask about the row that stopped the rule.
 

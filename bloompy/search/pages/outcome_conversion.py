@@ -8,6 +8,7 @@ from attrs import evolve
 
 from bloompy.errors import UsageError
 from bloompy.program import Bloom
+from bloompy.search.passing_twin import diagnosis_of
 from bloompy.search.running import Outcome, Test, traced
 from bloompy.search.shrinking import Shrunk
 from bloompy.sim.core.simulation import SimulationCore
@@ -33,7 +34,8 @@ def case_of(run: Any, test: Test | None = None, **fields: Any) -> RunOutcome:
     if isinstance(run, Outcome):
         outcome = run if test is None else traced(test, run)
         title = f"{getattr(test, '__name__', 'a run')}, seed {outcome.plan.seed}"
-        return simulated_case(outcome.sim, outcome.error, None, {"title": title, "again": outcome.word, **fields})
+        fields = {"title": title, "again": outcome.word, "diagnosis": diagnosis_of(outcome, test), **fields}
+        return simulated_case(outcome.sim, outcome.error, None, fields)
     if isinstance(run, SimulationCore | Bloom):
         return live_case(run, **fields)
     hint = "give a simulation, the outcome of a test, an instance of a program, or Incident.read(path)"

@@ -6,7 +6,7 @@ A moment is one step of the diagram, such as a tick or a crash. The story is all
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from itertools import pairwise
 
 from bloompy.engine.provenance.page_json import FactNumbering, cells
@@ -27,7 +27,12 @@ _ROWS = 4
 
 
 def build_story(
-    past: RunHistory, numbered: FactNumbering, failure: str = "", focus: int | None = None, without: Sequence[str] = ()
+    past: RunHistory,
+    numbered: FactNumbering,
+    failure: str = "",
+    focus: int | None = None,
+    without: Sequence[str] = (),
+    selected: Collection[int] = (),
 ) -> RunStory:
     """Return the story of a run, with its diagram.
 
@@ -39,13 +44,18 @@ def build_story(
         failure: the text of the error that ended the run. It is used if the trace does not contain the error.
         focus: the number of the event to keep in view if moments must be omitted. By default it is the failure, or the end.
         without: the channels whose messages are left out.
+        selected: the numbers of the events that the report of a failed test has selected.
     """
-    return story_from_diagram(build_model(past.events, past.programs, without, failure or None, past.partitions), past, numbered, focus)
+    return story_from_diagram(
+        build_model(past.events, past.programs, without, failure or None, past.partitions), past, numbered, focus, selected
+    )
 
 
-def story_from_diagram(story: DiagramModel, past: RunHistory, numbered: FactNumbering, focus: int | None) -> RunStory:
+def story_from_diagram(
+    story: DiagramModel, past: RunHistory, numbered: FactNumbering, focus: int | None, selected: Collection[int] = ()
+) -> RunStory:
     """Return the story of a run whose diagram model is already built. `build_story` explains the other arguments."""
-    chosen = choose(story, MOMENTS, focus)
+    chosen = choose(story, MOMENTS, focus, selected)
     places = _places(chosen)
     moments = _moments(story, chosen, TableChangeTracker(past, numbered))
     ordinals = {event.frame: event.ordinal for event in past.events if event.kind == "send"}

@@ -198,6 +198,7 @@ class RunStory(Struct, omit_defaults=True, kw_only=True):
         replay_text: the text that a reader needs to repeat the run, such as a replay token, or "".
         unrecorded: True if the program kept no provenance, so the page cannot explain any row.
         wrong_facts: the numbers of the facts that made the run fail.
+        wrong_lines, change_lines: the lines of a test's report that say which rows are wrong, and which changes led there.
         missing_rows: the rows whose absence made it fail.
         stale_notes: an explanation for each stale row, by the number of its fact. A row is stale if it exists only because its node has not
             ticked for a while.
@@ -225,6 +226,8 @@ class RunStory(Struct, omit_defaults=True, kw_only=True):
     replay_text: str = ""
     unrecorded: bool = False
     wrong_facts: list[int]
+    wrong_lines: list[str] = []
+    change_lines: list[str] = []
     missing_rows: list[MissingRow]
     stale_notes: dict[int, str]
     facts: dict[int, PageFact]

@@ -7,6 +7,7 @@ from typing import Any, Protocol, runtime_checkable
 
 from attrs import field, frozen
 
+from bloompy.failures.diagnosis import Diagnosis
 from bloompy.program import Bloom
 from bloompy.sim.address_names import AddressNames
 from bloompy.sim.core.simulation import SimulationCore
@@ -37,6 +38,7 @@ class RunOutcome:
         faults: the faults in words, for a run that has no schedule, such as the counterexample of a model.
         achieved: for a run that shows an example, the headline that says what became true.
         folded: a sentence that says how to see what the trace leaves out, or "".
+        diagnosis: the rows and steps that the report of a failed test shows.
     """
 
     history: RunHistory
@@ -55,6 +57,7 @@ class RunOutcome:
     faults: Sequence[str] = ()
     achieved: str = ""
     folded: str = ""
+    diagnosis: Diagnosis = field(factory=Diagnosis)
 
 
 @runtime_checkable

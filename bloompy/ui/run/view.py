@@ -100,13 +100,18 @@ class RunPresenter:
         """Return the story without derivations. If the run is too long for the diagram, keep the part around the event number `focus`."""
         case = self.case
         failure = f"{type(case.error).__name__}: {getattr(case.error, 'message', case.error)}".removesuffix(": ") if case.error else ""
-        story = build_story(case.history, self._numbered, failure, focus, self._without)
+        story = build_story(case.history, self._numbered, failure, focus, self._without, case.diagnosis.events)
         blamed = case.blamed
         number = self._numbered.number
-        story.wrong_facts = [number(fact) for fact in blamed.wrong]
-        story.facts = {number(fact): page_fact(fact) for fact in blamed.wrong}
+        wrong = blamed.wrong if blamed.wrong or blamed.missing else case.diagnosis.wrong_facts[:1]
+        story.wrong_facts = [number(fact) for fact in wrong]
+        story.facts = {number(fact): page_fact(fact) for fact in wrong}
         story.title = case.title
         story.headline = run_headline(case, story)
+        diagnosis = case.diagnosis
+        story.wrong_lines = list(diagnosis.wrong)
+        if diagnosis.changes:
+            story.change_lines = [*diagnosis.inputs, diagnosis.legend, *diagnosis.changes, *diagnosis.near_miss]
         if case.folded:
             story.headline.detail += f" {case.folded}"
         story.replay_text = case.again

@@ -26,10 +26,18 @@ function runHeadline() {
     if (originalRun.controls) buttons.push(...runControls());
   }
   return [
-    h("div", {}, heading, sentence),
+    h("div", {}, heading, sentence, reportLines()),
     figureElements.length > 0 && h("div", { class: "aside" }, figureElements),
     buttons.some(Boolean) && headlineButtons(buttons),
   ];
+}
+
+/** Create the lines of a test's report: the first wrong rows, which unfold to the changes that led there. */
+function reportLines() {
+  if (!run.change_lines) return null;
+  const [firstWrong, ...otherWrong] = run.wrong_lines ?? [];
+  const summary = h("summary", {}, "What led there", firstWrong ? [": ", h("code", {}, firstWrong)] : null);
+  return h("details", { class: "led-there" }, summary, h("pre", {}, [...otherWrong, ...run.change_lines].join("\n")));
 }
 
 /** Copy the text that replays the run to the clipboard, and confirm that on the button. */

@@ -1,0 +1,142 @@
+"""Selects what to show of a failing run. The text of a report, its picture, its page and a notebook all use this selection."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from attrs import frozen
+
+from bloompy.base.markup.value_format import cut
+from bloompy.engine.provenance.answers import Fact
+from bloompy.errors import NoProgress
+from bloompy.failures.near_misses import near_misses
+from bloompy.failures.run_steps import CHANGES, MAX_EVENTS, RunStep, SteppedRun
+from bloompy.failures.step_ranking import ancestors, causes_of, ranked_steps, unusual_statements
+from bloompy.failures.step_text import WIDTH, StepWording, input_lines
+from bloompy.failures.wrong_rows import wrong_rows
+from bloompy.sim.address_names import AddressNames
+from bloompy.sim.core.simulation import SimulationCore
+from bloompy.sim.schedule import Schedule, is_change
+
+MAX_FAULT_LINES = 10
+"""A report lists the faults in at most this many lines."""
+
+_FRAME_LINES = 9
+"""The lines that a report needs for its origin, its headings, its error, and the ways to repeat the run."""
+
+_WHY_NOT_LINES = 7
+_MAX_ROWS_ASKED = 3
+_MAX_STEPS_TRIED = 80
+
+
+@frozen(kw_only=True)
+class Diagnosis:
+    """What a reader needs to know about a failing run.
+
+    Attributes:
+        wrong: the lines that say which rows are wrong.
+        wrong_facts: those of these rows that a node has.
+        inputs: the lines that list the inputs from the test.
+        changes: the lines of the steps that led to the failure.
+        near_miss: the lines about a rule that nearly put a wrong row right.
+        has_twin: whether the run was compared with a passing run that lacks its last fault.
+        events: the numbers of the events that a picture should show: those of the steps, and the ticks that sent their messages.
+    """
+
+    wrong: tuple[str, ...] = ()
+    wrong_facts: tuple[Fact, ...] = ()
+    inputs: tuple[str, ...] = ()
+    changes: tuple[str, ...] = ()
+    near_miss: tuple[str, ...] = ()
+    has_twin: bool = False
+    events: frozenset[int] = frozenset()
+
+    @property
+    def legend(self) -> str:
+        """The meaning of the signs that occur in `changes`."""
+        text = "\n".join(self.changes)
+        meanings = ["[rule ← rules of the views that it read]" if "←" in text else "[rule]"]
+        if "!]" in text or "! ←" in text:
+            meanings.append("! a statement that never fires in the passing run")
+        if "⋮" in text:
+            meanings.append("⋮ changes left out")
+        return "; ".join(meanings)
+
+
+def report_length(schedule: Schedule) -> int:
+    """Return how many lines the report of a run may have. A failure that takes more than two faults has a longer story."""
+    return 40 if sum(map(is_change, schedule.decisions)) <= 2 else 56
+
+
+def diagnose(sim: SimulationCore, error: BaseException | None, twin: SimulationCore | None = None) -> Diagnosis:
+    """Select the rows and steps that explain a failure. The result is empty without an error or a trace.
+
+    Args:
+        sim, error: the simulation, and the error that ended it.
+        twin: a run of the same test that has one fault less, and passes.
+    """
+    if error is None or not len(sim.trace):
+        return Diagnosis()
+    try:
+        return _diagnose(SteppedRun(sim), error, SteppedRun(twin) if twin is not None and len(twin.trace) <= MAX_EVENTS else None)
+    except Exception as problem:  # The user's rules run again here, and may raise anything. That must not hide the failure itself.
+        return Diagnosis(wrong=(cut(f"the rows are not known, because explaining them raised {problem!r}", WIDTH),))
+
+
+def _diagnose(run: SteppedRun, error: BaseException, twin: SteppedRun | None) -> Diagnosis:
+    wrong = wrong_rows(run, error, twin)
+    # A missed goal is noticed long after its cause. Most other failures are noticed in the tick that causes them.
+    causes = causes_of(run, wrong, is_sudden=not isinstance(error, NoProgress))
+    kept = [fact for fact in ancestors(run, wrong.present[:1]) if run.prover(fact).program.by_name[fact.collection].kind == "table"]
+    miss = next(near_misses(run, twin, kept[:1], wrong.missing[:_MAX_ROWS_ASKED]), None)
+    unusual = unusual_statements(run, twin) if twin is not None else {}
+    notable = [*dict.fromkeys(unusual.values()), *([miss.step] if miss else [])]
+    wording = StepWording(run, [*wrong.facts, *causes], unusual)
+
+    inputs = input_lines(run)
+    near_miss = miss.lines if miss else ()
+    ending = wording.ending()
+    schedule = run.sim.schedule
+    fault_lines = min(sum(map(is_change, schedule.decisions)) or 1, MAX_FAULT_LINES) + (twin is not None)
+    room = report_length(schedule) - _FRAME_LINES - fault_lines - sum(map(len, (wrong.lines, inputs, near_miss, ending)))
+    room -= _WHY_NOT_LINES if wrong.has_why_not else bool(near_miss)  # A near miss needs only the heading "why" in addition.
+    shown = _fitting(ranked_steps(run, twin, wrong, causes, notable), wording, room)
+
+    named = AddressNames.of(run.sim).text
+    return Diagnosis(
+        wrong=tuple(cut(named(line), WIDTH) for line in wrong.lines),
+        wrong_facts=tuple(wrong.present),
+        inputs=tuple(cut(named(line), WIDTH) for line in inputs),
+        changes=(*_step_lines(run, shown, wording), *ending),
+        near_miss=tuple(cut(named(line), WIDTH) for line in near_miss),
+        has_twin=twin is not None,
+        events=frozenset(event.no for step in (*shown, *_senders(run, shown)) for event in step.events),
+    )
+
+
+def _fitting(ranked: Sequence[RunStep], wording: StepWording, room: int) -> set[RunStep]:
+    """Return the first steps whose texts fit into `room` lines."""
+    shown = set()
+    for step in ranked[:_MAX_STEPS_TRIED]:
+        if room > 0 and (length := len(wording.lines(step))) <= room:
+            shown.add(step)
+            room -= length
+    return shown
+
+
+def _step_lines(run: SteppedRun, shown: set[RunStep], wording: StepWording) -> Iterator[str]:
+    """Yield the lines of the shown steps, in order of time."""
+    follows_gap = len(run.sim.trace) > MAX_EVENTS
+    for step in run.steps:
+        if step in shown:
+            yield from wording.lines(step, follows_gap)
+            follows_gap = False
+        elif step.having(*CHANGES):
+            follows_gap = True
+
+
+def _senders(run: SteppedRun, steps: set[RunStep]) -> Iterator[RunStep]:
+    """Yield the steps that sent the messages which `steps` have received."""
+    for message in (event.message for step in steps for event in step.rows):
+        if message is not None and (sender := run.by_tick.get((message.source, message.incarnation, message.tick))):
+            yield sender

@@ -1,0 +1,316 @@
+"""Reads a trace as a list of steps. A step is one input of a node, together with the changes and messages that follow from it.
+
+A step may have several ticks, because `<+`, `<-` and `<+-` take effect in the next tick. Faults, restarts and client calls are steps too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Literal, TypeAlias
+
+from attrs import Factory, define
+
+from bloompy.analysis.generated_collections import belongs_to_mirror
+from bloompy.base.human_readable_text import time_text
+from bloompy.engine.provenance.answers import Fact, Message
+from bloompy.engine.provenance.derivation_search import Prover
+from bloompy.engine.rows.tick_types import Expiry, PlainRow
+from bloompy.ir.nodes import Program
+from bloompy.pictures.tables import of_interest
+from bloompy.recording.trace_events import Event
+from bloompy.sim.core.simulation import SimulationCore
+from bloompy.sim.provenance import cluster_of
+
+MAX_EVENTS = 20_000
+"""Of a longer trace, only this many events at its end become steps."""
+
+_CLOCK_TOLERANCE = 0.2
+"""A number is a time stamp if it grows as fast as the clock, give or take this share."""
+
+_MANY_REPEATS = 4
+"""A step that changes tables is a repeated round if it occurs this often."""
+
+_NODE_EVENTS = {"crash": "crashes", "restart": "restarts", "stop": "ends"}
+
+Action: TypeAlias = Literal["input", "timer", "receive", "insert", "delete", "expire", "refresh", "output", "send", "forget"]
+"""What happens to a row. A "refresh" changes only a time stamp. A node "forgets" the rows that it no longer has after a restart."""
+
+CAUSES = ("input", "receive", "timer")
+CHANGES = ("insert", "delete", "expire", "output", "forget")
+
+
+def without_times(row: PlainRow) -> PlainRow:
+    """Return a row with None for each float, so that rows are equal if they differ only in time stamps."""
+    return tuple(None if type(value) is float else value for value in row)
+
+
+@define(eq=False)
+class RowEvent:
+    """One thing that happens to a row in a step.
+
+    Attributes:
+        action: what happens.
+        fact: the row, and the tick in which the change is visible.
+        message: how a received row arrived, if that is known.
+        is_lost: whether the network lost a sent row.
+        is_pending: whether the node went down before the tick in which the change would have been visible.
+    """
+
+    action: Action
+    fact: Fact
+    message: Message | None = None
+    is_lost: bool = False
+    is_pending: bool = False
+
+    @property
+    def kind(self) -> tuple[str, str, str]:
+        """The node, the action and the collection."""
+        return self.fact.node, self.action, self.fact.collection
+
+    @property
+    def content(self) -> tuple[object, ...]:
+        """A value that is equal for events that repeat each other."""
+        return *self.kind, self.is_lost, () if self.action == "timer" else without_times(self.fact.row)
+
+
+@define(eq=False)
+class RunStep:
+    """One step of a run.
+
+    Attributes:
+        time, node: when and where the step happens. A fault of the network has no node.
+        events: the step's events in the trace.
+        text: the description of a fault, a restart or a client's call.
+        is_fault: whether a fault begins or ends here.
+        rows: what happens to rows.
+        repeats: the later steps that do just the same.
+        is_repeat: whether this step is among the `repeats` of another.
+    """
+
+    time: float
+    node: str
+    events: list[Event] = Factory(list)
+    text: str = ""
+    is_fault: bool = False
+    rows: list[RowEvent] = Factory(list)
+    repeats: list[RunStep] = Factory(list)
+    is_repeat: bool = False
+
+    def having(self, *actions: str) -> list[RowEvent]:
+        """Return the row events with one of these actions."""
+        return [row for row in self.rows if row.action in actions]
+
+    @property
+    def is_news(self) -> bool:
+        """Whether something happens in this step that is not a repetition."""
+        return not self.is_repeat and bool(self.text or self.having("input", "receive", "send", *CHANGES))
+
+
+class SteppedRun:
+    """The steps of a simulation that has a trace.
+
+    Attributes:
+        sim, cluster: the simulation, and its provenance.
+        steps: the steps, in order of time.
+        by_tick: the step of each tick, by (node, incarnation, tick).
+    """
+
+    def __init__(self, sim: SimulationCore) -> None:
+        self.sim = sim
+        self.cluster = cluster_of(sim)
+        self.steps: list[RunStep] = list(_timed_faults(sim))
+        self.by_tick: dict[tuple[str, int, int], RunStep] = {}
+        # These two are keyed by (node, collection, row).
+        self._last_sent: dict[tuple[str, str, PlainRow], RowEvent] = {}
+        self._inserted_at: dict[tuple[str, str, PlainRow], float] = {}
+        self._lasting: dict[int, set[str]] = {}
+        self._last_ticks: dict[str, Event] = {}
+        for event in sim.trace.events[-MAX_EVENTS:]:
+            # More ticks may follow a failure, if they share an fsync with the failing one.
+            if event.kind == "fault" and "failure" in event.rows and event.time == sim.now:
+                break
+            self._take(event)
+        self.steps.sort(key=lambda step: step.time)
+        _fold_repeats(self.steps)
+
+    def prover(self, place: Fact | Event) -> Prover:
+        """Return the prover for the node and incarnation of a fact or event."""
+        return self.cluster.prover(place.node, place.incarnation)
+
+    def ticks(self) -> Iterator[Event]:
+        """Yield the tick events of all steps."""
+        return (event for step in self.steps for event in step.events if event.kind == "tick")
+
+    def facts(self, node: str, collection: str, time: float | None = None) -> list[Fact]:
+        """Return the rows of a collection at a time, by default at the end of the run."""
+        last = self._last_ticks.get(node)
+        if last is None or time is not None:
+            life, tick = self.cluster.moment(node, time, None)
+            prover = self.cluster.prover(node, life.incarnation)
+        else:
+            tick = last.step
+            prover = self.prover(last)
+        return [prover.fact(tick, collection, row) for row in prover.replay.at(tick)[collection].values()]
+
+    def _take(self, event: Event) -> None:
+        if event.kind == "tick":
+            self._take_tick(event)
+        elif event.kind == "drop":
+            for channel, rows in event.rows.items():
+                for row in rows:
+                    if sent := self._last_sent.get((event.node, channel, row)):
+                        sent.is_lost = True
+        elif event.kind in _NODE_EVENTS:
+            text = _NODE_EVENTS[event.kind] + (f" ({event.text})" if event.text else "")
+            step = RunStep(event.time, event.node, [event], text, is_fault=True)
+            self.steps.append(step)
+            if event.kind == "restart":
+                step.rows += self._forgotten_rows(event)
+            elif (last := self._last_ticks.get(event.node)) and last.incarnation == event.incarnation:
+                self.by_tick[last.node, last.incarnation, last.step].rows += _pending_changes(self.prover(last))
+        elif event.kind in ("fault", "operation") and "failure" not in event.rows:
+            text = event.text.removeprefix(f"{event.node} ")
+            self.steps.append(RunStep(event.time, event.node, [event], text, is_fault=event.kind == "fault"))
+
+    def _take_tick(self, event: Event) -> None:
+        """Begin a step. If the tick has no input, continue the node's last step."""
+        assert event.batch is not None
+        assert event.tick is not None
+        prover = self.prover(event)
+        previous = self.by_tick.get((event.node, event.incarnation, event.step - 1))
+        if previous is not None and event.batch.empty and previous.time == event.time:
+            step = previous
+        else:
+            step = RunStep(event.time, event.node, rows=list(self._causes(event)))
+            self.steps.append(step)
+        step.events.append(event)
+        self._last_ticks[event.node] = event
+        self.by_tick[event.node, event.incarnation, event.step] = step
+        for change in self._changes(event):
+            cause = previous if previous is not None and previous is not step and _was_deferred(prover, change) else step
+            cause.rows.append(change)
+        for channel, rows in event.tick.sent.items():
+            for row in () if belongs_to_mirror(prover.program.by_name[channel]) else rows:
+                sent = self._last_sent[event.node, channel, row] = RowEvent("send", prover.fact(event.step, channel, row))
+                step.rows.append(sent)
+
+    def _causes(self, event: Event) -> Iterator[RowEvent]:
+        """Yield the inputs, messages and timers of a tick."""
+        prover = self.prover(event)
+        for name, rows in prover.batch(event.step).events.items():
+            collection = prover.program.by_name[name]
+            for row in () if belongs_to_mirror(collection) else rows:
+                fact = prover.fact(event.step, name, row)
+                if collection.kind in ("channel", "loopback"):
+                    yield RowEvent("receive", fact, next(iter(self.cluster.messages(prover, fact)), None))
+                elif collection.kind != "expired":
+                    yield RowEvent("timer" if collection.kind == "periodic" else "input", fact)
+
+    def _changes(self, event: Event) -> Iterator[RowEvent]:
+        """Yield the changes of tables that become visible in a tick, and its outputs. A replaced row does not count as deleted."""
+        assert event.tick is not None
+        prover = self.prover(event)
+        program = prover.program
+        for name in sorted({*event.tick.inserted, *event.tick.deleted}):
+            inserted = [prover.fact(event.step, name, row) for row in event.tick.inserted.get(name, ())]
+            if name not in self._lasting_names(program):
+                if program.by_name[name].kind == "output" and "." not in name:
+                    yield from (RowEvent("output", fact) for fact in inserted)
+                continue
+            key_of = program.schemas[name].key_of
+            staged = prover.batch(event.step).changes.get(name, {})
+            deleted = {key_of(row): row for row in event.tick.deleted.get(name, ())}
+            for fact in inserted:
+                key = key_of(fact.row)
+                old_row = deleted.pop(key, None)
+                if key in staged and not isinstance(staged[key], Expiry):
+                    yield RowEvent("input", fact)
+                else:
+                    yield RowEvent("refresh" if old_row is not None and self._is_refresh(old_row, fact) else "insert", fact)
+                self._inserted_at[fact.node, name, fact.row] = fact.time
+            for key, row in deleted.items():
+                yield RowEvent("expire" if isinstance(staged.get(key), Expiry) else "delete", prover.fact(event.step, name, row))
+
+    def _lasting_names(self, program: Program) -> set[str]:
+        if id(program) not in self._lasting:
+            self._lasting[id(program)] = {collection.name for collection in of_interest(program)}
+        return self._lasting[id(program)]
+
+    def _is_refresh(self, old_row: PlainRow, new: Fact) -> bool:
+        """Return whether a row differs from the one that it replaces only in numbers that have followed the clock."""
+        if without_times(old_row) != without_times(new.row):
+            return False
+        passed_s = new.time - self._inserted_at.get((new.node, new.collection, old_row), 0.0)
+        return all(
+            before == after or (None not in (before, after) and abs(after - before - passed_s) <= _CLOCK_TOLERANCE * passed_s)
+            for before, after in zip(old_row, new.row, strict=True)
+        )
+
+    def _forgotten_rows(self, restart: Event) -> Iterator[RowEvent]:
+        """Yield the rows that a node had or was about to insert when it went down, and does not find on its disk."""
+        life = self.cluster.incarnations.get((restart.node, restart.incarnation - 1))
+        if life is None or not life.batches:
+            return
+        before = self.cluster.prover(life.node, life.incarnation)
+        restored = self.prover(restart).replay.restored
+        pending = list(_pending_changes(before))
+        for table in sorted(of_interest(before.program), key=lambda table: not table.durable):
+            kept = set(restored.get(table.name, ()))
+            rows: dict[object, PlainRow | None] = dict(before.replay.at(life.last)[table.name].items())
+            for change in pending:
+                if change.fact.collection == table.name:
+                    rows[table.schema.key_of(change.fact.row)] = change.fact.row if change.action == "insert" else None
+            for row in rows.values():
+                if row is not None and row not in kept:
+                    yield RowEvent("forget", before.fact(life.last, table.name, row))
+
+
+def _was_deferred(prover: Prover, change: RowEvent) -> bool:
+    """Return whether a rule of the tick before has caused a change."""
+    fact = change.fact
+    if change.action == "delete":
+        return next(prover.deletions(fact.tick, fact.collection, fact.row), None) is not None
+    return change.action == "insert" and next(prover.asked_for(fact, fact.tick - 1), None) is not None
+
+
+def _pending_changes(prover: Prover) -> Iterator[RowEvent]:
+    """Yield the changes that the last tick of an incarnation has left for the next tick. Their facts are of the last tick."""
+    last = prover.replay.last
+    rows = prover.replay.at(last)
+    for table in of_interest(prover.program):
+        new_rows = {
+            table.schema.key_of(match.row): match.row
+            for rule in prover.active_rules(table.name, ("<+", "<+-"), last)
+            for match in prover.query(rule).matches(rows, prover.batch(last), None, ())
+        }
+        for key, row in new_rows.items():
+            if rows[table.name].get(key) != row:
+                yield RowEvent("insert", prover.fact(last, table.name, row), is_pending=True)
+        for key, row in rows[table.name].items():
+            if key not in new_rows and next(prover.deletions(last + 1, table.name, row), None):
+                yield RowEvent("delete", prover.fact(last, table.name, row), is_pending=True)
+
+
+def _timed_faults(sim: SimulationCore) -> Iterator[RunStep]:
+    """Yield a step for each partition of the schedule. The trace has no events for them."""
+    starts = {decision.value[0] for decision in sim.schedule.decisions if decision.kind == "partition"}
+    for cut in sim.trace.partitions:
+        if cut.start in starts and cut.start <= sim.now:
+            sides = (" cannot reach " if cut.one_way else " | ").join(", ".join(sorted(side)) for side in (cut.group, cut.other))
+            end = "" if cut.end is None else f", until {time_text(cut.end)}"
+            yield RunStep(cut.start, "", text=f"partition: {sides}{end}", is_fault=True)
+
+
+def _fold_repeats(steps: list[RunStep]) -> None:
+    """Mark the steps that repeat an earlier one. If they change tables, the last of them stays, since it decides what the tables hold."""
+    alike: dict[frozenset[object], list[RunStep]] = {}
+    for step in steps:
+        if not step.text and not step.having("input"):
+            alike.setdefault(frozenset(row.content for row in step.rows if row.action != "refresh"), []).append(step)
+    for first, *later in alike.values():
+        if not first.having(*CHANGES):
+            first.repeats = later
+        elif len(later) >= _MANY_REPEATS:
+            first.repeats = later[:-1]
+        for step in first.repeats:
+            step.is_repeat = True

@@ -1,0 +1,180 @@
+"""Says in rows what is wrong at the end of a failing run.
+
+An invariant has witnesses. For a condition of the test, we know the collections that it read. We compare them between the nodes, or
+with the *twin*: a passing run that has one fault less.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from contextlib import suppress
+from types import CodeType
+
+from attrs import Factory, define
+
+from bloompy.engine.provenance.answers import Fact, Why
+from bloompy.errors import ClusterViolation, InvariantViolation, NoProgress, UsageError
+from bloompy.failures.explanation import failure_subjects
+from bloompy.failures.run_steps import SteppedRun, without_times
+from bloompy.failures.stale_rows import stale_row_note
+from bloompy.failures.step_text import WIDTH, listing, short_row
+from bloompy.sim.violation_witnesses import witnesses_of
+
+_FEW_ROWS = 3
+"""More differences from the twin than this say only that the runs have parted."""
+
+_MAX_LINES = 4
+
+
+@define
+class WrongRows:
+    """The rows behind a failure.
+
+    Attributes:
+        lines: the rows in words.
+        present: the rows that a node has, and perhaps should not have.
+        missing: the rows that a node lacks. Each item has that node, and the row at another node or in the twin.
+        read: the collections that the failed condition has read, as (node, collection).
+        has_why_not: whether the report can say why a row is missing.
+    """
+
+    lines: list[str] = Factory(list)
+    present: list[Fact] = Factory(list)
+    missing: list[tuple[str, Fact]] = Factory(list)
+    read: list[tuple[str, str]] = Factory(list)
+    has_why_not: bool = False
+
+    @property
+    def facts(self) -> list[Fact]:
+        """The present and the missing rows."""
+        return list(dict.fromkeys([*self.present, *(fact for _, fact in self.missing)]))
+
+
+def wrong_rows(run: SteppedRun, error: BaseException, twin: SteppedRun | None) -> WrongRows:
+    """Return the rows behind the error that ended a run."""
+    wrong = WrongRows()
+    if isinstance(error, InvariantViolation):
+        wrong.present = sorted(witnesses_of(run.sim, error), key=lambda fact: -fact.time)
+        wrong.lines = _holdings(wrong.present)
+    else:
+        wrong.read = _collections_read(run, error)
+        held = {place: run.facts(*place) for place in wrong.read}
+        compared = _compare_nodes(held, wrong)
+        if not compared and twin is not None:
+            _compare_with_twin(held, twin, run.sim.now, wrong)
+        if not wrong.lines:
+            _ask_the_condition(run, error, wrong)
+        wrong.lines[_MAX_LINES - 1 :] = []
+        others = {place: facts for place, facts in held.items() if place[1] not in compared}
+        wrong.lines += _contents({place: facts for place, facts in others.items() if not facts or not set(facts) <= set(wrong.present)})
+    wrong.lines[_MAX_LINES:] = []
+    for fact in wrong.present[:_FEW_ROWS] if isinstance(error, InvariantViolation | ClusterViolation) else ():
+        if note := stale_row_note(run.sim, fact):
+            wrong.lines.append(f"{_text(fact)}: {note}")
+    return wrong
+
+
+def _collections_read(run: SteppedRun, error: BaseException) -> list[tuple[str, str]]:
+    """Return the collections that the failed condition reads. For an `assert`, return those that the test read after the last event."""
+    sim = run.sim
+    if not isinstance(error, NoProgress | ClusterViolation | AssertionError):
+        return []
+    if isinstance(error, NoProgress) and error.goal is not None:
+        sim.notes.reads.clear()
+        with suppress(Exception):  # The goal may fail with an error, as it did in the run.
+            error.goal()
+    reads = sim.notes.reads_at_failure if isinstance(error, ClusterViolation) else sim.notes.latest_reads()
+    ticked = dict.fromkeys(event.node for event in run.ticks())
+    if not reads and isinstance(error, NoProgress | ClusterViolation):
+        # Reads through `node.program` are not recorded, so we look for the names of collections in the condition's code.
+        condition = error.goal if isinstance(error, NoProgress) else error.check
+        reads = [(node, name) for name in _names_in(getattr(condition, "__code__", None)) for node in ticked]
+    return [
+        (node, name)
+        for node, name in reads
+        if node in ticked
+        if (collection := run.cluster.program_of(node).by_name.get(name)) and collection.kind != "input"
+    ]
+
+
+def _names_in(code: object) -> list[str]:
+    """Return the attributes and global names that a function's code uses, also in its comprehensions."""
+    return [*code.co_names, *(name for constant in code.co_consts for name in _names_in(constant))] if isinstance(code, CodeType) else []
+
+
+def _compare_nodes(held: dict[tuple[str, str], list[Fact]], wrong: WrongRows) -> set[str]:
+    """Add the rows in which the nodes differ to `wrong`. Return the names of their collections."""
+    by_row: dict[object, list[Fact]] = {}
+    for facts in held.values():
+        for fact in facts:
+            by_row.setdefault((fact.collection, fact.row), []).append(fact)
+    differences: dict[tuple[tuple[str, ...], tuple[str, ...]], list[Fact]] = {}
+    for copies in sorted(by_row.values(), key=len):
+        holders = tuple(fact.node for fact in copies)
+        if others := tuple(node for node, name in held if name == copies[0].collection and node not in holders):
+            differences.setdefault((holders, others), []).append(copies[0])
+    for (holders, others), facts in differences.items():
+        tail = f"; {' and '.join(others)} {'does' if len(others) == 1 else 'do'} not"
+        head = f"{' and '.join(holders)} {'has' if len(holders) == 1 else 'have'} "
+        wrong.lines.append(listing(head, [*map(_text, facts)], WIDTH - 2 - len(tail)) + tail)
+        wrong.present.append(facts[0])
+        wrong.missing.append((others[0], facts[0]))
+    return {fact.collection for facts in differences.values() for fact in facts}
+
+
+def _compare_with_twin(held: dict[tuple[str, str], list[Fact]], twin: SteppedRun, time: float, wrong: WrongRows) -> None:
+    """Add the rows in which the run differs from its twin to `wrong`, if they are few."""
+    surplus: list[Fact] = []
+    lacking: list[Fact] = []
+    for (node, collection), facts in held.items():
+        with suppress(UsageError):  # The twin may not have started this node.
+            expected = twin.facts(node, collection, time)
+            surplus += _except(facts, expected)
+            lacking += _except(expected, facts)
+    if 0 < len(surplus) + len(lacking) <= _FEW_ROWS:
+        wrong.present += surplus
+        wrong.missing += [(fact.node, fact) for fact in lacking]
+        wrong.lines.append(listing("unlike in the run with one fault less, ", [*_holdings(surplus), *_holdings(lacking, "lacks")]))
+
+
+def _ask_the_condition(run: SteppedRun, error: BaseException, wrong: WrongRows) -> None:
+    """Add the rows to `wrong` that the error names, or that the source of the condition points to."""
+    for subject in failure_subjects(run.sim, error):
+        answer = subject.answer
+        if not isinstance(answer, Why):
+            wrong.lines.append(f"{answer.node} lacks {answer.pattern}")
+            wrong.has_why_not = True
+        elif answer.root.tick > run.prover(answer.root).replay.last:  # The tick was rolled back.
+            wrong.lines += _holdings([answer.root], "fails on")
+        else:
+            wrong.lines += _holdings([answer.root])
+            wrong.present.append(answer.root)
+
+
+def _except(facts: list[Fact], others: list[Fact]) -> list[Fact]:
+    other_rows = {without_times(fact.row) for fact in others}
+    return [fact for fact in facts if without_times(fact.row) not in other_rows]
+
+
+def _holdings(facts: Iterable[Fact], verb: str = "has") -> list[str]:
+    """Return a text for each node, which lists its rows among `facts`."""
+    by_node: dict[str, list[str]] = {}
+    for fact in facts:
+        by_node.setdefault(fact.node, []).append(_text(fact))
+    return [listing(f"{node} {verb} ", texts) for node, texts in by_node.items()]
+
+
+def _contents(held: dict[tuple[str, str], list[Fact]]) -> list[str]:
+    """Return lines with the newest rows of some collections."""
+    lines: list[str] = []
+    for (node, collection), facts in held.items():
+        text = listing(f"{node}.{collection}: ", [short_row("", fact.row) for fact in reversed(facts)] or ["empty"], WIDTH // 2 - 10)
+        if lines and len(lines[-1]) + len(text) < WIDTH - 4:
+            lines[-1] += f"; {text}"
+        else:
+            lines.append(f"the test read {text}")
+    return lines
+
+
+def _text(fact: Fact) -> str:
+    return short_row(fact.collection, fact.row)
