@@ -270,7 +270,7 @@ def _was_deferred(prover: Prover, change: RowEvent) -> bool:
     fact = change.fact
     if change.action == "delete":
         return next(prover.deletions(fact.tick, fact.collection, fact.row), None) is not None
-    return change.action == "insert" and next(prover.asked_for(fact, fact.tick - 1), None) is not None
+    return change.action in ("insert", "refresh") and next(prover.asked_for(fact, fact.tick - 1), None) is not None
 
 
 def _pending_changes(prover: Prover) -> Iterator[RowEvent]:

@@ -20,7 +20,7 @@ LATE_S = 0.05
 """A message that is older than this when a tick reads it is shown with the time at which it was sent."""
 
 _ROW_COLUMNS = 60
-_GROUP_COLUMNS = 36
+_GROUP_COLUMNS = 40
 _MANY_CAUSES = 4
 _LINES_OF_A_STEP = 4
 _VIEWS_FOLLOWED = 12
@@ -89,7 +89,7 @@ class StepWording:
 
     def lines(self, step: RunStep, follows_gap: bool = False) -> list[str]:
         """Return the lines of a step. `follows_gap` says that changes before it are left out."""
-        margin = f"{'⋮' if follows_gap else ' '}{time_text(step.time):>9}  {self._named(step.node):<{self._node_columns}} "
+        margin = f"{'⋮' if follows_gap else ' '}{time_text(step.time):>10}  {self._named(step.node):<{self._node_columns}} "
         lines = [margin]
         for part in map(self._named, self._parts(step)):
             if len(lines[-1]) + len(part) >= WIDTH and lines[-1] != margin and len(lines) < _LINES_OF_A_STEP:
@@ -167,7 +167,7 @@ class StepWording:
             return group[0].fact.collection
         texts = list(dict.fromkeys(self._row(event.fact) for event in group))
         shown: list[str] = []
-        for text in dict.fromkeys(self._row(event.fact) for event in sorted(reversed(group), key=self._importance_of, reverse=True)):
+        for text in dict.fromkeys(self._row(event.fact) for event in sorted(group, key=self._importance_of)[::-1]):
             if shown and sum(len(row) - len(group[0].fact.collection) for row in (*shown, text)) > _GROUP_COLUMNS:
                 break
             shown.append(text)

@@ -59,7 +59,7 @@ def wrong_rows(run: SteppedRun, error: BaseException, twin: SteppedRun | None) -
     else:
         wrong.read = _collections_read(run, error)
         held = {place: run.facts(*place) for place in wrong.read}
-        compared = _compare_nodes(held, wrong)
+        compared = _compare_nodes(held, wrong, twin if isinstance(error, NoProgress) else None)
         if not compared and twin is not None:
             _compare_with_twin(held, twin, run.sim.now, wrong)
         if not wrong.lines:
@@ -102,8 +102,16 @@ def _names_in(code: object) -> list[str]:
     return [*code.co_names, *(name for constant in code.co_consts for name in _names_in(constant))] if isinstance(code, CodeType) else []
 
 
-def _compare_nodes(held: dict[tuple[str, str], list[Fact]], wrong: WrongRows) -> set[str]:
-    """Add the rows in which the nodes differ to `wrong`. Return the names of their collections."""
+def _compare_nodes(held: dict[tuple[str, str], list[Fact]], wrong: WrongRows, twin: SteppedRun | None) -> set[str]:
+    """Add the rows in which the nodes differ to `wrong`. Return the names of their collections.
+
+    If the `twin` has reached its goal although its nodes differ in the same way, that difference is no mistake.
+    """
+    holders_in_twin: dict[object, list[str]] = {}
+    for place in held:
+        with suppress(UsageError):  # The twin may not have started this node.
+            for fact in twin.facts(*place) if twin is not None else ():
+                holders_in_twin.setdefault((fact.collection, fact.row), []).append(fact.node)
     by_row: dict[object, list[Fact]] = {}
     for facts in held.values():
         for fact in facts:
@@ -111,6 +119,8 @@ def _compare_nodes(held: dict[tuple[str, str], list[Fact]], wrong: WrongRows) ->
     differences: dict[tuple[tuple[str, ...], tuple[str, ...]], list[Fact]] = {}
     for copies in sorted(by_row.values(), key=len):
         holders = tuple(fact.node for fact in copies)
+        if holders_in_twin.get((copies[0].collection, copies[0].row)) == list(holders):
+            continue
         if others := tuple(node for node, name in held if name == copies[0].collection and node not in holders):
             differences.setdefault((holders, others), []).append(copies[0])
     for (holders, others), facts in differences.items():

@@ -404,10 +404,10 @@ def word_of(result):
     ],
     ids=["decorated", "fixture"],
 )
-def test_a_failing_run_is_drawn_and_can_be_had_again(run, pytester, test, found, found_again):
+def test_a_failing_run_is_shown_and_can_be_had_again(run, pytester, test, found, found_again):
     result = run(test)
     result.assert_outcomes(failed=1)
-    drawn = ["what it takes:", "*is lost: message(*", "what happens:", "* a * b", "*message(*", "again:", "  pytest 'test_it.py::test_agreement' --bloompy-replay=bloompy1:*"]
+    drawn = ["  a has log(*; b does not", "what it takes:", "*is lost: message(*", "what led there*", "*sends message(*b (lost)*", "again:", "  pytest 'test_it.py::test_agreement' --bloompy-replay=bloompy1:*"]
     result.stdout.fnmatch_lines([">       agree(sim)", "*AssertionError*", "*bloompy: a failing run*", *found, *drawn])
     assert "campaign.py" not in result.stdout.str()
     again = pytester.runpytest("-p", "no:cacheprovider", f"--bloompy-replay={word_of(result)}")

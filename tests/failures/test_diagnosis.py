@@ -1,0 +1,156 @@
+"""A report says which rows are wrong, and shows the changes that led there."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from bloompy import Bloom, channel, interface, periodic, rule, scratch, table
+from bloompy.search.failure_report import report_of
+from bloompy.search.pages.outcome_conversion import case_of
+from bloompy.sim import Decision, Schedule
+from bloompy.testing import run_once
+from bloompy.ui.run.view import RunPresenter
+from tests.bugs.reports import write_report
+
+
+class Replica(Bloom):
+    """Sends each change once. It ignores a deletion while it suspects a node."""
+
+    beat = periodic(0.5)
+    change = interface.input("kind, text")
+    alive = channel("@to, sender")
+    tell = channel("@to, kind, text")
+    heard = table("sender -> at: float")
+    known = table("text")
+    suspect = scratch("sender")
+    added = scratch("text")
+    ignored = table("text")
+
+    @rule
+    def watch(self):
+        self.alive <~ ((n, self.me) for _ in self.beat for n in "abc" if n != self.me)
+        self.heard <+- ((a.sender, self.now) for a in self.alive)
+        self.suspect <= (h.sender for h in self.heard if self.now - h.at > 1)
+
+    @rule
+    def spread(self):
+        self.tell <~ ((n, c.kind, c.text) for c in self.change for n in "abc")
+        self.added <= (t.text for t in self.tell(kind="add"))
+
+    @rule
+    def store(self):
+        self.known <+ self.added
+        self.known <- (t.text for t in self.tell(kind="remove") if not self.suspect)
+        self.ignored <= (t.text for t in self.tell(kind="remove") if self.suspect)
+
+
+def add_and_remove(sim):
+    nodes = [sim.add(Replica, name) for name in "abc"]
+    sim.run(until=0.2 + sim.integer(0, 1))
+    nodes[0].change.insert(("add", "plum"), ("add", "fig"))
+    sim.run(until=4.2)
+    nodes[0].change.insert(("remove", "plum"))
+    sim.run(until=5)
+    sim.must(lambda: len({frozenset(node.known) for node in nodes}) == 1, within_s=10)
+
+
+C_MISSES_B = Decision("partition", (0,), [2.0, 4.5, ["b"], ["c"], True])
+
+
+def report_text(test, *decisions):
+    outcome = run_once(test, schedule=Schedule(decisions))
+    return str(report_of(outcome, "a run", "test", function=test))
+
+
+@pytest.fixture(scope="module")
+def report():
+    return report_text(add_and_remove, C_MISSES_B, Decision("draw", (1,), 1))
+
+
+def test_the_report_begins_with_the_row_in_which_the_nodes_differ(report):
+    _, heading, error, rows, next_heading, *_ = report.splitlines()
+    assert (heading, rows, next_heading) == ("what is wrong:", "  c has known(plum); a and b do not", "what it takes:")
+    assert error.startswith("  NoProgress")
+
+
+def test_the_workload_appears_as_its_inputs(report):
+    assert "3 inputs: change(add, plum) at a (1.2 s), change(add, fig) at a (1.2 s), change(remove, plum) at a (4.2 s)" in report
+    assert "draw" not in report
+
+
+def test_a_change_has_its_cause_its_rule_and_the_rules_of_its_views(report):
+    assert "4.201 s  b  tell(remove, plum) from a → -known(plum) [store]" in report
+    assert re.search(r"c  tell\(add, .* from a → \+known.*\(plum\).* \[store ← spread\]", report)
+
+
+def test_a_statement_that_the_passing_run_never_fires_is_marked(report):
+    assert "without this, the run passes" in report
+    assert "+ignored(plum) [store! ← watch!]" in report
+
+
+def test_rounds_fold_although_they_change_time_stamps(report):
+    assert re.search(r"after 4.201 s, \d+ ticks change no table and repeat alive", report)
+    assert len(report.splitlines()) <= 40
+
+
+def test_the_rule_that_nearly_deleted_the_row_is_found_long_before_the_end(report):
+    assert re.search(r"c nearly deleted known\(plum\) at 4.201 s, by Replica.store.*\n.*✓.*\n.*✗.*there is suspect\('b'\)", report)
+
+
+def test_a_single_node_is_compared_with_the_passing_run():
+    def test(sim):
+        a, _, c = (sim.add(Replica, name) for name in "abc")
+        a.change.insert(("add", "plum"))
+        sim.run(until=0.1)
+        assert len(c.known) == 1
+
+    text = report_text(test, Decision("drop", ("a", "c", 1), True))
+    assert "unlike in the run with one fault less, c lacks known(plum)" in text
+    assert "sends tell(add, plum) to a, b, c (lost) [spread]" in text
+    assert re.search(r"what happens:\n +a +b +c\n", text)
+
+
+def test_a_fault_that_the_failure_does_not_need_is_not_blamed():
+    assert "the run passes" not in report_text(add_and_remove, C_MISSES_B, Decision("drop", ("b", "a", 1), True))
+
+
+def test_a_crash_shows_the_pending_changes_and_the_restart_the_lost_rows():
+    text = report_text(add_and_remove, Decision("crash", ("c", "tick", 2), [0.1, "crash"]))
+    assert re.search(r"c  tell.* → \+known\S+ \(pending\) \[store", text)
+    assert re.search(r"c  restarts without known.*\(fig\)", text)
+
+
+def test_a_failed_always_shows_what_it_read():
+    def test(sim):
+        a, b, _ = (sim.add(Replica, name) for name in "abc")
+        sim.always(lambda: len(b.known) < 1)
+        a.change.insert(("add", "plum"))
+        sim.run(until=1)
+
+    assert "the test read b.known: (plum)\n" in report_text(test)
+
+
+def test_the_page_and_the_diagram_have_the_steps_of_the_text():
+    outcome = run_once(add_and_remove, schedule=Schedule((C_MISSES_B,)))
+    report = report_of(outcome, "a run", "test", function=add_and_remove)
+    story = RunPresenter(case_of(outcome)).story()
+    assert set(report.diagnosis.changes) < set(story.change_lines)
+    assert ("c", 4.201) in {(moment.node, round(moment.time, 3)) for moment in story.moments}
+    assert [story.facts[number].node for number in story.wrong_facts] == ["c"]
+    assert "+ignored(plum)" in report.diagram
+    assert "+ignored(plum) [store!" in report._repr_html_()
+
+
+def test_a_mistake_in_the_diagnosis_does_not_hide_the_failure(monkeypatch):
+    monkeypatch.setattr("bloompy.failures.diagnosis.wrong_rows", lambda *arguments: 1 / 0)
+    text = report_text(add_and_remove, C_MISSES_B)
+    assert "NoProgress" in text
+    assert "explaining them raised ZeroDivisionError" in text
+
+
+@pytest.mark.slow
+def test_the_report_of_a_realistic_bug_is_short_and_has_the_decisive_step(tmp_path):
+    assert write_report(tmp_path, "locks.lease_given_away") <= 40
+    assert "restarts without given_away(" in (tmp_path / "locks.lease_given_away.txt").read_text(encoding="utf-8")
