@@ -15,6 +15,7 @@ from pathlib import Path
 from benchmarks.campaign_speed import ROOT, extract_earlier_sources, has_earlier_commit
 from benchmarks.measure import Figure, WrongResult, command
 
+EARLIER_COMMIT = "681e0285"
 GOAL = 0.7
 _LEAST_LEASES = 3
 """A run of ten seconds has about five leases. Fewer than this on average would mean that the workers are stuck."""
@@ -34,8 +35,8 @@ def figures(small: bool = False) -> list[Figure]:
     runs, turns = (50, 1) if small else (500, 5)
     with tempfile.TemporaryDirectory() as directory:
         contestants = {"asyncio": (ROOT, "asyncio"), "clients": (ROOT, "clients")}
-        if not small and has_earlier_commit():
-            extract_earlier_sources(Path(directory))
+        if not small and has_earlier_commit(EARLIER_COMMIT):
+            extract_earlier_sources(Path(directory), EARLIER_COMMIT)
             contestants["clients of the baseline"] = Path(directory), "clients"
         rounds = [{name: runs_a_second(*contestant, runs) for name, contestant in contestants.items()} for _ in range(turns)]
     rates = {name: max(measured[name] for measured in rounds) for name in contestants}

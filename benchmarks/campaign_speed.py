@@ -1,7 +1,8 @@
-"""Simulated ticks a second in a campaign on one core, with today's code and with that of an earlier commit.
+"""The runs of a campaign for each second of CPU time, with today's code and with that of commit 91beeea6.
 
 Both versions run the same campaigns with the same seeds, in processes that take turns. The earlier version comes from git.
-The simulator was tuned on two-phase commit and MultiPaxos. It was not tuned on the versioned store, which shows what other protocols gain.
+The simulator was tuned on six small protocols, which are repairs from `tests/bugs`, and on MultiPaxos. The versioned store shows what
+other protocols gain. The runs of two-phase commit have only about 30 ticks, so they show the cost of setting up a run.
 """
 
 from __future__ import annotations
@@ -23,10 +24,20 @@ from typing import NamedTuple
 from benchmarks.measure import Figure, WrongResult, command
 
 ROOT = Path(__file__).parents[1]
-EARLIER_COMMIT = "681e0285"
-GOAL = 1.5
+EARLIER_COMMIT = "91beeea6"
 
-RUNS = {"two-phase commit": 600, "MultiPaxos": 30, "versioned store": 60}
+SMALL_PROTOCOLS = [
+    "transactions.commit_forgotten",
+    "consensus.forgotten_vote",
+    "consensus.snapshot_anchor",
+    "primary_backup.kip101",
+    "membership.stale_gossip",
+    "key_value_stores.shard_move",
+]
+SMALL_PROTOCOLS_GOAL = 1.5
+GOALS = {"MultiPaxos": 1.25}
+
+RUNS = {**dict.fromkeys(SMALL_PROTOCOLS, 100), "MultiPaxos": 60, "versioned store": 40, "two-phase commit": 100}
 """The number of runs in the campaign of each protocol. Each campaign takes a few seconds."""
 
 _TURNS = 30
@@ -102,35 +113,29 @@ def measure(versions: Sequence[Path], protocol: str, runs: int) -> list[Measurem
     return measurements
 
 
-def compare_versions(protocol: str, runs: int, rounds: int, earlier_sources: Path) -> list[Figure]:
-    """Return the ticks a second of both versions, and their ratio. Each figure is the median over the rounds."""
-    rates = []
-    earlier_rates = []
-    for _ in range(rounds):
-        today, earlier = measure([ROOT, earlier_sources], protocol, runs)
-        if abs(today.ticks - earlier.ticks) > _MOST_DIFFERENCE * earlier.ticks:
-            raise WrongResult(f"{protocol} made {today.ticks:,} ticks today, but {earlier.ticks:,} at {EARLIER_COMMIT}")
-        rates.append(today.ticks / today.cpu_s)
-        earlier_rates.append(earlier.ticks / earlier.cpu_s)
-    ratio = statistics.median(rate / earlier_rate for rate, earlier_rate in zip(rates, earlier_rates, strict=True))
-    return [
-        Figure(f"{protocol}: {runs} runs, {today.ticks:,} ticks", statistics.median(rates), "ticks/s"),
-        Figure(f"{protocol} at the baseline: {earlier.ticks:,} ticks", statistics.median(earlier_rates), "ticks/s"),
-        Figure(f"{protocol}: today ÷ the baseline", ratio, "times", GOAL, rate=True),
-    ]
+def compare_versions(protocol: str, runs: int, earlier_sources: Path) -> tuple[Figure, Figure]:
+    """Return today's runs for each second of CPU time, and their ratio to those of the earlier version."""
+    today, earlier = measure([ROOT, earlier_sources], protocol, runs)
+    if abs(today.ticks - earlier.ticks) > _MOST_DIFFERENCE * earlier.ticks:
+        raise WrongResult(f"{protocol} made {today.ticks:,} ticks today, but {earlier.ticks:,} at {EARLIER_COMMIT}")
+    gain = earlier.cpu_s / today.cpu_s
+    return (
+        Figure(f"{protocol}: {runs} runs, {today.ticks:,} ticks", runs / today.cpu_s, "runs/s"),
+        Figure(f"{protocol}: today ÷ the baseline, which makes {earlier.ticks:,} ticks", gain, "times", GOALS.get(protocol), rate=True),
+    )
 
 
 def figures(small: bool = False) -> list[Figure]:
     if not has_earlier_commit():
         raise SystemExit(f"git does not have the commit {EARLIER_COMMIT} here: run this benchmark in a clone with the whole history")
-    runs_by_protocol = {"two-phase commit": 20} if small else RUNS
-    rounds = 1 if small else 3
+    runs_by_protocol = {SMALL_PROTOCOLS[0]: 10} if small else RUNS
     with tempfile.TemporaryDirectory() as directory:
         earlier_sources = Path(directory)
         extract_earlier_sources(earlier_sources)
-        return [
-            figure for protocol, runs in runs_by_protocol.items() for figure in compare_versions(protocol, runs, rounds, earlier_sources)
-        ]
+        pairs = {protocol: compare_versions(protocol, runs, earlier_sources) for protocol, runs in runs_by_protocol.items()}
+    mean_gain = statistics.geometric_mean(gain.value for protocol, (_, gain) in pairs.items() if protocol in SMALL_PROTOCOLS)
+    mean = Figure("small protocols, geometric mean: today ÷ the baseline", mean_gain, "times", SMALL_PROTOCOLS_GOAL, rate=True)
+    return [mean, *(figure for pair in pairs.values() for figure in pair)]
 
 
 if __name__ == "__main__":

@@ -7,7 +7,6 @@ This script also runs with the sources of an earlier commit. So it uses only nam
 
 from __future__ import annotations
 
-import inspect
 import json
 import sys
 import time
@@ -19,6 +18,7 @@ from benchmarks import schedules
 from benchmarks.measure import WrongResult
 from bloompy.sim import Faults, Simulation
 from bloompy.sim.search.campaign import Campaign, campaign
+from tests.bugs.measuring import NAMES, load, scenario_of
 from tests.mutants.table import rows_of
 
 _MUTANT_MODULES = {"MultiPaxos": "multipaxos", "versioned store": "stores"}
@@ -27,6 +27,9 @@ _MUTANT_MODULES = {"MultiPaxos": "multipaxos", "versioned store": "stores"}
 
 def test_and_faults(protocol: str) -> tuple[Callable[[Simulation], object], Faults]:
     """Return the test of a correct protocol, and the faults that it must tolerate."""
+    if protocol in NAMES:
+        bug = load(protocol)
+        return scenario_of(bug, repaired=True), bug.FAULTS
     if protocol == "two-phase commit":
         return schedules.transaction, schedules.FAULTS
     correct = next(row for row in rows_of(_MUTANT_MODULES[protocol]) if row.subject.name == protocol and not row.edits)
@@ -42,7 +45,6 @@ def wait_for_turn() -> None:
 def timed_campaign(protocol: str, runs: int, runs_per_turn: int) -> dict[str, Any]:
     """Run a campaign in this process. Return its ticks, its CPU time, and the path of the bloompy that ran it."""
     test, faults = test_and_faults(protocol)
-    one_process: dict[str, Any] = {"processes": 1} if "processes" in inspect.signature(campaign).parameters else {}
     ticks = 0
 
     def counting_test(sim: Simulation) -> None:
@@ -55,10 +57,10 @@ def timed_campaign(protocol: str, runs: int, runs_per_turn: int) -> dict[str, An
             wait_for_turn()
 
     # The first runs of a process compile the rules, which is not what we measure.
-    campaign(test, runs=3, faults=faults, **one_process)
+    campaign(test, runs=3, faults=faults, processes=1)
     wait_for_turn()
     start_s = time.process_time()
-    result = campaign(counting_test, runs=runs, first_seed=3, faults=faults, on_run=after_run, **one_process)
+    result = campaign(counting_test, runs=runs, first_seed=3, faults=faults, on_run=after_run, processes=1)
     cpu_s = time.process_time() - start_s
     if result.failure is not None or result.runs != runs:
         raise WrongResult(f"{protocol}: {result}")
