@@ -87,6 +87,8 @@ class Machine:
         on_tick: a callback that gets the input and the result of each committed tick.
         intercept: a callback that gets (collection, operation, checked rows) before rows are staged. It may raise an error, or return
             True to take the rows itself.
+        awaited: whether a callback is registered for any collection but the timers and `dead_letter`, whose rows come only as input.
+            If so, the next tick's pending changes may trigger that callback.
         committed: at a replica, the rows that its group has committed. Readers see only these, although the evaluator may be ahead.
             The replica then calls `on_tick` itself. Anywhere else, this is None.
     """
@@ -129,7 +131,7 @@ class Machine:
         self._lifetimes: SoftRowLifetimes | None = None  # created by the first `take`, if there are soft tables
         self._has_soft_tables = any(collection.ttl_s is not None for collection in program.collections)
         self._listeners: dict[str, list[Callable[[Any], object]]] = {}  # the callbacks for new rows, by collection
-        self._is_awaited = False  # see `awaited`
+        self.awaited = False
         self._dead_letter_count = 0  # the number of the newest row in `dead_letter`
         self._counting = False  # whether `tally` has been called
         self._fired_counts = None  # wraps the evaluator if the program was rewritten by `traced` to count rule firings
@@ -168,7 +170,7 @@ class Machine:
 
     @property
     def evaluator(self) -> Evaluator:
-        """The evaluator. It is created on first use."""
+        """The evaluator. It is created on first use. Code that runs in every tick tries `_evaluator` first, which saves this call."""
         if self._evaluator is None:
             program = refreshing(self.program) if self._has_soft_tables else self.program
             self._evaluator = self._make_evaluator(program, self._environment(self.me))
@@ -381,14 +383,18 @@ class Machine:
 
     def pending(self) -> bool:
         """Return whether the `<+`, `<-` and `<+-` of the last tick will change something in the next tick."""
-        return self.evaluator.pending()
+        return (self._evaluator or self.evaluator).pending()
 
     def next_timer(self) -> float | None:
         """Return the time at which the next timer fires or the next row of a soft table expires.
 
         Return None before the first tick, or if there are no timers and no rows that can expire.
         """
-        due = min(map(_due_of, self._timers.values())) if self._timers else None
+        due: float | None = None
+        if self._timers:
+            for timer in self._timers.values():  # For a few timers, a loop is faster than `min`.
+                if due is None or timer.due < due:
+                    due = timer.due
         if self._lifetimes is None or (expiry := self._lifetimes.next()) == math.inf:
             return due
         return expiry if due is None else min(due, expiry)
@@ -417,16 +423,22 @@ class Machine:
         timers = [(timer.due, timer.fired) for timer in (self._timers or {}).values()]
         return (*timers, *(self._lifetimes.state() if self._lifetimes is not None else ()))
 
-    def shorten_timers(self, now: float) -> None:
-        """Make each timer fire within one period, and each row of a soft table expire within one lifetime.
+    def shorten_timers(self, now: float) -> bool:
+        """Make each timer fire within one period, and each row of a soft table expire within one lifetime. Return whether any is due.
 
         Their due times can be further away than that if the system clock was set back.
         """
-        for timer in (self._timers or {}).values():
-            if timer.due > now + timer.period_s:
-                timer.due = now + timer.period_s
-        if self._lifetimes is not None:
-            self._lifetimes.shorten(now)
+        is_due = False
+        if self._timers:
+            for timer in self._timers.values():
+                if timer.due <= now:
+                    is_due = True
+                elif timer.due > now + timer.period_s:
+                    timer.due = now + timer.period_s
+        if self._lifetimes is None:
+            return is_due
+        self._lifetimes.shorten(now)
+        return is_due or self._lifetimes.next() <= now
 
     # -- ticks
 
@@ -446,8 +458,10 @@ class Machine:
                 events[name] = [timer.fire(now)]
         if self._has_soft_tables:
             self._started_lifetimes(now).expire(now, staged, events)
-        # This repeats `batch`, which saves a call in every tick.
-        rows = {name: tuple(rows) for name, rows in events.items()} if events else {}
+        # This repeats `batch` with a plain loop, which saves two calls in every tick.
+        rows: dict[str, tuple[PlainRow, ...]] = {}
+        for name in events:
+            rows[name] = tuple(events[name])
         return TickBatch(self.step + 1, now, self._random.random(), staged, rows)
 
     def due(self, now: float) -> TickBatch:
@@ -490,7 +504,8 @@ class Machine:
         """
         with self.lock:
             try:
-                tick = (self._fired_counts if self._fired_counts and not recorded else self.evaluator).tick(batch, commit)
+                evaluator = self._fired_counts if self._fired_counts and not recorded else (self._evaluator or self.evaluator)
+                tick = evaluator.tick(batch, commit)
             except BaseException as error:
                 error.batch = batch  # type: ignore[attr-defined]
                 raise
@@ -737,7 +752,7 @@ class Machine:
         if self._retired_by is not None:
             raise self._retired_by()
         if self.program.by_name[collection].kind != "periodic" and collection != "dead_letter":
-            self._is_awaited = True
+            self.awaited = True
         self._listeners.setdefault(collection, []).append(callback)
 
     @property
@@ -757,14 +772,6 @@ class Machine:
     def listens_to(self, collection: str) -> bool:
         """Return whether a callback is registered for this collection."""
         return collection in self._listeners
-
-    @property
-    def awaited(self) -> bool:
-        """Whether a callback is registered for any collection but the timers and `dead_letter`, whose rows come only as input.
-
-        If so, the next tick's pending changes may trigger that callback.
-        """
-        return self._is_awaited
 
     def read(self, collection: str) -> Mapping[Key, PlainRow]:
         """Return the rows of a collection at the end of the last committed tick, by key. Hold the lock, or be in the node's thread."""

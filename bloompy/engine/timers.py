@@ -36,7 +36,8 @@ class PeriodicTimer:
         The due time advances by whole periods until it is after `now`. So a late timer fires once, and skips the missed firings.
         """
         self.fired += 1
-        self.due += self.period_s * max(1, math.floor((now - self.due) / self.period_s) + 1)
+        missed = math.floor((now - self.due) / self.period_s) if now > self.due else 0
+        self.due += self.period_s * (missed + 1)
         # If the timer is late by a whole number of periods, the division can round down. The timer would then fire twice at `now`.
         if self.due <= now:
             self.due += self.period_s

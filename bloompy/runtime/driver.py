@@ -141,6 +141,9 @@ class Driver:
         hurries_calls: whether a lone call leaves without a turn. In a simulation, that would change the runs of saved seeds.
         follower: code that follows the ticks, or None.
         run_callback: gets an `on_insert` callback and a row, and makes the call.
+        before_turn: a hook that runs at the start of each turn, or None. The simulator sets it.
+        leaving: a hook that runs just before results of finished ticks leave the node. The simulator sets it.
+        times_ticks: whether `counters.tick_s` is measured. A simulated tick takes no time.
     """
 
     def __init__(
@@ -170,6 +173,9 @@ class Driver:
         self.hurries_calls = False
         self.follower: TickFollower | None = None
         self.run_callback: Callable[[Callable[[Any], object], Any], None] = run_callback
+        self.before_turn: Callable[[], None] | None = None
+        self.leaving: Callable[[], None] = lambda: None
+        self.times_ticks = True
         self.gate: MemberGate | None = None
         if membership is not None:
             from bloompy.runtime.member_gate import MemberGate  # imported late, because few nodes need it
@@ -218,6 +224,7 @@ class Driver:
         self._tick_sent = False  # the latest tick sent a message
         self._consequential = True  # the last follow-up tick needed an fsync, so the next one should join the group commit
         self._coalescer = TickCoalescer()
+        self._coalesces = bool(limits.linger_s or limits.idle_linger_s)  # if not, no tick may wait, and nothing needs predicting
         self._linger_until: float | None = None  # pending changes wait for input until this time
 
         # Delayed tables.
@@ -239,7 +246,7 @@ class Driver:
         if self.stopped:
             return
         self.counters.frames_received += 1
-        if self.admits(frame):
+        if self._maintenance is None or self.admits(frame):
             self.take_in(self._codec.decode(frame, lambda reason, error: self.refuse(peer, reason, error)), peer, frame)
 
     def admits(self, frame: bytes) -> bool:
@@ -361,9 +368,14 @@ class Driver:
 
     def turn(self) -> None:
         """Run the ticks that are due, release their results, and plan the next turn. An error in this work ends the node."""
+        if self.before_turn is not None and not self.stopped:
+            self.before_turn()
         self._turn_scheduled = False
         if not self.stopped:
-            self._run_guarded(self._take_turn)
+            try:
+                self._take_turn()
+            except BaseException as error:
+                self._end_with(error)
 
     def _take_turn(self) -> None:
         """Do the work of `turn`. During a backoff, the driver runs no ticks. During a stall, it also sends nothing."""
@@ -371,7 +383,7 @@ class Driver:
             self._run_group_commit()
         # This flush sends the rows that `Node.send` and `Node.call` have added without a tick.
         # It must not run during a stall, when the outbox also holds rows of ticks that are not durable.
-        if self._stall_error is None:
+        if self.outbox.needs_flush and self._stall_error is None:
             self.outbox.flush()
         if not self._backoff.is_active:
             if self._after_input:
@@ -391,11 +403,14 @@ class Driver:
         try:
             work()
         except BaseException as error:
-            self.stopped = True
-            self._on_failure(error)
-            # KeyboardInterrupt and SystemExit must still reach the event loop.
-            if not isinstance(error, Exception):
-                raise
+            self._end_with(error)
+
+    def _end_with(self, error: BaseException) -> None:
+        self.stopped = True
+        self._on_failure(error)
+        # KeyboardInterrupt and SystemExit must still reach the event loop.
+        if not isinstance(error, Exception):
+            raise error
 
     def _run_group_commit(self) -> None:
         """Run one group commit: the ticks that are ready, then one fsync, then the release of their results."""
@@ -407,14 +422,19 @@ class Driver:
             with self.machine.lock:
                 try:
                     # We add ticks to the group only while an fsync is needed. Otherwise more ticks would just delay the messages.
-                    while self._run_due_tick() and self._needs_sync and len(self._unreleased_ticks) < self._limits.sync_ticks:
+                    while self._run_due_tick() and self._needs_sync and self._may_extend_group_commit():
                         pass
                 finally:
                     # Even if a tick ends the node, the ticks before it have committed and must become durable.
-                    self._sync_if_needed()
+                    if self._needs_sync:
+                        self._synchronise()
         finally:
             if self._stall_error is None:
                 self._release()
+
+    def _may_extend_group_commit(self) -> bool:
+        """Return whether another tick may run before the fsync that the ticks so far need."""
+        return len(self._unreleased_ticks) < self._limits.sync_ticks
 
     def _run_due_tick(self) -> bool:
         """Run one tick if one is due. Return False if none was due, or if the store had no room for it."""
@@ -423,13 +443,13 @@ class Driver:
         if self._bisection.parts:
             return self._run_batch(self._bisection.next_batch(), is_part=True)
         now = self._clock.now()
-        machine.shorten_timers(now)
+        is_timer_due = machine.shorten_timers(now)
         maintenance = self._maintenance
         has_notices = maintenance is not None and maintenance.notices
-        has_input = self._first or has_notices or self.mailbox.size or machine.has_input() or _is_due(machine.next_timer(), now)
+        has_input = self.mailbox.size or is_timer_due or self._first or has_notices or machine.has_input()
         if not has_input:
             # Only a follow-up tick for pending changes could be due.
-            if self._lingers(now):
+            if self._linger_until is not None and now < self._linger_until:
                 return False
             if self._needs_sync and not self._consequential:
                 return False  # the follow-up tick will probably write nothing, so the fsync and the messages go first
@@ -439,7 +459,7 @@ class Driver:
         if self._one_input is None:
             batch = machine.take(now)
             if self.mailbox.size:
-                batch = _with_messages(batch, self.mailbox.take(self._limits.tick_rows))
+                _add_messages(batch, self.mailbox.take(self._limits.tick_rows))
         else:
             self._one_input.note_messages(self.mailbox.size)
             batch = self._one_input.take_changes(now) if has_notices else self._one_input.take(now, partial(self.mailbox.take, 1))
@@ -447,9 +467,9 @@ class Driver:
             self._transport_paused = False
             self._transport.resume()
         if maintenance is not None and has_notices:
-            batch = _with_messages(batch, maintenance.notices)
+            _add_messages(batch, maintenance.notices)
             maintenance.notices = {}
-        if batch.empty and not (self._first or machine.pending()):
+        if has_input and not (batch.events or batch.changes or self._first or machine.pending()):
             return False  # rows of a soft table were due to expire, but were already deleted
 
         self._tick_needs_sync = self._tick_wrote = self._tick_sent = False
@@ -461,30 +481,35 @@ class Driver:
             self._first = False
             if maintenance is not None:
                 maintenance.started()
-
-        # Remember what this kind of tick did, to predict whether the next one of its kind can wait.
-        if has_input:
-            self._coalescer.note_input_tick(frozenset(batch.events))
-            if not batch.changes and self._periodic.issuperset(batch.events):
-                self._coalescer.note_timer_tick(silent=not (self._tick_wrote or self._tick_sent))
-        else:
+        if not has_input:
             self._consequential = self._tick_needs_sync
-            self._coalescer.note_follow_up_tick(silent=not (self._tick_needs_sync or self._tick_sent or machine.pending()))
+        if self._coalesces:
+            self._note_for_coalescing(batch, is_follow_up=not has_input)
         return True
+
+    def _note_for_coalescing(self, batch: TickBatch, is_follow_up: bool) -> None:
+        """Remember what the latest tick did, to predict whether the next one of its kind can wait."""
+        if is_follow_up:
+            self._coalescer.note_follow_up_tick(silent=not (self._tick_needs_sync or self._tick_sent or self.machine.pending()))
+            return
+        self._coalescer.note_input_tick(frozenset(batch.events))
+        if not batch.changes and self._periodic.issuperset(batch.events):
+            self._coalescer.note_timer_tick(silent=not (self._tick_wrote or self._tick_sent))
 
     def _plan_next_turn(self) -> None:
         """Schedule a turn at once if work is waiting. Otherwise set the timer for the next deadline, if there is one."""
         machine = self.machine
         has_notices = self._maintenance is not None and self._maintenance.notices
         has_input = self._bisection.parts or has_notices or self.mailbox.size or machine.has_input()
-        if has_input or (machine.pending() and not self._may_linger()):
+        if has_input or (machine.pending() and not (self._coalesces and self._may_linger())):
             self.wake()
             return
         due = machine.next_timer()
-        if due is not None and self._coalescer.timers_may_wait and not self._is_watched():
-            due += self._limits.idle_linger_s
-        if self._linger_until is not None:
-            due = self._linger_until if due is None else min(due, self._linger_until)
+        if self._coalesces:
+            if due is not None and self._coalescer.timers_may_wait and not self._is_watched():
+                due += self._limits.idle_linger_s
+            if self._linger_until is not None:
+                due = self._linger_until if due is None else min(due, self._linger_until)
         if due is not None:
             self._turn_timer.set(due)
 
@@ -498,10 +523,6 @@ class Driver:
             wait_s = limits.linger_s if self._tick_wrote else max(limits.linger_s, limits.idle_linger_s)
             self._linger_until = self._clock.now() + wait_s
         return self._linger_until is not None
-
-    def _lingers(self, now: float) -> bool:
-        """Return whether the pending changes are still waiting for input."""
-        return self._linger_until is not None and now < self._linger_until
 
     def _is_watched(self) -> bool:
         """Return whether a caller or an `on_insert` callback in this process could be waiting for a tick."""
@@ -560,7 +581,7 @@ class Driver:
     def _tick(self, batch: TickBatch) -> Tick:
         """Run one tick on the machine, and report it to the recorder and the monitor. A tick that raises has been rolled back."""
         counters = self.counters
-        start = counters.clock()
+        start = counters.clock() if self.times_ticks or self.recorder is not None else 0.0
         self._earlier_tick_needs_sync = self._needs_sync
         if "dead_letter" in batch.changes or (not self._periodic.isdisjoint(batch.events) and self.machine.listens_beyond_dead_letters):
             self._had_timer_or_dead_letter = True
@@ -580,23 +601,32 @@ class Driver:
                 self.monitor.ticked(batch)
             return tick
         finally:
-            counters.tick_s += counters.clock() - start
+            if self.times_ticks:
+                counters.tick_s += counters.clock() - start
 
     def _queue_results(self, tick: Tick) -> None:
         """Put the messages of a finished tick into the outbox. Without a store, release the tick at once."""
         if self.follower is not None:
             self.follower.follow_tick()
         self._count_tick(tick.now)
-        self._tick_sent = bool(tick.sent)
         self._unreleased_ticks.append(tick)
-        sent: RowsByChannel = tick.sent
-        if sent and self._flow_control is not None and not self._flow_control.channels.isdisjoint(sent):
+        self._tick_sent = bool(tick.sent)
+        if self._tick_sent:
+            self._queue_messages(tick.sent)
+        if self._one_input is not None:  # A later insert must not overtake the rows that this tick has sent to the node itself.
+            self._one_input.note_messages(self.mailbox.size)
+        if self._store is None:
+            self._release()
+
+    def _queue_messages(self, sent: RowsByChannel) -> None:
+        """Put the messages of the latest tick into the outbox, and send those that may leave early."""
+        if self._flow_control is not None and not self._flow_control.channels.isdisjoint(sent):
             sent = self._flow_control.admit(sent)
         # Early rows may skip the fsync of their own tick, but not that of an earlier tick.
         # If no earlier tick needs an fsync, the outbox has no rows that must wait, so it is safe to flush it.
         may_send_early = self._needs_sync and not self._earlier_tick_needs_sync
         # This is a list in the order of the tick. The order of a set would depend on the hash seed, and so would simulated runs.
-        early_channels = [name for name in sent if name in self._early_channels] if may_send_early and self._early_channels else []
+        early_channels = [*filter(self._early_channels.__contains__, sent)] if may_send_early else []
         if early_channels:
             self.leaving()
             for channel in early_channels:
@@ -606,10 +636,6 @@ class Driver:
         for channel, rows in sent.items():
             if channel not in self._stdio and channel not in early_channels:
                 self.outbox.add(channel, rows)
-        if self._one_input is not None:  # A later insert must not overtake the rows that this tick has sent to the node itself.
-            self._one_input.note_messages(self.mailbox.size)
-        if self._store is None:
-            self._release()
 
     def _count_tick(self, now: float) -> None:
         counters = self.counters
@@ -631,10 +657,6 @@ class Driver:
             self._delayed_sync.schedule()
         else:
             self._needs_sync = self._tick_needs_sync = True
-
-    def _sync_if_needed(self) -> None:
-        if self._needs_sync:
-            self._synchronise()
 
     def _sync_delayed(self) -> None:
         """Fsync now if changes of delayed tables are waiting, unless the driver is stalled."""
@@ -739,27 +761,30 @@ class Driver:
         """
         ticks, self._unreleased_ticks = self._unreleased_ticks, []
         had_timer_or_dead_letter, self._had_timer_or_dead_letter = self._had_timer_or_dead_letter, False
-        if ticks:
-            self.leaving()
-        for tick in ticks:
-            for channel, rows in tick.sent.items():
-                if channel in self._stdio:
-                    self.show(rows)
-                elif channel in self.replies:
-                    self.replies[channel](rows, tick.step)
-        if ticks:
+        if not ticks:
+            return
+        self.leaving()
+        if self._stdio or self.replies:
+            for tick in ticks:
+                for channel, rows in tick.sent.items():
+                    if channel in self._stdio:
+                        self.show(rows)
+                    elif channel in self.replies:
+                        self.replies[channel](rows, tick.step)
+        if self.outbox.needs_flush:
             self.outbox.flush()
-            if self._flow_control is not None and self._flow_control.leaving:
-                self._flow_control.note_sent()
-            if self.follower is not None:
-                self.follower.release_results()
-        if ticks and self.pending_asks.answered:
+        if self._flow_control is not None and self._flow_control.leaving:
+            self._flow_control.note_sent()
+        if self.follower is not None:
+            self.follower.release_results()
+        if self.pending_asks.answered:
             self.pending_asks.release()
         for tick in ticks:
-            self.calls.resolve(tick)
+            if self.calls.lines.by_columns:  # Most nodes never make a call.
+                self.calls.resolve(tick)
             # `notify` lists the new rows of the tick, which is slow. If all callbacks listen to timers or dead letters, we call it only
             # after such input.
-            if had_timer_or_dead_letter or (self.machine.listens and self.machine.awaited):
+            if had_timer_or_dead_letter or self.machine.awaited:
                 self._run_callbacks(tick)
 
     def _run_callbacks(self, tick: Tick) -> None:
@@ -768,9 +793,6 @@ class Driver:
         except Exception:
             self.counters.callback_errors += 1
             _LOG.exception("an on_insert callback raised an error; its tick is committed all the same")
-
-    def leaving(self) -> None:
-        """Do nothing. This hook runs just before results of finished ticks leave the node; the simulator overrides it."""
 
     def show(self, rows: list[PlainRow]) -> None:
         """Print the rows that a tick has sent to a `stdio` collection."""
@@ -805,13 +827,9 @@ def _is_staged(unit: InputUnit) -> bool:
     return unit.change is not None and not isinstance(unit.change, Expiry)
 
 
-def _is_due(due: float | None, now: float) -> bool:
-    return due is not None and due <= now
-
-
-def _with_messages(batch: TickBatch, messages: dict[str, list[PlainRow]]) -> TickBatch:
-    """Return a copy of the batch that also has these rows, given by collection."""
-    events = dict(batch.events)
+def _add_messages(batch: TickBatch, messages: dict[str, list[PlainRow]]) -> None:
+    """Add rows, given by collection, to a batch that the machine has just made."""
+    events = {**batch.events}
     for channel, rows in messages.items():
         events[channel] = (*events[channel], *rows) if channel in events else tuple(rows)
-    return TickBatch(batch.step, batch.now, batch.rand, batch.changes, events)
+    batch.events = events

@@ -44,6 +44,7 @@ class Outbox:
         routers: the router for each group to which rows have gone, by the group's address.
         name_reply: gets the key and the number of a call, and the row that a group has named as its reply.
         last_frame_bytes: the size of the last frame from `transmit_together`.
+        needs_flush: False if `flush` certainly has nothing to do. Most turns of a driver can then skip that call.
         is_closed: whether `close` has been called.
     """
 
@@ -72,6 +73,7 @@ class Outbox:
         self._group_calls: GroupCalls | None = None  # created by the first call to a replicated group
         self.name_reply: Callable[[ReplyKey, int, PlainRow], None] = lambda key, number, row: None
         self.last_frame_bytes = 0
+        self.needs_flush = False
         self.is_closed = False
         self._me = me
         self._alias = me  # another address of this node
@@ -100,6 +102,7 @@ class Outbox:
         if address_column is None:
             self._to_self(channel, list(rows))
             return
+        self.needs_flush = True
         rows_to_self: list[PlainRow] = []
         for row in rows:
             address = row[address_column]
@@ -126,6 +129,7 @@ class Outbox:
             assert self._clock is not None
             # A simulation must be repeatable, so its transport has a seed.
             self._group_calls = GroupCalls(self, self._me, self._schemas, self._clock, getattr(self._transport, "seed", None))
+        self.needs_flush = True
         self._group_calls.add(call, router.current)
 
     def partition_of(self, call: PendingCall) -> int:
@@ -176,10 +180,12 @@ class Outbox:
 
     def forward(self, address: str, channel: str, rows: Sequence[PlainRow]) -> None:
         """Queue rows for a node or a group, whatever their address column says."""
+        self.needs_flush = True
         self._queued.setdefault(address, {}).setdefault(channel, []).extend(rows)
 
     def flush(self) -> None:
         """Send all queued rows, in as few frames per receiver as possible."""
+        self.needs_flush = self._group_calls is not None  # Calls to groups also queue rows by themselves.
         if self._queued:
             rows_by_address, self._queued = self._queued, {}
             self.route_and_transmit(rows_by_address)

@@ -6,13 +6,15 @@ import heapq
 import math
 from collections.abc import Callable
 
+from msgspec import Struct
+
 
 def just_after(now: float) -> float:
     """Return a time in whole microseconds that is slightly later than `now`, and so later than all events of this moment."""
     return round(now + 1.5e-6, 6)
 
 
-class Call:
+class Call(Struct, eq=False):
     """A call that the simulation will make at some time. `Simulation.at` returns one.
 
     Attributes:
@@ -23,15 +25,12 @@ class Call:
         on_cancel: a function that `cancel` calls, or None.
     """
 
-    __slots__ = ("_agenda", "callback", "cancelled", "idle", "on_cancel", "owner")
-
-    def __init__(self, agenda: CallQueue, callback: Callable[[], None], owner: object, idle: bool) -> None:
-        self._agenda = agenda
-        self.callback = callback
-        self.owner = owner
-        self.idle = idle
-        self.cancelled = False
-        self.on_cancel: Callable[[], None] | None = None
+    _agenda: CallQueue
+    callback: Callable[[], None]
+    owner: object
+    idle: bool
+    cancelled: bool = False
+    on_cancel: Callable[[], None] | None = None
 
     def cancel(self) -> None:
         """Cancel the call. This does nothing if the call has been made already."""
@@ -47,7 +46,6 @@ class CallQueue:
     """The event queue of a simulation, which is also its virtual clock. Other modules call it the agenda.
 
     Calls are ordered by their time. Calls with the same time are ordered by their *place*, a sequence number: first come, first served.
-    To get the next call, first check with `next` that there is one, and then use `pop`.
 
     Attributes:
         now: the virtual time, in seconds.
@@ -106,14 +104,19 @@ class CallQueue:
             heapq.heappop(heap)
         return heap[0][0] if heap else None
 
-    def pop(self) -> Call:
-        """Remove and return the next call, and advance the clock to its time. Call `next` first, and check that it returns a time."""
-        self.now, _, call = heapq.heappop(self._heap)
-        if not call.idle:
-            self.busy -= 1
-        # We mark the call as cancelled, so that a later `cancel` does not lower `busy` a second time.
-        call.cancelled = True
-        return call
+    def pop(self, until: float = math.inf) -> Call | None:
+        """Remove and return the next call, and advance the clock to its time. Return None if no call is due by the time `until`."""
+        heap = self._heap
+        while heap and heap[0][0] <= until:
+            due, _, call = heapq.heappop(heap)
+            if not call.cancelled:
+                self.now = due
+                if not call.idle:
+                    self.busy -= 1
+                # We mark the call as cancelled, so that a later `cancel` does not lower `busy` a second time.
+                call.cancelled = True
+                return call
+        return None
 
     def defer(self, call: Call, when: float) -> None:
         """Put a call that `pop` returned back into the queue, for a later time."""
@@ -157,7 +160,8 @@ class NodeClock:
 
     def now(self) -> float:
         """Return the time that this clock shows, in seconds."""
-        return self._reading_at(self._agenda.now)
+        # This repeats `_reading_at`, which saves several calls in every tick.
+        return self._base_local_s + (self._agenda.now - self._base_virtual_s) * self.rate
 
     def set(self, skew_s: float = 0.0, rate: float | None = None) -> None:
         """Move the clock forward by `skew_s` seconds. If a rate is given, let the clock run at that rate from now on."""

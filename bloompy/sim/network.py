@@ -13,9 +13,9 @@ from collections.abc import Callable, Collection, Iterable
 from math import inf
 from random import Random
 from typing import Any, TypeAlias
-from zlib import crc32
 
-from attrs import define, evolve, field, frozen
+from attrs import define, evolve, field
+from msgspec import Struct, structs
 
 from bloompy.base.human_readable_text import time_text
 from bloompy.errors import UsageError
@@ -23,7 +23,7 @@ from bloompy.recording.trace_events import EventKind, Partition
 from bloompy.sim.argument_checks import check_bandwidth, check_seconds, check_share
 from bloompy.sim.clock import CallQueue
 from bloompy.sim.faults import NO_FAULTS, Faults, between
-from bloompy.sim.schedule import DecisionLog
+from bloompy.sim.schedule import DecisionLog, Point
 
 FrameObserver: TypeAlias = "Callable[[EventKind, SimFrame, str], None]"
 """A callback that writes an event of a frame into the trace. It gets the kind of event, the frame, and a text with details."""
@@ -37,9 +37,11 @@ _PARTITION_CHANCE = 0.05
 It applies until the run has had its maximum number of partitions.
 """
 
+_set_unvalidated = object.__setattr__
+"""Sets a counter of a `Link`. A plain assignment goes through the link's validation, which takes four calls."""
 
-@frozen
-class SimFrame:
+
+class SimFrame(Struct, frozen=True):
     """A frame in flight.
 
     Attributes:
@@ -47,9 +49,9 @@ class SimFrame:
         source, destination: the addresses of the sender and the receiver.
         ordinal: the number of the frame on its link, from 1.
         data: the bytes that will arrive. They may be corrupted.
-        checksum: the CRC-32 of the bytes that were sent.
         sent_s: the virtual time at which the frame was sent.
         channels: the names of the channels that have messages in the frame.
+        whole: whether the frame is free of corruption. A real transport learns that from a checksum.
     """
 
     number: int
@@ -57,18 +59,12 @@ class SimFrame:
     destination: str
     ordinal: int
     data: bytes
-    checksum: int
     sent_s: float = 0.0
     channels: Collection[str] = ()
-
-    @property
-    def whole(self) -> bool:
-        """Whether the frame is free of corruption, according to its checksum."""
-        return crc32(self.data) == self.checksum
+    whole: bool = True
 
 
-@frozen(eq=False)
-class ArrivalCallback:
+class ArrivalCallback(Struct, eq=False):
     """The callback that delivers a frame. It waits on the agenda, the simulation's queue of future calls.
 
     It is a class rather than a closure, so that other code can find the frames in flight on the agenda.
@@ -229,8 +225,8 @@ class Network:
     Attributes:
         partitions: the partitions against which frames are checked. `heal` and `calm` remove partitions from this list.
         history: all partitions of the run, with the times at which they really ended. The trace shares this list.
-        omits: a hook that returns True for a frame that must be lost, whatever the settings of its link.
-        is_background: a hook that returns True for a frame that `settle` does not wait for.
+        omits: an optional hook that returns True for a frame that must be lost, whatever the settings of its link.
+        is_background: an optional hook that returns True for a frame that `settle` does not wait for.
         on_send: an optional hook. It gets each frame that no partition stops, before the faults of the frame are decided.
     """
 
@@ -256,8 +252,8 @@ class Network:
         self._deliver = deliver
         self.members = members
         self._links: dict[tuple[str, str], Link] = {}
-        self.omits: Callable[[SimFrame], bool] = _never
-        self.is_background: Callable[[SimFrame], bool] = _never
+        self.omits: Callable[[SimFrame], bool] | None = None
+        self.is_background: Callable[[SimFrame], bool] | None = None
         self.on_send: Callable[[SimFrame, Link], None] | None = None
         self.partitions: list[Partition] = []
         self.history: list[Partition] = []
@@ -376,7 +372,7 @@ class Network:
         self._partitions_left = 0
         self._late_frame_numbers = frozenset()
         self._is_calm = True
-        self.omits = _never
+        self.omits = None
         for link in self._links.values():
             # Each assignment runs a validator, so skip the links that have the defaults already.
             if (link.drop, link.duplicate, link.latency_s, link.bytes_per_s) != (0.0, 0.0, self._latency_s, inf):
@@ -392,26 +388,19 @@ class Network:
 
     def send(self, source: str, destination: str, data: bytes, channels: Collection[str] = ()) -> None:
         """Send a frame: lose it, hold it back, or schedule its arrival. After that, a random partition may begin."""
-        link = self.link(source, destination)
-        link.sent += 1
-        link.sent_bytes += len(data)
+        link = self._links.get((source, destination)) or self.link(source, destination)
+        _set_unvalidated(link, "sent", link.sent + 1)
+        _set_unvalidated(link, "sent_bytes", link.sent_bytes + len(data))
         self._frame_count += 1
         now = self.agenda.now
-        frame = SimFrame(self._frame_count, source, destination, link.sent, data, crc32(data), now, channels)
+        frame = SimFrame(self._frame_count, source, destination, link.sent, data, now, channels)
         self.record("send", frame, "")
-        is_cut = self.is_cut(source, destination, now)
-        if self.on_send is not None and not is_cut:
-            self.on_send(frame, link)
-        if is_cut:
+        if self.partitions and self.is_cut(source, destination, now):
             self.lose(frame, "partition")
-        elif self.omits(frame) or self._decide_drop(frame, link):
-            self.counts["drop"] += 1
-            self.lose(frame, "lost")
-        elif link.holds:
-            link.held.append(HeldFrame(frame, self, link))
-            self.record("hold", frame, "")
         else:
-            self._schedule_arrival(link, self._maybe_corrupt(frame))
+            if self.on_send is not None:
+                self.on_send(frame, link)
+            self._carry(frame, link)
         if self._partitions_left and self._decisions.draws is not None:
             self._draw_partition(self._decisions.draws)
 
@@ -439,7 +428,8 @@ class Network:
 
     def arrive_at(self, when: float, frame: SimFrame) -> None:
         """Schedule the arrival of a frame."""
-        self.agenda.at(when, ArrivalCallback(frame, self._arrive), idle=self.is_background(frame))
+        is_idle = self.is_background is not None and self.is_background(frame)
+        self.agenda.at(when, ArrivalCallback(frame, self._arrive), idle=is_idle)
 
     def lose(self, frame: SimFrame, why: str) -> None:
         """Record in the trace that a frame is lost, with the reason."""
@@ -447,26 +437,48 @@ class Network:
 
     def _arrive(self, frame: SimFrame) -> None:
         """Deliver a frame, unless a partition separates its nodes now. The partition may have begun while the frame was in flight."""
-        if self.is_cut(frame.source, frame.destination, self.agenda.now):
+        if self.partitions and self.is_cut(frame.source, frame.destination, self.agenda.now):
             self.lose(frame, "partition")
         else:
             self._deliver(frame)
 
-    def _schedule_arrival(self, link: Link, frame: SimFrame) -> None:
-        """Schedule the arrival of a frame, after its time in the queue, its latency and any delay. Perhaps schedule a duplicate too."""
-        when = link.enqueue(len(frame.data), self.agenda.now) + link.latency_s + self._decide_delay(frame)
+    def _carry(self, frame: SimFrame, link: Link) -> None:
+        """Decide the faults of a frame that no partition stops. Unless it is lost or held back, schedule its arrival."""
+        faults = self._faults
+        point = frame.source, frame.destination, frame.ordinal  # identifies the frame in a schedule
+        # A kind of fault needs a decision only if it has a rate, or if the schedule or the nemesis has a value for this frame.
+        is_preset = point in self._decisions.preset_points
+        is_omitted = self.omits is not None and self.omits(frame)
+        if is_omitted or ((is_preset or link.drop or faults.drop) and self._decide_drop(frame, link, point)):
+            self.counts["drop"] += 1
+            self.lose(frame, "lost")
+            return
+        if link.holds:
+            link.held.append(HeldFrame(frame, self, link))
+            self.record("hold", frame, "")
+            return
+        if is_preset or faults.corrupt:
+            frame = self._maybe_corrupt(frame, point)
+        when = link.enqueue(len(frame.data), frame.sent_s) + link.latency_s
+        if is_preset or faults.delay or frame.number in self._late_frame_numbers:
+            when += self._decide_delay(point)
         if link.fifo:
             when = link.last_s = max(when, link.last_s)
         self.arrive_at(when, frame)
-        gap_s = self._decisions.decide("duplicate", self._point(frame), self._duplicate_draw_for(link))
+        if is_preset or link.duplicate or faults.duplicate:
+            self._maybe_duplicate(frame, link, point, when)
+
+    def _maybe_duplicate(self, frame: SimFrame, link: Link, point: Point, when: float) -> None:
+        """Decide whether a frame that arrives at the time `when` arrives a second time. If so, schedule that."""
+        gap_s = self._decisions.decide("duplicate", point, self._duplicate_draw_for(link))
         if gap_s is not None:
             self.counts["duplicate"] += 1
             self.record("duplicate", frame, f"again {time_text(gap_s)} later")
             self.arrive_at(when + float(gap_s), frame)
 
-    def _decide_delay(self, frame: SimFrame) -> float:
+    def _decide_delay(self, point: Point) -> float:
         """Decide whether a frame is delayed, and return the extra seconds."""
-        extra_s = self._decisions.decide("delay", self._point(frame), self._draw_delay)
+        extra_s = self._decisions.decide("delay", point, self._draw_delay)
         if extra_s is None:
             return 0.0
         # If "pct" is the only source of delays, they just reorder frames, and do not count as faults.
@@ -474,7 +486,7 @@ class Network:
             self.counts["delay"] += 1
         return float(extra_s)
 
-    def _maybe_corrupt(self, frame: SimFrame) -> SimFrame:
+    def _maybe_corrupt(self, frame: SimFrame, point: Point) -> SimFrame:
         """Decide whether a frame is corrupted. If so, return a copy with one bit flipped. Otherwise return the frame itself."""
 
         def draw(random: Random) -> int | None:
@@ -482,35 +494,30 @@ class Network:
                 return int(random.random() * 1000)
             return None
 
-        position = self._decisions.decide("corrupt", self._point(frame), draw if self._faults.corrupt else None)
+        position = self._decisions.decide("corrupt", point, draw if self._faults.corrupt else None)
         if position is None or not frame.data:
             return frame
         self.counts["corrupt"] += 1
         data = bytearray(frame.data)
         data[int(position) % len(data)] ^= 0x20
-        return evolve(frame, data=bytes(data))
+        return structs.replace(frame, data=bytes(data), whole=False)
 
     # -- random draws. A draw returns None for "no fault".
-
-    @staticmethod
-    def _point(frame: SimFrame) -> tuple[str, str, int]:
-        """Return the key that identifies a frame in a schedule: the frame's link, and its number on that link."""
-        return frame.source, frame.destination, frame.ordinal
 
     def _allows_faults(self) -> bool:
         """Return whether random faults may still happen: they stop at `Faults.until_s`."""
         return self._faults.until_s is None or self.agenda.now < self._faults.until_s
 
-    def _decide_drop(self, frame: SimFrame, link: Link) -> bool:
+    def _decide_drop(self, frame: SimFrame, link: Link, point: Point) -> bool:
         """Decide whether a frame is lost, because of the link's `drop`, a random fault, or the schedule."""
         share = link.drop
         if callable(share):
             # The test's function replaces the random draw. A schedule can still lose further frames.
-            return share(frame.ordinal) or self._decisions.decide("drop", self._point(frame)) is not None
+            return share(frame.ordinal) or self._decisions.decide("drop", point) is not None
         share = max(share, self._faults.drop if self._allows_faults() else 0.0)
         if not share:
-            return self._decisions.decide("drop", self._point(frame)) is not None
-        return self._decisions.decide("drop", self._point(frame), lambda random: True if random.random() < share else None) is not None
+            return self._decisions.decide("drop", point) is not None
+        return self._decisions.decide("drop", point, lambda random: True if random.random() < share else None) is not None
 
     def _duplicate_draw_for(self, link: Link) -> Callable[[Random], float | None] | None:
         """Return a function that draws how many seconds later a duplicate arrives. Return None if the link never duplicates frames."""
@@ -551,7 +558,11 @@ class Network:
 
     def is_cut(self, source: str, destination: str, now: float) -> bool:
         """Return whether any partition blocks a frame from `source` to `destination` at this time."""
-        return any(partition.cuts(source, destination, now) for partition in self.partitions) if self.partitions else False
+        for partition in self.partitions:
+            # Most partitions are over, and need no call.
+            if (partition.end is None or now < partition.end) and partition.cuts(source, destination, now):
+                return True
+        return False
 
     def _draw_latency(self, random: Random) -> float:
         """Draw the latency of a link for "pct". The latency is log-uniform, so links differ widely in speed."""
@@ -565,7 +576,3 @@ class Network:
         if random is None:
             return frozenset()
         return frozenset(1 + int(random.random() * expected_frames) for _ in range(depth - 1))
-
-
-def _never(frame: SimFrame) -> bool:
-    return False

@@ -42,6 +42,7 @@ class NodeFaults:
 
     Attributes:
         crashes: whether any node can still crash. If not, callers can skip the crash points.
+        draws_after_ticks: whether `after_tick` can begin any fault in this run. If not, callers can skip it.
         clocks: sets the clocks wrong.
     """
 
@@ -56,6 +57,7 @@ class NodeFaults:
         draws = decisions.draws
         self._crash_chance = _CRASH_CHANCES[int(draws.random() * len(_CRASH_CHANCES))] if draws is not None else 0.0
         self.crashes = decisions.may("crash") and (draws is None or mix.crashes > 0)
+        self.draws_after_ticks = bool(mix.pauses or mix.clock_jumps)
         self._armed: dict[str, Callable[[str, int], Any]] = {}  # by address, the function that `arm` got
         self._pause_places: dict[str, int] = {}  # by address, the sequence number that `set_pauses` reserved in the agenda
 

@@ -31,7 +31,7 @@ from bloompy.program import Bloom, machine_of
 from bloompy.runtime.batch_option import Batching, limits_for_batching
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver import Driver
-from bloompy.runtime.observing.tick_rates import Pace
+from bloompy.runtime.observing.tick_rates import UnwatchedPace
 from bloompy.schema import Schema
 from bloompy.sim.clock import Call, MonotonicNodeClock, NodeClock
 from bloompy.sim.coroutines.asyncio_loop import SimulatedLoop, node_stopped
@@ -40,7 +40,7 @@ from bloompy.sim.coroutines.running_node import RunningNode
 from bloompy.sim.disk import Disk, DiskStore
 from bloompy.sim.earlier_rows import EarlierRows
 from bloompy.sim.network import SimFrame
-from bloompy.sim.node_transport import SimCodec, SimTransport
+from bloompy.sim.node_transport import CachingFrameCodec, SimCodec, SimTransport
 from bloompy.sim.node_variations import NodeVariations
 from bloompy.sim.replica_comparison import FindDifference
 from bloompy.sim.slow_transfers import SlowTransfers
@@ -231,7 +231,7 @@ class SimHost:
             return
         self._find_difference = self.sim.watch_replica(self)
         limits = limits_for_batching(self.sim.limits, self.batch)
-        counters = Counters(clock=self.own_clock.now, pace=Pace(self.own_clock.now))
+        counters = Counters(clock=self.own_clock.now, pace=UnwatchedPace())
         transport = SimTransport(self, limits, self.sim.layouts)
         check_messages_in_ticks(machine_of(program))
         self._create_drivers(SimCodec(self._codec(limits), transport), transport, store, limits, counters)
@@ -284,7 +284,7 @@ class SimHost:
         codecs = _FRAME_CODECS.setdefault(program_class, {})
         max_rows = int(limits.frame_rows)
         if max_rows not in codecs:
-            codecs[max_rows] = FrameCodec(program, max_rows, count_names=False)
+            codecs[max_rows] = CachingFrameCodec(program, max_rows)
         return codecs[max_rows]
 
     def paused_until(self, now: float) -> float | None:
@@ -351,7 +351,8 @@ class SimHost:
             # A callback of the test has crashed this incarnation while its driver was still running.
             return
         self.send_count += 1
-        self.crash_point("send", self.send_count)
+        if self.sim.mishaps.crashes or self._crash is not None:
+            self.crash_point("send", self.send_count)
         self.sim.network.send(self.address, address, frame, transport.channels)
 
     def slow_transfers(self) -> SlowTransfers:
@@ -586,10 +587,6 @@ class SimHost:
 
     # -- stopping
 
-    def failed_store(self) -> bool:
-        """Return whether an error has stopped the driver, although the node is not down yet. If so, the caller must call `stop_failed`."""
-        return self.up and self.ended_by is not None
-
     def stop_failed(self) -> None:
         """Take the node down because of the error in `ended_by`."""
         error = self.ended_by
@@ -634,6 +631,10 @@ class SimDriver(Driver):
         self._node = node
         super().__init__(*arguments)
         self.run_callback = self._run_callback
+        self.times_ticks = False
+        self.leaving = node.tell_ticks  # The trace and the cluster invariants must see each tick before its messages leave.
+        if node.variations is not None:
+            self.before_turn = node.variations.before_turn
 
     @property
     def consequential(self) -> bool:
@@ -648,19 +649,15 @@ class SimDriver(Driver):
         """Whether a turn is scheduled, so that the driver is about to tick."""
         return self._turn_scheduled
 
-    def turn(self) -> None:
-        """Take a turn as in production. First read the frames that have found the node busy."""
-        if self._node.variations is not None and not self.stopped:
-            self._node.variations.before_turn()
-        super().turn()
-
-    def _run_due_tick(self) -> bool:
-        """Run a tick as in production, unless a variation ends the group commit before it."""
-        if self._needs_sync and (variations := self._node.variations) is not None:
+    def _may_extend_group_commit(self) -> bool:
+        """Decide as in production, unless a variation ends the group commit."""
+        if not super()._may_extend_group_commit():
+            return False
+        if (variations := self._node.variations) is not None:
             is_ready = self.mailbox.size or self.machine.has_input() or (self._consequential and self.machine.pending())
             if is_ready and variations.ends_group_commit(self._node.computed_tick_count):
                 return False
-        return super()._run_due_tick()
+        return True
 
     def resume_after_tick(self, mailbox: Sequence[tuple[str, PlainRow]]) -> None:
         """Continue a node from an incident (a recording), in which the node has already run its first tick.
@@ -685,10 +682,6 @@ class SimDriver(Driver):
             return
         if iscoroutine(result):
             self._node.sim.start_task(result, self._node.event_loop(), "the callback")
-
-    def leaving(self) -> None:
-        """Report the ticks just before their messages leave, so that the trace and the cluster invariants see each tick first."""
-        self._node.tell_ticks()
 
     def set_aside(self, channel: str, row: PlainRow, error: Exception) -> None:
         """Report a dead letter to the simulation, and then handle it as in production."""

@@ -8,8 +8,12 @@ from typing import Protocol
 from bloompy.base.limits import Limits
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.interfaces import Letters, Receiver, Refuse, Unsendable
+from bloompy.ir.nodes import Program
 from bloompy.sim.slow_transfers import SlowTransfers
 from bloompy.transports.frame_codec import FrameCodec
+
+_MAX_CACHED_FRAMES = 2_000
+_MAX_CACHED_FRAME_BYTES = 500
 
 
 class TransportHost(Protocol):
@@ -23,6 +27,39 @@ class TransportHost(Protocol):
 
     def slow_transfers(self) -> SlowTransfers:
         """Return a new follower of the queues of this node's links."""
+
+
+class CachingFrameCodec(FrameCodec):
+    """A codec that remembers the rows of small frames with one channel. The runs of a campaign send the same frames again and again."""
+
+    def __init__(self, program: Program, rows: int) -> None:
+        super().__init__(program, rows, count_names=False)
+        self._seen_once: dict[bytes, tuple[str, tuple[PlainRow, ...]]] = {}
+        self._cached: dict[bytes, tuple[str, tuple[PlainRow, ...]]] = {}
+
+    def decode(self, frame: bytes, refuse: Refuse) -> list[tuple[str, list[PlainRow]]]:
+        """Return the valid rows of a frame, and report all others to `refuse`."""
+        if (cached := self._cached.get(frame)) is not None:
+            channel, rows = cached
+            return [(channel, [*rows])]
+        refusals: list[tuple[str, Exception]] = []
+        letters = super().decode(frame, lambda reason, error: refusals.append((reason, error)))
+        for reason, error in refusals:
+            refuse(reason, error)
+        if not refusals and len(letters) == 1 and len(frame) <= _MAX_CACHED_FRAME_BYTES:
+            self._remember(frame, *letters[0])
+        return letters
+
+    def _remember(self, frame: bytes, channel: str, rows: list[PlainRow]) -> None:
+        """Cache a frame that has twice given equal rows. Two copies of a row with NaN differ, and sharing one would hide that."""
+        if len(self._seen_once) + len(self._cached) >= _MAX_CACHED_FRAMES:
+            self._seen_once.clear()
+            self._cached.clear()
+        decoded = channel, tuple(rows)
+        if self._seen_once.pop(frame, None) == decoded:
+            self._cached[frame] = decoded
+        else:
+            self._seen_once[frame] = decoded
 
 
 class SimCodec:

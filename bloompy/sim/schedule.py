@@ -215,6 +215,7 @@ class DecisionLog:
     Attributes:
         draws: the generator, or None if nothing is drawn. Callers may draw from it themselves, and record the result with `note`.
         is_calm: whether `calm` has ended the faults.
+        preset_points: the points that have a scheduled or prescribed value. At any other point, only a draw can make a decision.
         has_variations: whether the run may have `VARIATIONS`. A caller that prescribes them must set this before it adds nodes.
     """
 
@@ -227,6 +228,7 @@ class DecisionLog:
         # The decisions that this run has made so far, in order.
         self._taken: dict[tuple[str, Point], Decision] = {}
         self._prescribed: dict[tuple[str, Point], Any] = {}
+        self.preset_points = {point for _, point in self._given}
         self._scheduled_kinds = frozenset(kind for kind, _ in self._given)
         self.is_calm = False
         self.has_variations = not self._scheduled_kinds.isdisjoint(VARIATIONS)
@@ -263,6 +265,7 @@ class DecisionLog:
     def prescribe(self, kind: str, at: Point, value: Any) -> None:
         """Make `decide` return this value instead of a random one, if the run reaches this point. None prescribes the default."""
         self._prescribed[kind, at] = value
+        self.preset_points.add(at)
 
     def withdraw_prescriptions(self) -> None:
         """Forget the prescribed values for points that the run has not reached."""

@@ -71,8 +71,11 @@ class FrameCodec:
         `letters` maps each channel to its rows. A row that does not fit into any frame is passed to `unsendable`.
         """
         if (small_frame := self._small_frame(letters, frame_bytes)) is not None:
-            yield small_frame
-            return
+            return iter((small_frame,))
+        return self._split_frames(letters, frame_bytes, unsendable)
+
+    def _split_frames(self, letters: Letters, frame_bytes: int, unsendable: Unsendable) -> Iterator[bytes]:
+        """Do the work of `encode` for rows that may need several frames, or the slow encoding."""
         bodies = [(channel, body) for channel, rows in letters.items() for body in self._bodies(channel, rows, frame_bytes, unsendable)]
         size = sum(len(body) + len(channel) + _PAIR_BYTES + self._names_bytes(channel) for channel, body in bodies)
         is_split = len(dict(bodies)) < len(bodies)  # some channel needed more than one body
@@ -111,14 +114,20 @@ class FrameCodec:
 
         Return None if the rows are too many, too large, or have values that need the slow encoding.
         """
-        if sum(map(len, letters.values())) > min(_MANY_ROWS, self._max_rows):
-            return None
+        pairs: list[tuple[str, Any]] = []
+        row_count = 0
         try:
-            frame = self._frame([(channel, self._codecs[channel].packed(rows)) for channel, rows in letters.items()])
+            for channel, rows in letters.items():
+                row_count += len(rows)
+                if row_count > _MANY_ROWS or row_count > self._max_rows:
+                    return None
+                pairs.append((channel, self._codecs[channel].packed(rows)))
+            frame = self._frame(pairs)
         except (WireError, *UNSENDABLE):
             return None
         # Each part takes at least a byte, so a frame this short cannot have too many parts.
-        return frame if len(frame) + _PAIR_BYTES * len(letters) <= min(frame_bytes, MAX_PARTS) else None
+        size = len(frame) + _PAIR_BYTES * len(letters)
+        return frame if size <= frame_bytes and size <= MAX_PARTS else None
 
     def _bodies(self, channel: str, rows: list[PlainRow], frame_bytes: int, unsendable: Unsendable) -> Iterator[bytes]:
         """Yield the rows of a channel as bodies that each fit into a frame.

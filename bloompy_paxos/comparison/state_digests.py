@@ -28,7 +28,26 @@ ChangedRows: TypeAlias = dict[str, dict[Key, PlainRow | None]]
 _DIGEST_BYTES = 8
 _MODULUS = 256**_DIGEST_BYTES
 
-_cached_state_tables: Callable[..., tuple[str, ...]] = lru_cache(maxsize=8)(state_tables)
+
+class _StateLayout:
+    """What the digests need to know about a class.
+
+    Attributes:
+        tables, columns: as for `StateDigests`.
+        filled_at_once: the state tables that `<=` fills.
+        loopbacks: the loopbacks that are not the log's.
+    """
+
+    def __init__(self, program_class: type[StateTables]) -> None:
+        program = program_class.program_ir
+        self.tables = {name: program.by_name[name] for name in state_tables(program_class)}
+        self.columns = {name: ", ".join(table.schema.names) for name, table in self.tables.items()}
+        self.filled_at_once = {rule.head for rule in program.rules if rule.operator == "<="} & self.tables.keys()
+        loopbacks = [collection.name for collection in program.collections if collection.kind == "loopback"]
+        self.loopbacks = {name for name in loopbacks if not name.startswith(f"{program_class.LOG}.")}
+
+
+_cached_layout: Callable[..., _StateLayout] = lru_cache(maxsize=8)(_StateLayout)
 """A campaign starts thousands of nodes of a few classes."""
 
 
@@ -98,9 +117,9 @@ class StateDigests:
         self._on_change = on_change
         self._log_prefix = f"{program.LOG}."
         self._applied = f"{program.LOG}.applied"
-        self.tables = {name: machine.program.by_name[name] for name in _cached_state_tables(type(program))}
-        self.columns = {name: ", ".join(table.schema.names) for name, table in self.tables.items()}
-        self._filled_at_once = {rule.head for rule in machine.program.rules if rule.operator == "<="} & self.tables.keys()
+        self._layout = _cached_layout(type(program))
+        self.tables = self._layout.tables
+        self.columns = self._layout.columns
         self._digests: dict[str, int] = {}
         self._last_changes: ChangedRows = {}
         self._has_begun = False
@@ -142,6 +161,8 @@ class StateDigests:
 
     def _changed_state(self, committed: DurableChanges) -> ChangedRows:
         """Return those changes of durable tables that concern the state."""
+        if self.tables.keys().isdisjoint(committed.upserted) and self.tables.keys().isdisjoint(committed.deleted):
+            return {}
         changed: ChangedRows = {name: dict.fromkeys(keys) for name, keys in committed.deleted.items() if name in self.tables}
         for name, rows in committed.upserted.items():
             if name in self.tables:
@@ -158,6 +179,8 @@ class StateDigests:
         read = self._machine.evaluator.read
         for name, table in self.tables.items():
             rows = read(name)
+            if not rows and name not in changed:
+                continue
             self._add(name, sum(row_hash(table, row) for row in rows.values()))
             self._add(name, sum(row_hash(table, row) - row_hash(table, rows.get(key)) for key, row in changed.get(name, {}).items()))
         if self._on_change is not None:
@@ -169,7 +192,7 @@ class StateDigests:
             table = self.tables[name]
             # A pending change is not visible yet, so the table itself usually has the old row.
             visible = self._machine.evaluator.read(name)
-            replaced = self._rows_before(name, tick) if name in self._filled_at_once or name in batch.changes else {}
+            replaced = self._rows_before(name, tick) if name in self._layout.filled_at_once or name in batch.changes else {}
             for key, new_row in new_rows.items():
                 old_row = replaced[key] if key in replaced else visible.get(key)
                 self._add(name, row_hash(table, new_row) - row_hash(table, old_row))
@@ -191,9 +214,9 @@ class StateDigests:
 
     def _is_at_rest(self, tick: Tick) -> bool:
         """Return whether only the log has work left. Any other pending change or loopback row may still change the state."""
-        loopbacks = [name for name in tick.sent if self._machine.program.by_name[name].kind == "loopback"]
         evaluator = cast(LookaheadEvaluator, self._machine.evaluator)
-        return all(name.startswith(self._log_prefix) for name in evaluator.pending_collections() + loopbacks)
+        is_only_the_log_pending = all(name.startswith(self._log_prefix) for name in evaluator.pending_collections())
+        return is_only_the_log_pending and self._layout.loopbacks.isdisjoint(tick.sent)
 
     def _make_checkpoint(self) -> None:
         self._owes_checkpoint = False

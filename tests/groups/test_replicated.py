@@ -285,7 +285,8 @@ def test_a_new_leader_sends_the_standing_rows_of_a_snapshot_that_it_gets(snapsho
     sim.run(for_s=0.6)
     old_leader.crash()
     current._host.machine.timers["replica_log.pulse"].due = 1e9  # Without pulses, this replica never runs for election.
-    current._host.machine.shorten_timers = lambda now: None
+    log_machine = current._host.machine
+    log_machine.shorten_timers = lambda now: log_machine.next_timer() <= now
     sim.run(for_s=6)
     assert (group.leader, snapshots) == (lagging, [lagging.address])
     assert set(listener.heard) == {("a", 1)}

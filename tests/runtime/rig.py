@@ -64,8 +64,8 @@ class Rig:
     def run(self, for_s: float = 0) -> None:
         """Let time pass; without any, all happens that is due."""
         until = self._agenda.now + for_s
-        while (due := self._agenda.next()) is not None and due <= until:
-            self._agenda.pop().callback()
+        while (call := self._agenda.pop(until)) is not None:
+            call.callback()
         self._agenda.now = until
 
     def receive(self, channel: str, *rows: Any) -> None:

@@ -34,11 +34,15 @@ class DurableTables:
         # A table can change in three ways: staged changes, `<=` rules, and the last tick's pending changes.
         # The last tick has already stored its pending changes, so only the first two remain.
         if self._derived or batch.changes:
-            tables = {name: self._relations[name] for name in (*self._derived, *batch.changes) if name in self._names}
-            table_changes = {
-                name: durable_changes(table, moves.get(name, _NO_ROWS), stored_moves.get(name, _NO_ROWS)) for name, table in tables.items()
-            }
-            moves = {**table_changes, **{name: moved for name, moved in moves.items() if name not in table_changes}}
+            table_changes: dict[str, Moved] = {}
+            for name in (*self._derived, *batch.changes):
+                table = self._relations[name]
+                if (table.inserted or table.deleted or name in moves or name in stored_moves) and name in self._names:
+                    table_changes[name] = durable_changes(table, moves.get(name, _NO_ROWS), stored_moves.get(name, _NO_ROWS))
+            if table_changes:
+                for name, moved in moves.items():
+                    table_changes.setdefault(name, moved)
+                moves = table_changes
         for name, changes in moves.items():
             if name in self._names:
                 if new_rows := [*filter(None, changes.values())]:

@@ -381,7 +381,9 @@ class IncrementalEvaluator:
 
     def pending(self) -> bool:
         """Return whether the `<+`, `<-` and `<+-` of the last tick will change something in the next tick."""
-        return bool(self._pending_moves) or not self._tables.issuperset(self._pending)
+        if self._pending_moves:
+            return True
+        return not self._tables.issuperset(self._pending) if self._pending else False
 
     def pending_collections(self) -> list[str]:
         """Return the collections that the `<+`, `<-` and `<+-` of the last tick will change in the next tick."""
@@ -445,7 +447,7 @@ class IncrementalEvaluator:
         constants.rand = batch.rand
 
         # Try the fast path first.
-        runner = self._runner_if_ready()
+        runner = self._runner if self._is_warm and not (self._stale_components or self._rebuilt) else self._runner_if_ready()
         if runner is not None and runner.accepted_inputs.issuperset(batch.events):
             try:
                 return self._fast_tick(runner, batch, commit)
@@ -629,10 +631,8 @@ class IncrementalEvaluator:
                 self._begin()
             for number in self._targets_to_wake:
                 self._agenda.wake(number)
-            inputs = self._apply_input_fast(runner, batch)
-            # The sum is a bit mask of the inputs that this tick has. The tick function uses the mask to skip the rules for all other
-            # inputs.
-            runner.run(self._sent, raw_pending, moves, variable_rows, sum(map(runner.input_bit_of, inputs)), **inputs)
+            inputs, causes = self._apply_input_fast(runner, batch)
+            runner.run(self._sent, raw_pending, moves, variable_rows, causes, **inputs)
             pending = self._resolve_pending(batch) if self._pending or self._new_pending else {}
             if pending:
                 moves |= {name: changes.moved for name, changes in pending.items() if changes.moved}
@@ -644,7 +644,7 @@ class IncrementalEvaluator:
             raise
         # The commit has a `try` of its own, because an error of the store must reach the caller, and not cause a second attempt.
         try:
-            if self._durable:
+            if self._durable and (moves or self._agenda.touched or batch.changes):
                 self._durable.commit(batch, moves, self._pending_moves, commit)
         except BaseException:
             self._roll_back()
@@ -658,11 +658,11 @@ class IncrementalEvaluator:
             self._watch.settle()
         return self._finish_tick(batch, previous_rows, applied_moves)
 
-    def _apply_input_fast(self, runner: TickRunner, batch: TickBatch) -> dict[str, dict[Key, PlainRow]]:
-        """Apply the input of a tick on the fast path, and return the keyword arguments for the tick function.
+    def _apply_input_fast(self, runner: TickRunner, batch: TickBatch) -> tuple[dict[str, Rows], int]:
+        """Apply the input of a tick on the fast path. Return the keyword arguments for the tick function, and a bit mask of them.
 
         Changes of tables are applied here. Transient rows become an argument if the tick function has a variable for their collection.
-        All other transient rows go into their relations.
+        All other transient rows go into their relations. The tick function uses the mask to skip the rules for all other inputs.
         """
         relations = self._relations
         changes = batch.changes
@@ -684,7 +684,10 @@ class IncrementalEvaluator:
                 inputs[variables[name]] = rows_by_key(relations[name], rows)
         if self._needs_tick_row:
             inputs[variables[TICK]] = {batch.step: (batch.step,)}
-        return inputs
+        causes = 0
+        for variable in inputs:
+            causes |= runner.input_bits[variable]
+        return inputs, causes
 
     def _catch_up(self) -> None:
         """Convert the state that the fast path has left into the state that the general path expects.

@@ -65,7 +65,7 @@ class TickRunner:
     Attributes:
         variables: describes the variables of the tick function.
         accepted_inputs: the collections for which the fast path accepts transient input.
-        input_bit_of: takes the name of an input variable, and returns the bit for that input in the `causes` argument of `run`.
+        input_bits: for the name of each input variable, its bit in the `causes` argument of `run`.
         run: the tick function, `run(sent, pending, moves, rows, causes, **inputs)`. It fills the first four arguments:
 
             - `sent` with the messages, by channel;
@@ -92,7 +92,7 @@ class TickRunner:
         runners = {id(runner.derivation): runner for component in components for runner in component.runners}
         in_variables = self.variables.names
         inputs = self.variables.input_relations
-        self.input_bit_of = self.variables.input_bits.__getitem__
+        self.input_bits = self.variables.input_bits
         standing_views = (name for name, relation in workspace.relations.items() if relation.kind is RelationKind.STANDING)
         self.accepted_inputs = frozenset(name for name in workspace.relations if name in inputs or name not in in_variables).difference(
             standing_views

@@ -43,6 +43,7 @@ The generated code uses these names. `engine/incremental/tick_binding.py` suppli
 
 from __future__ import annotations
 
+import sys
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import reduce
@@ -146,7 +147,8 @@ class TickFunctionWriter:
         self.filled = {name for _, component in components for name in component.relations}
         not_variables = {name for number, component in components if number not in self.variable_components for name in component.relations}
         transient = {name: f"r{i}" for name, i in self.relation_numbers.items() if self.relations[name].kind is RelationKind.TRANSIENT}
-        self.names = {name: variable for name, variable in transient.items() if name not in not_variables}
+        # The variables are passed as keywords. Python finds an interned keyword among the parameters without comparing texts.
+        self.names = {name: sys.intern(variable) for name, variable in transient.items() if name not in not_variables}
         self.input_relations = frozenset(name for name in self.names if name not in self.filled or name in lowered.pending)
         self.shared = self._shared()
         self.reader_counts = Counter(

@@ -8,6 +8,7 @@ The cluster's page joins the two lists by the number of the half second.
 
 from __future__ import annotations
 
+import math
 import time
 from collections import deque
 from collections.abc import Callable
@@ -105,6 +106,19 @@ class Pace(HalfSecondRing[Half]):
     def after(self, number: int) -> list[Half]:
         """Return the entries of all past half seconds whose number is above `number`, oldest first."""
         return [half for half in self._past if half[0] > number]
+
+
+class UnwatchedPace(Pace):
+    """The pace of a node that no observer can ask, such as a simulated one. Its first interval never ends, so it keeps no history."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.since = -math.inf
+        self.until = math.inf
+
+    def look(self, ticks: int) -> float:
+        """Return 0, without reading a clock."""
+        return 0.0
 
 
 def _never() -> bool:

@@ -31,13 +31,11 @@ class InjectionPoint:
         actor: the node that ticks.
         tick: the result of the tick.
         signature: the features of the tick, such as the rules that fired.
-        novelty: the weight of the tick on the scale "novel".
     """
 
     actor: SimHost
     tick: Tick
     signature: TickSignature
-    novelty: float
 
 
 @frozen

@@ -17,10 +17,9 @@ from bloompy.search.nemesis.fault_durations import FaultDurations
 from bloompy.search.nemesis.fault_plan import Branch, FaultPlan
 from bloompy.search.nemesis.fault_timing_weights import TickWeights
 from bloompy.search.nemesis.frame_delivery_faults import FrameFaults
-from bloompy.search.nemesis.injector import FaultInjector, InjectionPoint
+from bloompy.search.nemesis.injector import FaultInjector
 from bloompy.search.nemesis.situations import Moment, SituationRecorder
 from bloompy.search.nemesis.targets import TargetChooser
-from bloompy.search.nemesis.tick_novelty import RecentTicks
 from bloompy.search.nemesis.tick_signatures import TickSignature, TickSignatureReader
 from bloompy.search.nemesis.triggers import FaultTriggers
 from bloompy.search.nemesis.variation_chooser import VariationChooser
@@ -30,9 +29,6 @@ from bloompy.sim.network import Link, SimFrame
 from bloompy.sim.node import SimNode
 from bloompy.sim.node_host import SimHost
 from bloompy.sim.simulation import Simulation
-
-_IDLE_NOVELTY_FACTOR = 0.1
-"""The factor for the novelty of a tick that fires no rule."""
 
 
 class NemesisSimulation(Simulation):
@@ -65,7 +61,6 @@ class NemesisSimulation(Simulation):
         )
         self._triggers = FaultTriggers(plan, injector, self._durations, random, self._start_s)
         self._situations = SituationRecorder(self.hosts, self._run_statistics.situations, self._moment)
-        self._recent_ticks = RecentTicks(plan.exposed_s)
         self._weights = plan.weights
         self._branches = list(plan.branches)  # The branches that the run has not reached yet.
         self._exposed_ticks = 0
@@ -207,11 +202,11 @@ class NemesisSimulation(Simulation):
         self._targets.record_arrival(frame)
         super()._deliver(frame)
 
-    def check_tick(self, node: SimHost, batch: TickBatch, tick: Tick) -> None:
-        """Run the checks. If the node stands for replicas, also note which rules have fired. No fault begins at such a tick."""
+    def replicas_ticked(self, node: SimHost, batch: TickBatch, tick: Tick) -> None:
+        """Note which rules have fired, and run the checks. No fault begins at such a tick."""
         if node.address not in self.hosts:
             self._run_statistics.later.add(self._signature_readers[node.address].read(batch))
-        super().check_tick(node, batch, tick)
+        super().replicas_ticked(node, batch, tick)
 
     def tick_computed(self, node: SimHost, batch: TickBatch, tick: Tick) -> None:
         """Count a tick, and begin the planned faults that are due at this tick. The node has not fsynced or sent anything yet."""
@@ -235,17 +230,15 @@ class NemesisSimulation(Simulation):
 
     def _follow_plan(self, node: SimHost, tick: Tick, signature: TickSignature, weights: TickWeights) -> None:
         """Do what the plan has for a tick: branch, note situations, let late frames arrive, and begin or end faults."""
-        now = self.agenda.now
-        kind, ticks_per_run = weights.kind_and_frequency(signature)
         self._exposed_ticks += 1
         if self._branches:
             # The earlier run has recorded the situations up to here.
             if self._branches[0].tick == self._exposed_ticks:
                 self._take_branch(self._branches.pop(0))
         elif self._fault_plan.records_situations:
-            self._situations.on_tick(node, kind, ticks_per_run)
+            self._situations.on_tick(node, *weights.kind_and_frequency(signature))
         if signature.reacts:
             self._frame_faults.on_input(node.address)
-        novelty = self._recent_ticks.add(node.address, kind, now) * (1.0 if signature.acts else _IDLE_NOVELTY_FACTOR)
-        if not self._triggers.are_idle:
-            self._triggers.on_tick(InjectionPoint(node, tick, signature, novelty), now)
+        # The faults of a branch may need to know the ticks before it.
+        if not self._triggers.are_idle or self._branches:
+            self._triggers.on_tick(node, tick, signature, self.agenda.now)

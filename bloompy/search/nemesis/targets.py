@@ -116,7 +116,7 @@ class TargetChooser:
             # Two frames in a row are a multicast if they have the same sender and time, and a common channel.
             previous = self._recent_frames[-1]
             is_same_burst = previous.sent_s == frame.sent_s and previous.source == frame.source
-            if is_same_burst and any(channel in previous.channels for channel in frame.channels):
+            if is_same_burst and not set(frame.channels).isdisjoint(previous.channels):
                 self._multicast_links[frame.source, previous.destination] = None
                 self._multicast_links[frame.source, frame.destination] = None
         self._recent_frames.append(frame)

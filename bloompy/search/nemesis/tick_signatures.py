@@ -103,24 +103,27 @@ class TickSignatureTable:
 
         Args:
             batch: the input of the tick.
-            fired: a byte for each rule, which is 1 if the rule fired.
+            fired: a byte for each rule, which is 1 if the rule fired. Empty if no rule fired.
             start: `START` or `RESTART` if the tick starts its node. Otherwise empty.
         """
         key = (fired, start, *batch.events, *batch.changes)  # The key has only the names of the collections, not their rows.
         signature = self._cache.get(key)
         if signature is None:
-            features = tuple(dict.fromkeys(self._features(batch, fired, start)))
-            stores = any(feature.operator in ("<=", "<+", "<+-") and feature.collection in self._volatile for feature in features)
-            receives = any(channel in batch.events for channel in self.channels)
-            remembers = stores and receives
-            is_fed = not self._inputs.isdisjoint(batch.events)
-            sends = any(feature.operator == "<~" for feature in features)
-            acts = any(feature.rule for feature in features)
-            reacts = acts and (receives or is_fed)
-            idle_start = start if batch.empty else ""
-            content = features, idle_start, self.forgets, remembers, is_fed, sends, acts, reacts
-            signature = self._cache[key] = _BY_CONTENT.setdefault(content, TickSignature(*content))
+            signature = self._cache[key] = self._new_signature(batch, fired, start)
         return signature
+
+    def _new_signature(self, batch: TickBatch, fired: bytes, start: str) -> TickSignature:
+        features = tuple(dict.fromkeys(self._features(batch, fired, start)))
+        stores = any(feature.operator in ("<=", "<+", "<+-") and feature.collection in self._volatile for feature in features)
+        receives = any(channel in batch.events for channel in self.channels)
+        remembers = stores and receives
+        is_fed = not self._inputs.isdisjoint(batch.events)
+        sends = any(feature.operator == "<~" for feature in features)
+        acts = any(feature.rule for feature in features)
+        reacts = acts and (receives or is_fed)
+        idle_start = start if batch.empty else ""
+        content = features, idle_start, self.forgets, remembers, is_fed, sends, acts, reacts
+        return _BY_CONTENT.setdefault(content, TickSignature(*content))
 
     def _features(self, batch: TickBatch, fired: bytes, start: str) -> Iterator[TickFeature]:
         """Yield the features of a tick: first the rules that fired, then the collections that got rows, and then the start."""
@@ -160,7 +163,7 @@ class TickSignatureReader:
         start = self._start
         self._counts = self._tally.totals if self._tally is not None else []
         self._start = ""  # Only the first tick is a start.
-        fired = bytes(map(gt, self._counts, previous_counts))
+        fired = b"" if self._counts == previous_counts else bytes(map(gt, self._counts, previous_counts))
         return self.signatures.signature_of(batch, fired, start)
 
 

@@ -12,18 +12,21 @@ partition or a disk error.
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Iterable
 from random import Random
 from typing import cast
 
 from attrs import define
 
+from bloompy.engine.rows.tick_types import Tick
 from bloompy.search.nemesis.fault_durations import FaultDurations
 from bloompy.search.nemesis.fault_plan import OUTAGES, Branch, FaultPlan, PlannedFault, limits_of
 from bloompy.search.nemesis.fault_timing_weights import Scale
 from bloompy.search.nemesis.injector import FaultInjector, InjectionPoint
 from bloompy.search.nemesis.outages import InjectedFault
-from bloompy.search.nemesis.tick_novelty import RECENT_SCALES, takeover_weight
+from bloompy.search.nemesis.tick_novelty import RECENT_SCALES, RecentTicks, takeover_weight
+from bloompy.search.nemesis.tick_signatures import TickSignature
+from bloompy.sim.node_host import SimHost
 
 _HURRY_FROM = 0.6
 """After this fraction of a run, ticks weigh more and more. So hardly any planned fault is left over at the end."""
@@ -33,6 +36,9 @@ _HURRY_SLOPE = 15
 
 _END_AT_BRANCH_CHANCE = 0.3
 """The chance that an active fault ends when the run branches."""
+
+_IDLE_NOVELTY_FACTOR = 0.1
+"""The factor for the novelty of a tick that fires no rule."""
 
 _LEAST_NOVELTY = 0.01
 """A tick that is less novel than this never counts as a step of a new leader."""
@@ -99,6 +105,7 @@ class FaultTriggers:
 
     Attributes:
         active: all faults that have begun, including those that are over.
+        are_idle: whether no further tick can begin or end a fault, unless the run branches.
     """
 
     def __init__(self, plan: FaultPlan, injector: FaultInjector, durations: FaultDurations, random: Random, start_s: float) -> None:
@@ -114,11 +121,9 @@ class FaultTriggers:
         self._pending = [PendingFault(planned=planned, left=planned.threshold) for planned in plan.faults]
         self._awaiting_reaction: list[ActiveFault] = []  # These faults end when the system has reacted.
         self.active: list[ActiveFault] = []
-
-    @property
-    def are_idle(self) -> bool:
-        """Whether no further tick can begin or end a fault."""
-        return not self._pending and not self._awaiting_reaction
+        self.are_idle = not self._pending
+        needs_novelty = plan.branches or _has_recent_scale(plan.faults)
+        self._recent_ticks = RecentTicks(plan.exposed_s) if needs_novelty else None
 
     def branch(self, branch: Branch, now: float) -> None:
         """Change the plan in the middle of a run. Some of the active faults end now, because a recovery is a step of many bugs too."""
@@ -128,15 +133,20 @@ class FaultTriggers:
         self._pending = [
             PendingFault(planned=planned, left=planned.threshold, previous=last_outage, is_overdue=True) for planned in branch.faults
         ]
+        self.are_idle = False
         for fault in self.active:
             if fault.injected.end_s > now and random.random() < _END_AT_BRANCH_CHANCE:
                 fault.earliest_end_s = now
                 self._end_early(fault, now)
 
-    def on_tick(self, point: InjectionPoint, now: float) -> None:
+    def on_tick(self, node: SimHost, tick: Tick, signature: TickSignature, now: float) -> None:
         """Count the weight of a tick that a node has just computed. If a fault reaches a threshold, begin or end that fault."""
         assert self._weights is not None
-        weights = self._weights.weights_of(point.signature)
+        weights = self._weights.weights_of(signature)
+        novelty = 0.0
+        if self._recent_ticks is not None:
+            kind, _ = self._weights.kind_and_frequency(signature)
+            novelty = self._recent_ticks.add(node.address, kind, now) * (1.0 if signature.acts else _IDLE_NOVELTY_FACTOR)
         for active in self._awaiting_reaction:
             if now >= active.earliest_end_s:
                 active.weight += weights["outage"]
@@ -156,28 +166,29 @@ class FaultTriggers:
                 if elapsed > planned.threshold and not pending.is_overdue:
                     pending.is_overdue = True
                     pending.left = min(pending.left, 2 * self._random.random() * self._weights.unit[cast(Scale, planned.scale)])
-            elif now < previous.injected.end_s and (now < pending.not_before_s or previous.cuts_off(point.actor.address)):
+            elif now < previous.injected.end_s and (now < pending.not_before_s or previous.cuts_off(node.address)):
                 # While the previous fault lasts, a tick does not count if it is too early, or if its node is cut off.
                 # The ticks of a cut-off node matter little: it may, for example, only start one election after another.
                 continue
-            if weight := self._weight_for(pending, point, weights):
+            if planned.scale == "novel":
+                weight = novelty
+            elif planned.scale == "takeover":
+                weight = self._takeover_weight(node, signature, novelty, previous)
+            else:
+                weight = weights[planned.scale]
+            if weight:
                 pending.left -= weight * hurry
                 if pending.left <= 0:
-                    self._begin(pending, point, now)
+                    self._begin(pending, InjectionPoint(node, tick, signature), now)
+        self.are_idle = not self._pending and not self._awaiting_reaction
 
-    def _weight_for(self, pending: PendingFault, point: InjectionPoint, weights: Mapping[Scale, float]) -> float:
-        """Return the weight of a tick on the scale of a fault. `weights` has those that the campaign has computed."""
-        scale = pending.planned.scale
-        if scale == "novel":
-            return point.novelty
-        if scale == "takeover":
-            assert self._weights is not None
-            _, ticks_per_run = self._weights.kind_and_frequency(point.signature)
-            previous_victim = pending.previous.victim if pending.previous else None
-            # Most ticks weigh next to nothing, and finding the busiest node takes time.
-            is_busiest = point.novelty > _LEAST_NOVELTY and self._injector.targets.is_busiest(point.actor.address, previous_victim)
-            return takeover_weight(point.novelty, ticks_per_run, is_busiest=is_busiest)
-        return weights[scale]
+    def _takeover_weight(self, node: SimHost, signature: TickSignature, novelty: float, previous: ActiveFault | None) -> float:
+        """Return the weight of a tick on the scale "takeover", for a fault that follows `previous`."""
+        assert self._weights is not None
+        _, ticks_per_run = self._weights.kind_and_frequency(signature)
+        # Most ticks weigh next to nothing, and finding the busiest node takes time.
+        is_busiest = novelty > _LEAST_NOVELTY and self._injector.targets.is_busiest(node.address, previous.victim if previous else None)
+        return takeover_weight(novelty, ticks_per_run, is_busiest=is_busiest)
 
     def _begin(self, pending: PendingFault, point: InjectionPoint, now: float) -> None:
         """Inject a fault, and make its followers pending. If there is nothing to hit now, the fault stays pending."""
@@ -220,6 +231,11 @@ class FaultTriggers:
         """
         shortest_s, _ = self._durations.range_of(fault.planned.kind)
         fault.injected.end_by(max(now, fault.earliest_end_s, fault.injected.start_s + shortest_s))
+
+
+def _has_recent_scale(faults: Iterable[PlannedFault]) -> bool:
+    """Return whether any of these faults, or of their followers, weighs ticks by their novelty."""
+    return any(fault.scale in RECENT_SCALES or _has_recent_scale(fault.followers) for fault in faults)
 
 
 def _takes_over(follower: PlannedFault, previous: ActiveFault) -> bool:

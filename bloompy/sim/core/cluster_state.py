@@ -420,18 +420,24 @@ class VirtualCluster:
 
         A node calls this just before it sends the messages of the tick.
         """
-        self.notes.node("tick", node, batch=batch, tick=tick)
+        if self.notes.is_on:
+            self.notes.node("tick", node, batch=batch, tick=tick)
         self.check_tick(node, batch, tick)
-        self.mishaps.after_tick(node)
+        if self.mishaps.draws_after_ticks:
+            self.mishaps.after_tick(node)
+
+    def replicas_ticked(self, node: SimHost, batch: TickBatch, tick: Tick) -> None:
+        """Run the checks for the node that stands for a set of replicas. It does not call `ticked`, because no fault hits it."""
+        self.check_tick(node, batch, tick)
 
     def check_tick(self, node: SimHost, batch: TickBatch, tick: Tick) -> None:
-        """Run the checks of `ticked`. The node that stands for a set of replicas calls only this, because no fault hits it."""
+        """Check the cluster invariants and the conditions of `always`."""
         if not node.is_checked:
             return
         self.audit.ticks += 1
         for watchdog in node.watchdogs:
             try:
-                watchdog.ticked(node.address, tick, self.now)
+                watchdog.ticked(node.address, tick, self.agenda.now)
             except InvariantViolation as violation:
                 self.fail(violation, node)
         for name, check in self._always:

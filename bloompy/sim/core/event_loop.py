@@ -32,6 +32,9 @@ _EVENTS_TO_SEE_A_FRAME = 20
 _MAX_CHANNELS = 3
 _MAX_RULES = 2
 
+_is_never_done: Callable[[], bool] = bool
+"""Returns False, faster than a function in Python would."""
+
 
 class EventLoop(VirtualCluster):
     """The part of a simulation that advances time, and schedules the callbacks and clients of a test."""
@@ -50,7 +53,7 @@ class EventLoop(VirtualCluster):
             raise UsageError(f"sim.run needs {'an end' if until is None else 'one end, not two'}", hint=hint)
         if end < self.now:
             raise UsageError(f"sim.run cannot go back to {time_text(end)}: it is {time_text(self.now)}", hint=hint)
-        self._run(end, lambda: False)
+        self._run(end, _is_never_done)
         self.agenda.now = max(self.now, end)
 
     def run_until(self, condition: Callable[[], object], limit_s: float = 60.0) -> None:
@@ -88,9 +91,9 @@ class EventLoop(VirtualCluster):
     def step(self) -> bool:
         """Run the next event. Return False if there is none."""
         with self.turn, self.audit.running():
-            if self.agenda.next() is None:
+            if (call := self.agenda.pop()) is None:
                 return False
-            self._run_event(self.agenda.pop())
+            self._run_event(call)
             self._raise_failure()
             return True
 
@@ -164,20 +167,25 @@ class EventLoop(VirtualCluster):
         """
         agenda = self.agenda
         while True:
-            self._raise_failure()
+            if self._failure is not None:
+                self._raise_failure()
             if is_done():
                 return True
-            due = agenda.next()
-            if due is None or due > end:
-                return False
-            if due > agenda.now:
-                self._events_at_this_time = 0
-            elif self._events_at_this_time >= _MAX_EVENTS_AT_ONE_TIME and self._can_explain_endless_loop():
+            if self._events_at_this_time >= _MAX_EVENTS_AT_ONE_TIME and self._must_report_endless_loop():
                 raise self._endless_loop_error()
-            self._run_event(agenda.pop())
+            before_s = agenda.now
+            call = agenda.pop(end)
+            if call is None:
+                return False
+            if agenda.now > before_s:
+                self._events_at_this_time = 0
+            self._run_event(call)
 
-    def _can_explain_endless_loop(self) -> bool:
+    def _must_report_endless_loop(self) -> bool:
         """Return whether to report an endless loop now. If messages cause it, one is soon in flight, and the error can name that."""
+        due = self.agenda.next()
+        if due is None or due > self.now:
+            return False
         return self._events_at_this_time >= _MAX_EVENTS_AT_ONE_TIME + _EVENTS_TO_SEE_A_FRAME or bool(frames_in_flight(self, self.now))
 
     def _endless_loop_error(self) -> SimulationError:
@@ -201,8 +209,7 @@ class EventLoop(VirtualCluster):
         if not isinstance(node, SimHost):
             call.callback()
             return
-        pause_end = node.paused_until(self.now)
-        if pause_end is not None:
+        if node.pauses and (pause_end := node.paused_until(self.agenda.now)) is not None:
             self.agenda.defer(call, pause_end)
             return
         ticks_before = node.tick_count
@@ -215,7 +222,7 @@ class EventLoop(VirtualCluster):
                     node.crash_point("tick", number)
         except Crashed as crashed:
             node.crashed(crashed.down)
-        if node.failed_store():
+        if node.ended_by is not None and node.up:  # An error has stopped the driver.
             node.stop_failed()
 
     def _raise_failure(self) -> None:

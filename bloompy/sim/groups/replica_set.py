@@ -196,7 +196,7 @@ class ReplicaSetHost(SimHost):
                 hint = "look for a function of the rules that is not deterministic"
                 self.sim.fail(NotDeterministic(message, hint=hint), self.sim.hosts[led.member])
         self._trace_tick(batch, tick)
-        self.sim.check_tick(self, batch, tick)
+        self.sim.replicas_ticked(self, batch, tick)
 
     def _restart_with(self, deploy: Deploy) -> None:
         """Go on with another version, as a single node does after a restart."""
