@@ -105,7 +105,7 @@ def _diagnose(run: SteppedRun, error: BaseException, twin: SteppedRun | None) ->
     named = AddressNames.of(run.sim).text
     return Diagnosis(
         wrong=tuple(cut(named(line), WIDTH) for line in wrong.lines),
-        wrong_facts=tuple(wrong.present),
+        wrong_facts=tuple(wrong.present[:_MAX_ROWS_ASKED]),
         inputs=tuple(cut(named(line), WIDTH) for line in inputs),
         changes=(*_step_lines(run, shown, wording), *ending),
         near_miss=tuple(cut(named(line), WIDTH) for line in near_miss),

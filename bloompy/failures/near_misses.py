@@ -62,6 +62,7 @@ def _closest_tick(run: SteppedRun, node: str, example: Derivation) -> NearMiss |
         for event in closest[-_MAX_TICKS_TRIED:]
         for rule in run.prover(event).rules.get(fact.collection, ())
         if run.prover(event).rule(rule) == example.rule
+        if rule.operator != "<-" or fact.row in run.prover(event).replay.at(event.step)[fact.collection].values()
     ]
     if not attempts:
         return None

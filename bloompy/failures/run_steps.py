@@ -52,7 +52,7 @@ class RowEvent:
         action: what happens.
         fact: the row, and the tick in which the change is visible.
         message: how a received row arrived, if that is known.
-        is_lost: whether the network lost a sent row.
+        is_lost: whether the network lost a sent row, or its node went down before it had left.
         is_pending: whether the node went down before the tick in which the change would have been visible.
     """
 
@@ -123,6 +123,7 @@ class SteppedRun:
         # These two are keyed by (node, collection, row).
         self._last_sent: dict[tuple[str, str, PlainRow], RowEvent] = {}
         self._inserted_at: dict[tuple[str, str, PlainRow], float] = {}
+        self._handed_over: set[RowEvent] = set()  # the sent rows that have reached the network
         self._lasting: dict[int, set[str]] = {}
         self._last_ticks: dict[str, Event] = {}
         for event in sim.trace.events[-MAX_EVENTS:]:
@@ -155,11 +156,12 @@ class SteppedRun:
     def _take(self, event: Event) -> None:
         if event.kind == "tick":
             self._take_tick(event)
-        elif event.kind == "drop":
+        elif event.kind in ("send", "drop"):
             for channel, rows in event.rows.items():
                 for row in rows:
                     if sent := self._last_sent.get((event.node, channel, row)):
-                        sent.is_lost = True
+                        sent.is_lost = event.kind == "drop"
+                        self._handed_over.add(sent)
         elif event.kind in _NODE_EVENTS:
             text = _NODE_EVENTS[event.kind] + (f" ({event.text})" if event.text else "")
             step = RunStep(event.time, event.node, [event], text, is_fault=True)
@@ -167,10 +169,19 @@ class SteppedRun:
             if event.kind == "restart":
                 step.rows += self._forgotten_rows(event)
             elif (last := self._last_ticks.get(event.node)) and last.incarnation == event.incarnation:
-                self.by_tick[last.node, last.incarnation, last.step].rows += _pending_changes(self.prover(last))
+                self._note_unfinished_work(last)
         elif event.kind in ("fault", "operation") and "failure" not in event.rows:
             text = event.text.removeprefix(f"{event.node} ")
             self.steps.append(RunStep(event.time, event.node, [event], text, is_fault=event.kind == "fault"))
+
+    def _note_unfinished_work(self, last_tick: Event) -> None:
+        """Mark the changes and messages that a node had not completed when it went down."""
+        prover = self.prover(last_tick)
+        step = self.by_tick[last_tick.node, last_tick.incarnation, last_tick.step]
+        step.rows += _pending_changes(prover)
+        for sent in step.having("send"):
+            if sent not in self._handed_over and prover.program.by_name[sent.fact.collection].kind == "channel":
+                sent.is_lost = True
 
     def _take_tick(self, event: Event) -> None:
         """Begin a step. If the tick has no input, continue the node's last step."""

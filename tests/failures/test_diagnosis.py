@@ -122,6 +122,11 @@ def test_a_crash_shows_the_pending_changes_and_the_restart_the_lost_rows():
     assert re.search(r"c  restarts without known.*\(fig\)", text)
 
 
+def test_a_message_that_a_crash_keeps_from_leaving_is_lost():
+    text = report_text(add_and_remove, Decision("crash", ("a", "send", 2), [0.1, "crash"]))
+    assert "b, c (lost) [spread]" in text
+
+
 def test_a_failed_always_shows_what_it_read():
     def test(sim):
         a, b, _ = (sim.add(Replica, name) for name in "abc")

@@ -103,7 +103,7 @@ class RunPresenter:
         story = build_story(case.history, self._numbered, failure, focus, self._without, case.diagnosis.events)
         blamed = case.blamed
         number = self._numbered.number
-        wrong = blamed.wrong if blamed.wrong or blamed.missing else case.diagnosis.wrong_facts[:1]
+        wrong = blamed.wrong if blamed.wrong or blamed.missing else case.diagnosis.wrong_facts
         story.wrong_facts = [number(fact) for fact in wrong]
         story.facts = {number(fact): page_fact(fact) for fact in wrong}
         story.title = case.title

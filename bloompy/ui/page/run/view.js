@@ -36,8 +36,10 @@ function runHeadline() {
 function reportLines() {
   if (!run.change_lines) return null;
   const [firstWrong, ...otherWrong] = run.wrong_lines ?? [];
-  const summary = h("summary", {}, "What led there", firstWrong ? [": ", h("code", {}, firstWrong)] : null);
-  return h("details", { class: "led-there" }, summary, h("pre", {}, [...otherWrong, ...run.change_lines].join("\n")));
+  const summary = h("summary", {}, firstWrong ? `${firstWrong}. ` : null, "What led there?");
+  const details = h("details", { class: "led-there" }, summary, h("pre", {}, [...otherWrong, ...run.change_lines].join("\n")));
+  details.open = Boolean(document.querySelector(".led-there[open]")); // The headline is drawn again after each click.
+  return details;
 }
 
 /** Copy the text that replays the run to the clipboard, and confirm that on the button. */
