@@ -132,6 +132,10 @@ class Watchdog(ClusterProgram):
         if changed:
             self.check(now)
 
+    def reads_durable(self, collection: str) -> bool:
+        """Return whether a collection is a durable table that the invariants read."""
+        return collection in self._watched_set and collection in self._durable
+
     def crashed(self, address: str) -> None:
         """Delete the rows of a crashed node, except those of its durable tables."""
         for name, rows in self._rows_by_node.get(address, {}).items():

@@ -417,6 +417,13 @@ class SimHost:
         """`tick_count`, plus the ticks that wait for their fsync."""
         return self.tick_count + len(self._unreported_ticks)
 
+    def would_send_ahead_of_invariants(self) -> bool:
+        """Return whether an fsync now would release messages, while cluster invariants see a stored change only in the next tick."""
+        if not self.watchdogs or not any(tick.sent for _, tick in self._unreported_ticks):
+            return False
+        pending = cast(LookaheadEvaluator, self.machine.evaluator).pending_collections()
+        return any(watchdog.reads_durable(name) for watchdog in self.watchdogs for name in pending)
+
     def tell_ticks(self) -> None:
         """Report the ticks whose messages may now leave. The simulation adds them to the trace, and checks its invariants."""
         ticks, self._unreported_ticks = self._unreported_ticks, []

@@ -69,5 +69,6 @@ class VariationChooser:
     def on_tick(self, node: SimHost) -> None:
         """Choose whether a node ends its group commit after the tick that it has just computed."""
         chance = _FSYNC_CHANCE_BEFORE_CRASH if node.sim.mishaps.is_armed(node.address) else self._fsync_chance
-        if self._random.random() < chance:
+        # An acceptor stores its vote with `<+-`, and sends it. If it crashed before the next tick, an invariant would miss that vote.
+        if self._random.random() < chance and not node.would_send_ahead_of_invariants():
             self._decisions.prescribe("fsync", (node.address, node.computed_tick_count), True)

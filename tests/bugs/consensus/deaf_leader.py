@@ -1,6 +1,6 @@
 """A leader stops replicating to followers that are silent, but goes on sending them heartbeats, so they never replace it.
 
-Needs: the leader hears neither follower for a while, although they hear it. The repair: a leader without followers falls silent.
+Needs: the leader hears neither follower for a while, although they hear it. The repair: a leader without followers steps down.
 """
 
 from bloompy import Bloom, agg, bootstrap, channel, interface, param, periodic, rule, scratch, table
@@ -65,6 +65,8 @@ class Repaired(Buggy):
     @rule
     def keep_office(self):
         self.beating <= (l for l in self.leading if len(self.evicted(term=self.current.term)) < 2)
+        # Silence alone is not enough: all three nodes could be silent leaders, each in a term of its own.
+        self.newer <= (self.current.term + 1 for _ in self.leading if not self.beating)
 
 
 BUGGY, REPAIRED, FAULTS = Buggy, Repaired, Faults.mix()
