@@ -29,6 +29,9 @@ FAULT_NOUNS = {
 _USUAL_FAULTS = ("crash", "partition", "pause", "drop", "delay", "duplicate")
 """If one of these kinds of faults never happened, the sentence says so, even if the test did not ask for this kind."""
 
+_CLOCK_FAULTS = frozenset({"skew", "drift", "jump"})
+"""The kinds of faults that make a clock wrong."""
+
 
 def coverage_sentence(statistics: CampaignStatistics, counts: Mapping[str, int], allowed: Sequence[str]) -> str:
     """Return a sentence that counts the runs, faults, rules and channels of a campaign, and then lists what never happened.
@@ -56,6 +59,8 @@ def coverage_sentence(statistics: CampaignStatistics, counts: Mapping[str, int],
         gaps.append(f"no run had a {_listed(absent, 'or')}")
     if "skew" in allowed and "jump" not in allowed:
         gaps.append("no clock jumped, because the faults have no clock_jumps")
+    if _CLOCK_FAULTS.isdisjoint(allowed) and any(program.reads_clock for program in statistics.first.programs):
+        gaps.append("rules read the clock, but no random fault made it wrong, because the faults have no skew_s, drift or clock_jumps")
     gaps += _spared_parts(statistics)
     return "; ".join([covered, *gaps]) + "."
 

@@ -107,6 +107,32 @@ def test_a_campaign_without_jumps_says_so():
     assert "no clock jumped, because the faults have no clock_jumps" in result.coverage
 
 
+class TimerStamper(Beating):
+    @rule
+    def stamp(self):
+        self.newest <+- (b.time for b in self.beat)
+
+
+class Counting(Beating):
+    recent = table("no", ttl_s=2)
+
+    @rule
+    def stamp(self):
+        self.recent <= (b.no for b in self.beat)
+
+
+@pytest.mark.parametrize(
+    ("program", "faults", "has_remark"),
+    [(Beating, Faults.mix(), True), (TimerStamper, Faults.mix(), True), (Beating, Faults(drift=0.1), False), (Counting, Faults.mix(), False)],
+)
+def test_a_campaign_says_if_rules_read_a_clock_that_is_never_wrong(program, faults, has_remark):
+    def test(sim):
+        sim.add(program, "a")
+        sim.run(for_s=3)
+
+    assert ("rules read the clock, but no random fault made it wrong" in campaign(test, runs=5, faults=faults).coverage) == has_remark
+
+
 def test_jumps_need_a_limit():
     with pytest.raises(UsageError, match="clock_jumps=1: a clock cannot jump"):
         Faults(clock_jumps=1)

@@ -14,6 +14,7 @@ from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from attrs import define
 
+from bloompy.analysis.timer_reads import reads_clock
 from bloompy.base.human_readable_text import short_place
 from bloompy.engine.evaluator_protocols import tally_of
 from bloompy.engine.rows.rule_tally import is_listed
@@ -83,6 +84,7 @@ class TickSignatureTable:
     Attributes:
         rules: the feature of each rule, by the position of the rule in the program. It is None for invariants and generated rules.
         channels: the names of the class's channels.
+        reads_clock: whether a rule reads the time.
         forgets: whether a node loses any state in a crash. This is true if the class has bootstrap rules, or a table that is not durable or
             is written to disk with a delay.
     """
@@ -92,6 +94,7 @@ class TickSignatureTable:
         self._cache: dict[tuple[object, ...], TickSignature] = {}
         self.rules = [_feature_of(name, rule) if _is_user_statement(rule, program) else None for rule in program.rules]
         self.channels = tuple(collection.name for collection in program.collections if collection.kind == "channel")
+        self.reads_clock = reads_clock(program)
         self._inputs = frozenset(collection.name for collection in program.collections if collection.kind == "input")
         tables = (collection for collection in program.collections if collection.kind == "table" and collection.name != "dead_letter")
         # A crash can lose rows of these tables.
