@@ -40,7 +40,7 @@ class Model(ModelDescription):
     - "no dead letters": a rule reads `dead_letter`, and the model has `dead_letters="drop"`.
     - "asymmetry": the rules tell interchangeable nodes apart, for example because they compare addresses.
     - "separate classes": a cluster invariant seems meant for the nodes of another class too, such as a subclass. It does not see them.
-    - "batch", "atomic", "whole steps", "row order", "no group commit": a property fails in a second search of `explore`.
+    - "batch", "atomic", "whole steps", "row order", "no group commit", "no lost requests": a property fails in a second search.
     - "no properties": there is no property and no invariant. Only `raise_if_failed` warns of this, and `@exhaustive` without `states`.
 
     Args:

@@ -14,6 +14,7 @@ from bloompy.checker.semantics.assumptions import relaxed
 from bloompy.errors import DoubtfulTest, UsageError
 from bloompy.sim.exploring import Model
 from bloompy.testing import exhaustive
+from bloompy.testing.clients import Ask
 from tests.checker.models import small_races as races
 from tests.checker.test_reports import assert_replays
 
@@ -49,6 +50,37 @@ def test_a_warning_without_an_option_has_a_token_that_shows_the_run(make):
     assert counterexample.what.partition(":")[0] == make().properties[0].name
     assert str(counterexample.report())
     assert_replays(counterexample, make())
+
+
+def test_a_crash_may_lose_the_request_of_a_client_to_its_own_node():
+    result = races.diary().explore()
+    assert result.counterexample.steps[0].text == "a gets the operation write 1 and crashes before the tick"
+    assert "no_gap" in str(result.counterexample.report())
+    assert_replays(result.counterexample, races.diary())
+    allowed = races.diary(allow="no lost requests").explore()
+    assert (allowed.ok, allowed.states) == (True, result.states)
+
+
+class Inverter(Bloom):
+    invert = interface.input("n")
+    inverse = table("n -> value")
+
+    @rule
+    def divide(self):
+        self.inverse <= ((i.n, 1 / i.n) for i in self.invert)
+
+
+class InverterWithQueue(Inverter):
+    __batch__ = "message"
+
+
+@pytest.mark.parametrize("program", [Inverter, InverterWithQueue])
+def test_a_client_goes_on_after_its_request_has_become_a_dead_letter(program):
+    """The request comes alone, or together with an input."""
+    model = races.cluster(program, "a", ("a", "invert", (4,)), batch=2, dead_letters="drop")
+    model.client("a", [("invert", 0), ("invert", 2)], lambda client, number, function, n: Ask("invert", (n,), "inverse"))
+    model.at_end("both inverses", lambda view: len(view["a"].inverse) == 2)
+    relaxed(model, ["no lost requests"]).explore().raise_if_failed()
 
 
 def test_a_counterexample_never_has_the_row_order_of_another_run():

@@ -10,6 +10,7 @@ import pytest
 
 from bloompy import Bloom, channel, interface, invariant, periodic, rule, table
 from bloompy.sim.exploring import Model
+from bloompy.testing.clients import Ask
 
 KEPT = sorted(Path(__file__).with_name("model_tokens").glob("*.txt"))
 VALUES = (None, True, 2**40, 0.5, 2.0, "é", b"\0", (1, ("a",)), frozenset({"x", "y"}))
@@ -126,9 +127,30 @@ def between_steps():
     return model
 
 
+class Numbered(Bloom):
+    write = interface.input("value")
+    box = table("value", durable=True)
+
+    @rule
+    def keep(self):
+        self.box <= self.write
+
+    @invariant
+    def first_is_there(self):
+        (b for b in self.box if 1 not in self.box)
+
+
+def lost_request():
+    model = Model()
+    model.add(Numbered, "a")
+    model.client("a", [("write", 1), ("write", 2)], lambda client, number, function, value: Ask("write", (value,), "box"))
+    model.crash("a")
+    return model
+
+
 MODELS = {
     "lost": lost, "crashed": crashed, "timer": timer, "timed": lambda: alarm(until_s=3, skew_s=1), "real-timers": alarm,
-    "partly-sent": partly_sent, "batched": batched, "between-steps": between_steps,
+    "partly-sent": partly_sent, "batched": batched, "between-steps": between_steps, "lost-request": lost_request,
 }
 
 

@@ -36,6 +36,7 @@ ATOMIC = "atomic"
 WHOLE_STEPS = "whole steps"
 ROW_ORDER = "row order"
 NO_GROUP_COMMIT = "no group commit"
+NO_LOST_REQUESTS = "no lost requests"
 
 MODEL_ALLOWS = (
     REAL_TIMERS,
@@ -60,6 +61,7 @@ MODEL_ALLOWS = (
     WHOLE_STEPS,
     ROW_ORDER,
     NO_GROUP_COMMIT,
+    NO_LOST_REQUESTS,
 )
 """The names that `Model(allow=…)` takes."""
 

@@ -316,8 +316,6 @@ def describe_action(kind: str, address: str, stimuli: str, has_tick: bool, is_st
     match kind:
         case "elapse":
             return f"{stimuli} is due at {address}"
-        case "halt":
-            return f"{address} crashes"
         case "withhold":
             return f"{address} {tick} and will crash before all its messages have left"
         case "timeout":
@@ -328,8 +326,8 @@ def describe_action(kind: str, address: str, stimuli: str, has_tick: bool, is_st
             return f"{stimuli} is lost: {address} is down"
         case "duplicate":
             return f"{address} gets {stimuli}, and another copy is still in flight"
-        case "crash" if not has_tick:
-            return f"{address} crashes"
+        case "crash" | "halt" if not has_tick:
+            return f"{address} gets {stimuli} and crashes before the tick" if stimuli else f"{address} crashes"
         case "crash":
             return f"{address} {tick} and crashes after the commit"
     return f"{address} {tick}"

@@ -19,7 +19,16 @@ from attrs import define, evolve, field, frozen
 
 from bloompy.base.human_readable_text import counted
 from bloompy.checker.checks.unmodeled_features import TIME_FEATURES, limited_timers, unmodeled_features
-from bloompy.checker.description.model import ATOMIC, BATCH, NO_GROUP_COMMIT, REAL_TIMERS, ROW_ORDER, WHOLE_STEPS, ModelDescription
+from bloompy.checker.description.model import (
+    ATOMIC,
+    BATCH,
+    NO_GROUP_COMMIT,
+    NO_LOST_REQUESTS,
+    REAL_TIMERS,
+    ROW_ORDER,
+    WHOLE_STEPS,
+    ModelDescription,
+)
 from bloompy.checker.description.properties import beginning
 from bloompy.checker.search.model_search import ModelSearch, SearchOptions, search_model
 from bloompy.checker.semantics.assumptions import ASSUMPTIONS, relaxed, with_only_limits
@@ -61,6 +70,7 @@ _WORDINGS = {
     WHOLE_STEPS: _Wording("its events happen only at whole steps of time", "events between the steps of time"),
     ROW_ORDER: _Wording("it sends the rows of a tick in only one order", "other orders of a tick's rows"),
     NO_GROUP_COMMIT: _Wording("a crash loses the messages of only one tick in it", "ticks that share an fsync"),
+    NO_LOST_REQUESTS: _Wording("no client loses a request to its own node in it", "lost requests"),
     ATOMIC: _Wording("its nodes finish their pending work at once", "atomic=False", "write atomic=False"),
 }
 
@@ -244,6 +254,7 @@ def _assumptions_that_matter(space: StateSpace, is_thorough: bool) -> tuple[list
         WHOLE_STEPS: space.timing is not None and _has_events_between_steps(space),
         ROW_ORDER: not model.relaxed and any(automaton.sends_in_order for automaton in automata),
         NO_GROUP_COMMIT: any(map(space.may_commit_in_groups, automata)),
+        NO_LOST_REQUESTS: any(map(space.may_lose_requests, automata)),
         ATOMIC: any(automaton.has_follow_up_ticks for automaton in automata),
     }
     singles = [name for name in ASSUMPTIONS if matters[name] and (name == REAL_TIMERS or name not in model.allow)]

@@ -9,6 +9,8 @@ A model is small because it assumes things that real nodes do not guarantee. Eac
 - "row order": two states with the same rows send a tick's rows over a "fifo" link in the same order.
 - "no group commit": the messages of a tick leave before the next tick. On a real node, several ticks may share an fsync, so one crash
   can lose the messages of all of them.
+- "no lost requests": if a client asks its own node, a tick reads the request before the client goes on. On a real node, a crash may come
+  first, or the request may become a dead letter. Both end the call.
 
 `relaxed` returns a model without some of them. `checker/search/second_search.py` explores such copies.
 """
@@ -21,13 +23,22 @@ from collections.abc import Iterable
 
 from attrs import evolve
 
-from bloompy.checker.description.model import ATOMIC, BATCH, NO_GROUP_COMMIT, REAL_TIMERS, ROW_ORDER, WHOLE_STEPS, ModelDescription
+from bloompy.checker.description.model import (
+    ATOMIC,
+    BATCH,
+    NO_GROUP_COMMIT,
+    NO_LOST_REQUESTS,
+    REAL_TIMERS,
+    ROW_ORDER,
+    WHOLE_STEPS,
+    ModelDescription,
+)
 from bloompy.checker.description.stimuli import TimerFiring
 from bloompy.checker.semantics.timing import lifetimes_s, reads_clock, timing_of
 from bloompy.program import machine_of
 from bloompy.program.batching import takes_one_input
 
-ASSUMPTIONS = (REAL_TIMERS, BATCH, WHOLE_STEPS, ROW_ORDER, NO_GROUP_COMMIT, ATOMIC)
+ASSUMPTIONS = (REAL_TIMERS, BATCH, WHOLE_STEPS, ROW_ORDER, NO_GROUP_COMMIT, NO_LOST_REQUESTS, ATOMIC)
 
 MIN_RELAXED_BATCH = 3
 """Without the assumption "batch", a tick takes up to this many stimuli, and at least one more than in the model."""

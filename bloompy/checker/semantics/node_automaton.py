@@ -19,7 +19,7 @@ from attrs import evolve
 
 from bloompy.analysis.transient_collections import reads
 from bloompy.checker.description.message_numbering import Undeliverable
-from bloompy.checker.description.model import ATOMIC, BATCH, REAL_TIMERS, ROW_ORDER, WHOLE_STEPS, ModelDescription
+from bloompy.checker.description.model import ATOMIC, BATCH, NO_LOST_REQUESTS, REAL_TIMERS, ROW_ORDER, WHOLE_STEPS, ModelDescription
 from bloompy.checker.description.network_models import NetworkModel
 from bloompy.checker.description.stimuli import ClientOperation, ExternalInput, Stimuli, TimerFiring
 from bloompy.checker.description.view import NodeView, ReadTrackingRows, is_true_answer
@@ -79,6 +79,7 @@ class NodeAutomaton:
         router: turns the rows that the node sends into messages.
         timers: the node's timers and soft rows. It is None if no time passes in the model, or if time does not matter to this node.
         script: the operations that the node runs as a client, or None if it is not a client.
+        own_requests: the numbers of those operations whose requests go to the node itself.
         local_states: the local states so far, by number.
         unstarted: the number of the local state before the first start.
         read_by_conditions: the collections that the `when=` conditions of the inputs have read so far.
@@ -117,6 +118,8 @@ class NodeAutomaton:
         self.timers = timers if timers is not None and timers.has_clock else None
         operations = [stimulus for stimulus in self.inputs if isinstance(stimulus, ClientOperation)]
         self.script = ClientScript(self.address, self.program, operations) if operations else None
+        self.own_requests = frozenset(operation.no for operation in operations if not self._is_remote_request(operation))
+        self._losable_requests = self.own_requests if NO_LOST_REQUESTS in model.relaxed else frozenset()
         self.read_by_conditions: set[str] = set()
         self.fired_rules: set[int] = set()
         self.tick_count = 0
@@ -187,6 +190,15 @@ class NodeAutomaton:
         """Return the number of the local state after the inputs among some stimuli have been dropped."""
         left = self.limits.after(local.left, stimuli)
         return self._intern(local.program_state, local.inbox, left, local.time, local.progress, unheard=local.unheard)
+
+    def is_losable_request(self, stimuli: Stimuli) -> bool:
+        """Return whether the only stimulus is a client's request that a crash or a dead letter may lose."""
+        return len(stimuli) == 1 and stimuli[0] in self._losable_requests
+
+    def without_request(self, local: LocalState) -> LocalState:
+        """Return the local state after a client has begun its next operation, and has lost the request before a tick could read it."""
+        progress = local.progress.ended("info")
+        return self.local_states[self._intern(local.program_state, local.inbox, local.left, local.time, progress, unheard=local.unheard)]
 
     def timed_out(self, local: LocalState) -> int | None:
         """Return the number of the local state after a client gives up its running operation, or None if it cannot do that now."""
@@ -451,6 +463,10 @@ class NodeAutomaton:
         self.has_follow_up_ticks |= is_atomic and len(batches) > 1
         # The evaluator's program begins with the rules of the node's program. The extra rules for soft tables come after them.
         self.fired_rules.update(compress(range(len(self.program.rules)), tally.totals))
+        if self.script is not None and progress.is_waiting:
+            operation = self.script.operations[len(progress.endings)]
+            if operation.no in self._losable_requests and self._has_dropped(operation, before, batches, inbox):
+                progress = progress.given_up()
         time = before.time
         if self.timers is not None:
             time = self.timers.after_ticks(time, machine, is_later_start=not before.up and (before.accepts or self._is_late))
@@ -461,6 +477,13 @@ class NodeAutomaton:
             unreached = {self._receiver_numbers[address] for address in before.unheard}
             messages = [no for no in messages if self._messages[no].node not in unreached]
         return self._transition(stimuli, local_no, messages, draw, choices.made)
+
+    def _has_dropped(self, operation: ClientOperation, before: LocalState, batches: Sequence[TickBatch], inbox: Sequence[Event]) -> bool:
+        """Return whether a step has made a dead letter of a request: the step has taken it, but none of its committed batches has it."""
+        [request] = self._events_of(operation)
+        name, row = request
+        is_taken = (not before.progress.is_waiting or request in before.inbox) and request not in inbox
+        return is_taken and not any(name in batch.changes or row in batch.events.get(name, ()) for batch in batches)
 
     def _transition(
         self, stimuli: Stimuli, local_no: int, messages: Sequence[int], draw: float, split_choices: tuple[int, ...]

@@ -55,7 +55,7 @@ class NonTickStep:
     - "drop": the network loses a message.
     - "lost": a message is lost because its receiver is down.
     - "crash": the node crashes after a tick, before its messages have left for all receivers. If `outcome` is None, it crashes between
-      two ticks. If the node was down, the tick is its first.
+      two ticks. If the node was down, the tick is its first. In a relaxed model, a crash without a tick may lose the request of a client.
     - "timeout": a client stops waiting for the reply to its operation.
     - "time": the node's clock advances by one step of time.
 

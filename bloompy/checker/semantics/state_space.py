@@ -127,6 +127,10 @@ class StateSpace:
         may_lose_messages = bool(self._crash_indexes[automaton.number]) and not self.skips_partial_sends
         return may_lose_messages and any(collection.durable for collection in automaton.program.collections)
 
+    def may_lose_requests(self, automaton: NodeAutomaton) -> bool:
+        """Return whether a client asks its own node, and a crash or a dead letter can lose such a request."""
+        return bool(automaton.own_requests) and (self.model.drops_letters or bool(self._crash_indexes[automaton.number]))
+
     def _check_names(self, where: str, names: Iterable[str]) -> None:
         """Raise UsageError unless each name is a collection of some node. The message begins with `where`."""
         existing = {name for automaton in self.automata for name in automaton.program.by_name}
@@ -270,6 +274,8 @@ class StateSpace:
             if outcome.error is not None:
                 # A dropped input is used up. That only keeps it from happening later, which only a check of progress can notice.
                 local_no = automaton.without_inputs(local, stimuli) if self._checks_progress else local.no
+                if automaton.is_losable_request(stimuli):
+                    local_no = automaton.without_request(local).no
                 steps.append((outcome, state.with_node(outcome.node, local_no, net) if self._drops_stimuli(outcome) else None))
             elif outcome.local == local.no and not outcome.messages and net is state.net:
                 steps.append((outcome, state))  # This is the most common case in a "set" network, and it needs no new state.
@@ -353,11 +359,15 @@ class StateSpace:
     def _crashes(self, state: State, automaton: NodeAutomaton, local: LocalState, intakes: Sequence[Intake]) -> Iterator[Step]:
         """Yield the crashes of a running node: one between two ticks, and those after each possible tick."""
         node = automaton.number
+        kind = "halt" if local.unheard else "crash"
         # A node that withholds messages has paid for its crash already.
         for spent in [state] if local.unheard else self._with_crash_spent(state, node):
-            yield NonTickStep("halt" if local.unheard else "crash", node), spent.with_node(node, automaton.crashed(local), state.net)
+            yield NonTickStep(kind, node), spent.with_node(node, automaton.crashed(local), state.net)
             # Inputs come first. The order of the steps decides how many states a search has found when it stops, and tests assert that.
             for intake in sorted(intakes, key=lambda intake: len(intake.stimuli) != 1 or intake.stimuli[0] >= 0):
+                if automaton.is_losable_request(intake.stimuli):
+                    crashed = automaton.crashed(automaton.without_request(local))
+                    yield NonTickStep(kind, node, intake.stimuli), spent.with_node(node, crashed, state.net)
                 if not self.skips_partial_sends or (len(intake.stimuli) < 2 and not intake.copies):
                     yield from self._crashes_while_sending(spent, automaton, local, intake)
 

@@ -6,6 +6,7 @@ from __future__ import annotations
 
 from bloompy import Bloom, bootstrap, channel, expired, interface, invariant, loopback, periodic, rule, table
 from bloompy.sim.exploring import Model
+from bloompy.testing.clients import Ask
 
 
 def cluster(program, names, *inputs, **options):
@@ -219,3 +220,27 @@ class WatchingDivider(Divider):
     @rule
     def watch(self):
         self.failures <= (letter.no for letter in self.dead_letter)
+
+
+class Diary(Bloom):
+    """Relies on having entry 1 before entry 2, because its only client writes them in this order."""
+
+    write = interface.input("no")
+    written = interface.output("no")
+    entries = table("no", durable=True)
+
+    @rule
+    def keep(self):
+        self.entries <= self.write
+        self.written <= self.write
+
+    @invariant
+    def no_gap(self):
+        (e for e in self.entries if e.no > 1 and e.no - 1 not in self.entries)
+
+
+def diary(**options):
+    model = cluster(Diary, "a", **options)
+    model.client("a", [("write", 1), ("write", 2)], lambda client, number, function, no: Ask("write", (no,), "written"))
+    model.crash("a")
+    return model
