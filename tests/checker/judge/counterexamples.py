@@ -23,7 +23,7 @@ def judge_counterexample(scenario: Scenario, counts: Counter[str]) -> None:
     counterexample = search_once(scenario.model()).counterexample
     if counterexample is not None:
         check_replay(scenario, scenario.model(), counterexample)
-        counts[f"simulations that end with {_repeat(scenario, counterexample)}"] += 1
+        counts[f"simulations that end with {repeat(scenario, counterexample)}"] += 1
     elif scenario.seed % 3 == 0:  # The second searches take long.
         _judge_later_counterexample(scenario, counts)
 
@@ -38,7 +38,7 @@ def _judge_later_counterexample(scenario: Scenario, counts: Counter[str]) -> Non
         counts["counterexamples of walks and second searches"] += 1
 
 
-def _repeat(scenario: Scenario, counterexample: Counterexample) -> str:
+def repeat(scenario: Scenario, counterexample: Counterexample) -> str:
     """Repeat a counterexample in a simulation, and return how that ends."""
     for attempt in range(ATTEMPTS):
         repetition = _Repetition(scenario, counterexample, Random(attempt))
@@ -50,6 +50,9 @@ def _repeat(scenario: Scenario, counterexample: Counterexample) -> str:
     outcomes = [action.outcome for action, _ in counterexample._failure.run.steps if action.outcome is not None]
     if scenario.programs.takes_one_input and any(outcome.split_choices for outcome in outcomes):
         return "another order of the inputs"
+    # The same holds for a request and a timer in a tick that is split.
+    if {"wish", "beat"}.issubset(scenario.programs.collections) and any(outcome.split_choices for outcome in outcomes):
+        return "another order of the parts of a tick"
     raise Disagreement(scenario, f"the simulator cannot repeat a counterexample: {mismatch}", counterexample, *repetition.sim.moves)
 
 
@@ -121,6 +124,10 @@ class _Repetition:
     def _check_property_fails(self) -> None:
         sim = self.sim
         scenario = self.scenario
+        if self.failure.violated.kind == "every_history":
+            if self.failure.violated.predicate(sim.history()):
+                raise _Mismatch(f"the simulation has another history:\n{sim.history().text()}")
+            return
         [(method, (condition,))] = [requirement for requirement in scenario.requirements if requirement.method == self.failure.violated.name]
         if condition.holds_for([sim.tables_of(address).get(condition.table, ()) for address in sim.hosts]):
             raise _Mismatch(f"{method} holds in the simulation")
@@ -137,8 +144,14 @@ class _Repetition:
             sim.advance_clock(*(self.scenario.addresses if action.node < 0 else [address]))
         elif action.kind in ("drop", "lost"):
             sim.lose(self._held(address, action.stimuli[0]))
+        elif action.kind == "timeout":
+            if address not in sim.open_calls:
+                raise _Mismatch(f"{address} has no operation to give up")
+            sim.time_out(address)
         elif action.outcome is not None:
             self._tick(address, action)
+        elif action.stimuli:  # A crash loses the request of a client.
+            sim.give(sim.next_call(address))
         if action.kind == "crash" and not sim.has_failed:
             sim[address].crash()
 
@@ -148,6 +161,7 @@ class _Repetition:
         if not sim.is_up(address):
             sim.start(address)
         positions = self.scenario.input_positions(address)
+        earlier = list(sim.held)
         copies = Counter(action.copies)
         stimuli = list(action.stimuli)
         if action.outcome.split_choices:
@@ -162,7 +176,6 @@ class _Repetition:
             else:
                 sim.deliver(self._held(address, no), stays=copies[no] > 0 or self.scenario.network == "set")
                 copies[no] -= 1
-        earlier = list(sim.held)
         sim.take_turn(address)
         # A node needs one more tick to store a dead letter.
         while not sim.has_failed and sim.has_work(address) and (self.scenario.atomic or not sim.moves[-1].is_busy):

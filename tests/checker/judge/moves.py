@@ -7,6 +7,8 @@ from typing import TypeAlias
 
 from attrs import define, evolve, field
 
+from bloompy.testing.histories import History
+
 Message: TypeAlias = tuple[str, tuple]
 """A channel and a row. The first column of the row is the receiver."""
 
@@ -93,6 +95,7 @@ class SimulatedRun:
 
     moves: list[Move]
     is_final: bool
+    history: History = field(factory=History)
 
 
 def joined_parts(moves: list[Move]) -> list[Move]:

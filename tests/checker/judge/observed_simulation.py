@@ -98,7 +98,7 @@ class ObservedSimulation(Simulation):
 
     def give(self, position: int) -> None:
         """Stage the input at this position of `Scenario.inputs`, or make its timer due."""
-        address, collection, operation, rows, _ = self.scenario.inputs[position]
+        address, collection, operation, rows, *_ = self.scenario.inputs[position]
         host = self.hosts[address]
         self.waiting[address].inputs.append(position)
         if operation == "fire":

@@ -11,7 +11,9 @@ from attrs import evolve
 
 from bloompy.checker.checks.cluster_invariants import ClusterInvariantChecker
 from bloompy.checker.checks.fairness import Fairness
-from bloompy.checker.checks.state_reader import ReadSet
+from bloompy.checker.checks.monitor_states import MonitoredHistories
+from bloompy.checker.checks.property_checker import PropertyChecker
+from bloompy.checker.checks.state_reader import CachedPredicate, ReadSet
 from bloompy.checker.description.network_models import FifoNetwork
 from bloompy.checker.reductions import commutativity, state_facts
 from bloompy.checker.reductions.order_evidence import OrderEvidence
@@ -21,12 +23,16 @@ from bloompy.checker.search.breadth_first import BreadthFirstSearch
 from bloompy.checker.search.loop_conditions import LoopConditions
 from bloompy.checker.search.mirror_check import MirrorCheck
 from bloompy.checker.semantics import node_automaton, program_states, state_space
+from bloompy.checker.semantics.client_operations import ClientProgress
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
 from bloompy.checker.semantics.node_timers import NodeTimers
 from bloompy.checker.semantics.program_states import ProgramStates
 from bloompy.checker.semantics.state_space import StateSpace
+from bloompy.checker.semantics.timing import Timing
+from tests.checker.judge.client_histories import judge_histories
 from tests.checker.judge.counterexamples import judge_counterexample
 from tests.checker.judge.fair_cycles import judge_liveness
+from tests.checker.judge.invented_properties import judge_inventions
 from tests.checker.judge.soundness import judge_soundness
 from tests.checker.judge.variants import judge_variants
 from tests.random.codec_mistakes import CODEC_MISTAKES
@@ -39,6 +45,7 @@ class Mistake(NamedTuple):
     judge: Callable
     seed: int
     with_classes: bool = False
+    with_clients: bool = False
 
 
 class Both(ExitStack):
@@ -165,6 +172,9 @@ FURTHER_MISTAKES = {
     "a lasting effect need only come once": Mistake(
         patch.object(liveness, "_check_lasting_effect", liveness._check_effect_after_cause), judge_liveness, 1
     ),
+    "steps are not checked": Mistake(returning(PropertyChecker, "check_step", None), judge_inventions, 1),
+    "a deadline is a step too late": Mistake(changing(Timing, "steps_within", lambda steps, *_: steps + 1), judge_inventions, 8),
+    "a predicate is not asked again for other messages": Mistake(returning(CachedPredicate, "_read_messages", ()), judge_inventions, 1),
 }
 
 MISTAKES_WITH_CLASSES = {
@@ -172,4 +182,19 @@ MISTAKES_WITH_CLASSES = {
     # These two damage the simulations, so the model differs from them.
     "no value gets the tagged form": Mistake(CODEC_MISTAKES["no value gets the tagged form"], judge_soundness, 0, True),
     "keys leave out the class": Mistake(CODEC_MISTAKES["keys leave out the class"], judge_soundness, 36, True),
+}
+
+
+def _as_failed(progress):
+    return progress.ended("fail") if progress.is_waiting else progress
+
+
+MISTAKES_WITH_CLIENTS = {
+    name: Mistake(plant, judge_histories, seed, with_clients=True)
+    for name, plant, seed in [
+        ("no request is lost before its tick", returning(NodeAutomaton, "is_losable_request", False), 6),
+        ("no client gives up", returning(NodeAutomaton, "timed_out", None), 14),
+        ("an operation without a reply has failed", patch.object(ClientProgress, "given_up", _as_failed), 1),
+        ("monitors vouch for every history", returning(MonitoredHistories, "unknown", set()), 2),
+    ]
 }

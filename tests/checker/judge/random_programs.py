@@ -46,6 +46,11 @@ COLLECTIONS = {
     "journal": 'table("value: Value", durable=True)',
     "current": 'table("-> value: Value", default=VALUES[2], durable=True)',
     "tally": 'table("value: Value -> n: int", default=0)',
+    "request": 'channel("@to, client, id -> a")',
+    "reply": 'channel("@client, id -> a")',
+    "owed": 'scratch("client, id")',
+    "wish": 'interface.input("to, client, id -> a")',
+    "outcome": 'interface.output("id -> a")',
 }
 """A program declares only those collections that its rules name, and the first few."""
 
@@ -214,7 +219,7 @@ class Programs:
 def random_programs(number: int) -> Programs:
     """Return the programs with this number."""
     random = Random(f"programs {number}")
-    return _compiled(*_random_statements(random))
+    return compiled(*_random_statements(random))
 
 
 @lru_cache(maxsize=8)
@@ -226,14 +231,14 @@ def random_programs_with_classes(number: int) -> Programs:
         themes.append(random.choice(INVARIANTS))
     statements = [statement for theme in themes for statement in theme]
     header = VALUE_TYPES[number % len(VALUE_TYPES)].header + '\nFAVOURITES = (value_of(1, "x"), value_of(2, "x"))\n'
-    return _compiled(statements, statements, header)
+    return compiled(statements, statements, header)
 
 
 @lru_cache(maxsize=8)
 def random_programs_with_one_input(number: int) -> Programs:
     """Return programs whose ticks take one input each."""
     random = Random(f"programs with one input {number}")
-    return _compiled(*_random_statements(random), attributes='    __batch__ = "message"\n')
+    return compiled(*_random_statements(random), attributes='    __batch__ = "message"\n')
 
 
 def _random_statements(random: Random) -> tuple[list[str], list[str]]:
@@ -252,7 +257,7 @@ def _random_statements(random: Random) -> tuple[list[str], list[str]]:
     return common, common
 
 
-def _compiled(common: list[str], special: list[str], header: str = "", attributes: str = "") -> Programs:
+def compiled(common: list[str], special: list[str], header: str = "", attributes: str = "") -> Programs:
     named = {*ALWAYS_DECLARED, *re.findall(r"self\.(\w+)", " ".join([*common, *special]))}
     collections = tuple(name for name in COLLECTIONS if name in named)
     source = header + _class_source("Common", collections, common) + attributes

@@ -10,6 +10,7 @@ from attrs import frozen
 
 from bloompy import Bloom
 from bloompy.sim.exploring import Model
+from bloompy.testing.clients import Ask, Refused
 from tests.checker.judge.random_programs import Programs, random_programs, random_programs_with_classes, random_programs_with_one_input
 
 SCENARIOS_PER_PROGRAM = 4
@@ -31,13 +32,27 @@ class Node(NamedTuple):
 
 
 class Input(NamedTuple):
-    """Rows that may arrive from outside. With the operation "fire", it is a timer of `Model.timer`."""
+    """Rows that may arrive from outside.
+
+    With the operation "fire", it is a timer of `Model.timer`. With "call", its only row is the request of a client.
+    """
 
     address: str
     collection: str
     operation: str
-    rows: tuple[tuple[int], ...]
+    rows: tuple[tuple, ...]
     times: int
+    when: Callable[[Any], bool] | None = None
+
+    @property
+    def invocation(self) -> tuple[str, int | None]:
+        """The function and the argument of a call."""
+        [(*_, value)] = self.rows
+        return ("write", value) if value else ("read", None)
+
+    def ask(self, *_) -> Ask:
+        reply = "reply" if self.collection == "request" else "outcome"
+        return Ask(self.collection, self.rows[0], reply, lambda row: Refused() if row.a < 0 else row.a)
 
 
 class Condition(NamedTuple):
@@ -86,6 +101,7 @@ class Scenario:
     crashes: int = 0
     restarts: bool = True
     late: tuple[str, ...] = ()
+    may_time_out: bool = False
     network: str = "bag"
     loss: int = 0
     duplication: int = 0
@@ -117,15 +133,18 @@ class Scenario:
         """Return the positions in `inputs` of the inputs of one node. A model numbers them -1, -2 and so on."""
         return [position for position, stimulus in enumerate(self.inputs) if stimulus.address == address]
 
-    def model(self) -> Model:
-        model = Model(**self.options)
+    def model(self, **options) -> Model:
+        model = Model(**self.options, **options)
         for node in self.nodes:
             model.add(node.program, node.address, **node.params)
-        for address, collection, operation, rows, times in self.inputs:
+        for stimulus in self.inputs:
+            address, collection, operation, rows, times, when = stimulus
             if operation == "fire":
                 model.timer(address, collection, times=times)
+            elif operation == "call":
+                model.client(address, [stimulus.invocation], stimulus.ask, may_time_out=self.may_time_out)
             else:
-                model.input(address, collection, *rows, operation=operation, times=times)
+                model.input(address, collection, *rows, operation=operation, times=times, when=when)
         if self.crashes:
             model.crash(*self.crashing, times=self.crashes, restart=self.restarts)
         model.starts_late(*self.late)
@@ -136,7 +155,7 @@ class Scenario:
 
     def __str__(self) -> str:
         parts = [f"seed {self.seed}: {self.options}", *self.nodes, *self.inputs, *self.requirements]
-        parts.append(f"{self.crashes} crashes of {self.crashing}, restart={self.restarts}; late: {self.late}")
+        parts.append(f"{self.crashes} crashes of {self.crashing}, restart={self.restarts}; late: {self.late}; may_time_out={self.may_time_out}")
         return "\n".join([*map(str, parts), self.programs.source])
 
 

@@ -21,6 +21,7 @@ from bloompy.checker.semantics.state_space import StateSpace
 from bloompy.errors import DoubtfulTest, UsageError
 from bloompy.sim import EvaluatorPool
 from bloompy.sim.exploring import Exploration
+from tests.checker.judge.client_scenarios import client_scenario
 from tests.checker.judge.following import Follower, Snapshot, snapshots_of
 from tests.checker.judge.moves import SimulatedRun, Tables, atomic_moves, kept_prefix
 from tests.checker.judge.ordinary_runs import ordinary_run
@@ -47,10 +48,17 @@ class Disagreement(AssertionError):
         super().__init__("\n".join([f"seed {scenario.seed}: {headline}", *map(str, details), str(scenario)]))
 
 
-def judge_seed(judge: Callable[[Scenario, Counter[str]], None], seed: int, counts: Counter[str], with_classes: bool = False, takes_one_input: bool = False) -> None:
+def judge_seed(
+    judge: Callable[[Scenario, Counter[str]], None],
+    seed: int,
+    counts: Counter[str],
+    with_classes: bool = False,
+    takes_one_input: bool = False,
+    with_clients: bool = False,
+) -> None:
     """Let a judge compare the scenario of a seed. The search may refuse a program that never finishes its pending work."""
     try:
-        judge(random_scenario(seed, with_classes, takes_one_input), counts)
+        judge(client_scenario(seed) if with_clients else random_scenario(seed, with_classes, takes_one_input), counts)
     except UsageError as error:
         if "has pending changes" not in error.message and "Time cannot pass" not in error.message:
             raise

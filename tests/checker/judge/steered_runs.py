@@ -14,9 +14,12 @@ from attrs import define
 
 from bloompy.base.limits import Limits
 from bloompy.sim import EvaluatorPool
+from bloompy.sim.tasks import Answer
+from bloompy.testing.clients import Refused
+from bloompy.testing.histories import Event, History
 from tests.checker.judge.moves import Message, SimulatedRun
 from tests.checker.judge.observed_simulation import ObservedSimulation
-from tests.checker.judge.scenarios import Scenario
+from tests.checker.judge.scenarios import Input, Scenario
 
 MAX_CHOICES = 60
 """A random run ends after this many decisions."""
@@ -46,12 +49,15 @@ class SteeredSimulation(ObservedSimulation):
 
     Attributes:
         held: the messages in flight, oldest first. The judge takes the frames apart, so that each row can arrive by itself.
+        open_calls: the future reply of each client that waits for one.
     """
 
     def __init__(self, scenario: Scenario, draw: Callable[[], float], pool: EvaluatorPool, sync_ticks: int) -> None:
         super().__init__(scenario, draw, pool, limits=Limits(sync_ticks=sync_ticks))
         self.held: list[HeldMessage] = []
         self._clocks_s = dict.fromkeys(scenario.addresses, 0.0)
+        self.open_calls: dict[str, Answer] = {}
+        self._call_events: list[Event] = []
 
     def clocks(self) -> tuple[float, ...]:
         return tuple(self._clocks_s.values())
@@ -60,6 +66,41 @@ class SteeredSimulation(ObservedSimulation):
         super().start(address)
         clock = self.hosts[address].own_clock
         clock.set(self._clocks_s[address] - clock.now())
+
+    def give(self, position: int) -> None:
+        call = self.scenario.inputs[position]
+        if call.operation != "call":
+            super().give(position)
+            return
+        asked = call.ask()
+        self._call_events.append(Event("invoke", call.address, *call.invocation))
+        answer = self.open_calls[call.address] = self[call.address].call(asked.request, asked.row, reply=asked.reply)
+        answer.then(partial(self._end_call, call))
+        if asked.request == "wish" or asked.row[0] == call.address:  # Any other request leaves without a tick.
+            self.waiting[call.address].inputs.append(position)
+        self._run_alone(call.address, self.hosts[call.address].driver.outbox.flush)
+
+    def _end_call(self, call: Input) -> None:
+        function, _ = call.invocation
+        try:
+            reply = self.open_calls.pop(call.address).result()
+        except Exception:  # The client has given up or crashed, or its request has made a tick fail.
+            self._call_events.append(Event("info", call.address, function))
+        else:
+            result = call.ask().result(reply)
+            self._call_events.append(Event("fail" if isinstance(result, Refused) else "ok", call.address, function, result))
+
+    def time_out(self, address: str) -> None:
+        self.open_calls[address].set_exception(TimeoutError())
+
+    def next_call(self, address: str) -> int | None:
+        """Return the position in `Scenario.inputs` of the call that a client may begin now, or None."""
+        begun = sum(event.kind == "invoke" and event.process == address for event in self._call_events)
+        calls = [position for position in self.scenario.input_positions(address) if self.scenario.inputs[position].operation == "call"]
+        return calls[begun] if begun < len(calls) and address not in self.open_calls else None
+
+    def history(self) -> History:
+        return History.of_events(self._call_events)
 
     def advance_clock(self, *addresses: str) -> None:
         for address in addresses:
@@ -79,14 +120,17 @@ class SteeredSimulation(ObservedSimulation):
 
     def take_turn(self, address: str) -> None:
         """Let the driver of a node take one turn, and as many more as it needs to split a failed tick."""
-        host = self.hosts[address]
         while True:
-            for _, call in self.agenda.waiting():
-                call.cancel()
-            self.agenda.at(self.now, host.driver.turn, host)
-            self.advance()
+            self._run_alone(address, self.hosts[address].driver.turn)
             if self.has_failed or not self.is_splitting(address):
                 return
+
+    def _run_alone(self, address: str, function: Callable[[], None]) -> None:
+        """Run a function as an event of a node, in place of all events that wait."""
+        for _, call in self.agenda.waiting():
+            call.cancel()
+        self.agenda.at(self.now, function, self.hosts[address])
+        self.advance()
 
     def deliver(self, held: HeldMessage, stays: bool = False) -> None:
         """Put a message into the mailbox of its receiver. With `stays`, a copy stays in flight."""
@@ -140,7 +184,7 @@ class _RandomSteering:
                 break
             weights, actions = zip(*choices, *self._faults(), strict=True)
             self.random.choices(actions, weights)[0]()
-        run = SimulatedRun(sim.finished_moves(), is_final=is_quiet and self.scenario.until_s is None)
+        run = SimulatedRun(sim.finished_moves(), is_final=is_quiet and self.scenario.until_s is None, history=sim.history())
         sim.close()
         return run
 
@@ -158,11 +202,16 @@ class _RandomSteering:
                 yield from ((1, partial(sim.lose, held)) for held in sim.arrivals(address))
             elif sim.has_work(address):
                 yield self.tick_weight, partial(self._tick, address)
+            # No model lets a client give up before its own node has taken the request.
+            if scenario.may_time_out and address in sim.open_calls and not sim.waiting[address].inputs:
+                yield 0.3, partial(sim.time_out, address)
             if self._has_room(address):
                 # A set keeps every message. Its runs deliver each message once, and their faults deliver it more often.
                 yield from ((1, partial(sim.deliver, held)) for held in sim.arrivals(address))
                 staged = sim.waiting[address].inputs
                 for position, stimulus in enumerate(scenario.inputs):
+                    if stimulus.operation == "call" and position != sim.next_call(address):
+                        continue
                     can_repeat = stimulus.operation != "fire" or not (position in staged or sim.is_timer_queued(address))
                     if stimulus.address == address and can_repeat and given[position] + staged.count(position) < stimulus.times:
                         yield 1.5, partial(sim.give, position)

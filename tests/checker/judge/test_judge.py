@@ -16,19 +16,21 @@ from pathlib import Path
 
 import pytest
 
+from tests.checker.judge.client_histories import judge_histories
 from tests.checker.judge.counterexamples import judge_counterexample
 from tests.checker.judge.fair_cycles import judge_liveness
+from tests.checker.judge.invented_properties import INVENTIONS, judge_inventions
 from tests.checker.judge.soundness import judge_seed, judge_soundness
 from tests.checker.judge.variants import judge_variants, summaries_of
 
 ROOT = Path(__file__).parents[3]
 
 
-def judged(judge, seeds, with_classes=False, takes_one_input=False) -> Counter[str]:
+def judged(judge, seeds, **kind_of_scenario) -> Counter[str]:
     """Let a judge compare the scenario of each seed, and return its counts."""
     counts = Counter()
     for seed in seeds:
-        judge_seed(judge, seed, counts, with_classes, takes_one_input)
+        judge_seed(judge, seed, counts, **kind_of_scenario)
     print(*(f"\n{count:9,} {name}" for name, count in sorted(counts.items())))
     return counts
 
@@ -85,6 +87,25 @@ def test_goals_have_the_verdict_of_a_fixpoint(seeds):
         for method in ("eventually", "leads_to", "eventually_always"):
             assert min(counts[f"{method} holds"], counts[f"{method} fails"]) > 1, method
         assert counts["counterexamples with a cycle"] > 0
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=40)
+def test_the_search_has_the_histories_of_simulated_clients(seeds):
+    counts = judged(judge_histories, seeds, with_clients=True)
+    if seeds.are_fixed:
+        assert min(counts["models that pass"], counts["models that fail"]) > seeds.size / 10
+        assert counts["histories that the search has"] > 5 * seeds.size
+        assert counts["operations with the status info"] > seeds.size
+        assert counts["simulations that end with the same broken property"] > seeds.size / 2
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=32)
+def test_a_property_that_a_simulation_breaks_fails_the_search(seeds):
+    counts = judged(judge_inventions, seeds)
+    if seeds.are_fixed:
+        assert [invent.__name__ for invent in INVENTIONS if not counts[invent.__name__]] == []
 
 
 @pytest.mark.slow
