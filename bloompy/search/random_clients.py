@@ -117,7 +117,7 @@ class Clients:
     async def _run_client(self, node: SimNode, todo: Iterator[tuple[str, Any]], ask: Asking, timeout_s: float, pause_s: float) -> None:
         """Run one client until no operation is left. All clients take their operations from the same iterator, `todo`."""
         while True:
-            await self.sim.sleep(self.sim.integer(0, 1000) / 1000 * pause_s)
+            await self.sim.sleep(self.sim._client_pause_s(node.address, pause_s))
             while not node.up:
                 await self.sim.sleep(_RESTART_POLL_S)
             operation = next(todo, None)

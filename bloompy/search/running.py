@@ -53,16 +53,17 @@ class Plan:
     untraced: bool = False
     aim: FaultPlan | None = field(default=None, repr=False)
 
-    def simulation(self) -> Simulation:
-        """Create the simulation for one run of this plan."""
+    def simulation(self, make: Callable[..., Simulation] | None = None) -> Simulation:
+        """Create the simulation for one run of this plan. `make` replaces the class of the simulation."""
         options: dict[str, Any] = {**self.options, "trace": False} if self.untraced else dict(self.options)
-        # A schedule already has all faults, so a replay needs no `NemesisSimulation` to choose them.
-        make = Simulation if self.aim is None or self.schedule is not None else partial(NemesisSimulation, self.aim)
+        if make is None:
+            # A schedule already has all faults, so a replay needs no `NemesisSimulation` to choose them.
+            make = Simulation if self.aim is None or self.schedule is not None else partial(NemesisSimulation, self.aim)
         sim = make(
             self.seed,
             faults=self.faults,
             schedule=self.schedule,
-            order=self.order,  # type: ignore[arg-type]
+            order=self.order,
             depth=self.depth,
             frames=self.frames,
             **options,
@@ -156,8 +157,12 @@ def run_once(test: Test, plan: Plan | None = None, **changes: Any) -> Outcome:
     Returns:
         the result, even if the test failed. Only exceptions such as KeyboardInterrupt and `pytest.skip` are raised.
     """
-    plan = plan if plan is not None else Plan(**changes)
-    sim = plan.simulation()
+    return run_in(None, test, plan if plan is not None else Plan(**changes))
+
+
+def run_in(make: Callable[..., Simulation] | None, test: Test, plan: Plan) -> Outcome:
+    """Run a test as `run_once` does, in a simulation that `make` creates. With None, the plan chooses the class of the simulation."""
+    sim = plan.simulation(make)
     no_trace = NoTrace(sim.trace) if plan.untraced else None
     if no_trace is not None:
         sim.trace = no_trace
@@ -169,7 +174,7 @@ def run_once(test: Test, plan: Plan | None = None, **changes: Any) -> Outcome:
         sim.trace = Trace()
         if no_trace.asked:
             # The test needs a trace, so this run does not count.
-            return run_once(test, evolve(plan, untraced=False))
+            return run_in(make, test, evolve(plan, untraced=False))
     kind = kind_of(error) if error is not None else ()
     return Outcome(plan=plan, error=error, kind=kind, schedule=sim.schedule, sim=sim, evidence=evidence)
 

@@ -1,4 +1,4 @@
-"""Proposes simpler values for the decisions of a schedule: rounder times, shorter faults and smaller random choices.
+"""Proposes simpler values for the faults of a schedule, such as rounder times.
 
 Shrinking makes a failing run smaller. It keeps a simpler value if the run still fails with that value.
 `complexity` rates how simple a value is.
@@ -27,7 +27,7 @@ def candidates(decision: Decision, faults: Faults | None = None) -> Iterator[Any
     """Yield values that could replace the value of a decision, the simplest first. Each value gives a milder fault, or is easier to read.
 
     Args:
-        decision: the fault or random choice to simplify.
+        decision: the fault to simplify.
         faults: the `Faults` from which the decision was drawn. Rounding never makes a fault longer than these `Faults` allow.
     """
     value = decision.value
@@ -36,8 +36,6 @@ def candidates(decision: Decision, faults: Faults | None = None) -> Iterator[Any
     _, max_pause_s = mix.pause_s
     _, max_down_s = mix.down_s
     match decision.kind:
-        case "draw":
-            yield from _smaller_integers(int(value))
         case "link" | "delay" | "duplicate":
             yield from _rounder_times(float(value), max_delay_s)
         case "skew":
@@ -88,18 +86,6 @@ def complexity(value: Any) -> float:
     return {"crash": 0, "power": 1, "wipe": 2}.get(str(value), 1)
 
 
-def _smaller_integers(value: int) -> Iterator[int]:
-    """Yield integers between 0 and `value`: first half of `value`, then three quarters, and so on. Yield 1 last."""
-    step = value
-    while step:
-        step //= 2
-        if step:
-            yield value - max(step, 1)
-    if value > 1:
-        yield value - 1
-        yield 1
-
-
 def _rounder_times(value: float, limit: float, allow_zero: bool = False) -> Iterator[float]:
     """Yield round times that could replace `value`, the simplest first. They have the sign of `value`.
 
@@ -109,7 +95,8 @@ def _rounder_times(value: float, limit: float, allow_zero: bool = False) -> Iter
         yield 0.0
     size = abs(value)
     rounded = (to_integer(size * 10**digits) / 10**digits for digits in _DIGITS for to_integer in (math.floor, math.ceil))
-    times = {time for time in (*_ROUND_TIMES_S, *rounded) if 0 < time <= max(size, limit) and time != size}
+    shortened = (float(math.floor(size * share)) for share in (0.5, 0.75))
+    times = {time for time in (*_ROUND_TIMES_S, *rounded, *shortened) if 0 < time <= max(size, limit) and time != size}
     yield from (math.copysign(time, value) for time in sorted(times, key=complexity))
 
 
@@ -140,6 +127,5 @@ def _simpler_partitions(start: float, end: float | None, side: list[str], other_
     starts = _rounder_times(start, math.inf, allow_zero=True)
     yield from ([new_start, end, side, other_side, one_way] for new_start in starts if end is None or new_start < end)
     if end is not None:
-        # Adding half a unit of the last decimal place makes `round` round up.
-        ends = (round(end + 0.5 * 10**-digits, digits) for digits in _DIGITS)
+        ends = _rounder_times(end, math.inf)
         yield from ([start, new_end, side, other_side, one_way] for new_end in ends if new_end > start)

@@ -2,18 +2,19 @@
 
 The smaller run has fewer faults, fewer steps of the test and simpler random choices, but fails in the same way.
 
-This is delta debugging (Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input", TSE 2002) on the decisions of
-the run's schedule. Each decision is named by its place in the run, such as "the 3rd frame from a to b". So leaving out one
-decision does not change the others.
+This is delta debugging (Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input", TSE 2002), followed by a short random
+search. Both edit the run as a draft (`shrink_drafts.py`), in which leaving out one part does not change the meaning of the others.
 """
 
 from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import combinations
-from typing import Any, TypeAlias
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from itertools import combinations, product
+from random import Random
+from typing import TypeAlias, TypeVar
 
 from attrs import evolve, field, frozen
 
@@ -21,11 +22,21 @@ from bloompy.base.human_readable_text import counted
 from bloompy.base.notebook_cells import print_as_text
 from bloompy.base.progress_line import ProgressLine
 from bloompy.errors import NoProgress
-from bloompy.search.running import Outcome, Test, run_once, traced
+from bloompy.search.running import Outcome, Test, run_in, run_once, traced
 from bloompy.search.shrink_candidates import candidates, complexity
-from bloompy.sim.schedule import Decision, Schedule, is_change
+from bloompy.search.shrink_drafts import Draft, DrawPlace, Fault
+from bloompy.search.shrink_limits import FaultLimits
+from bloompy.search.shrink_merging import merged_drafts
+from bloompy.search.shrink_mutations import mutated
+from bloompy.search.shrink_simulation import DraftSimulation, is_numbered
+from bloompy.sim.schedule import Decision, is_change
 
-ORDER = ("link", "delay", "duplicate", "corrupt", "skew", "drift", "jump", "pause", "rot", "disk", "drop", "partition", "crash")
+T = TypeVar("T")
+
+ORDER = (
+    *("fsync", "split", "busy"),
+    *("link", "delay", "duplicate", "corrupt", "skew", "drift", "jump", "pause", "rot", "disk", "drop", "partition", "crash"),
+)
 """The order in which shrinking tries to leave out kinds of faults and choices."""
 
 RUNS = 2_000
@@ -39,6 +50,16 @@ _MAX_FAULTS_FOR_PAIRS = 10
 
 _EARLIEST_POINTS = 3
 """Shrinking tries to move a fault to the 1st, 2nd, … frame, tick or fsync, up to this number."""
+
+_MAX_OVERLAPS = 50
+"""Shrinking tries each fault with each overlap of two operations only if that takes at most this many runs."""
+
+_MAX_DRAWS_TO_LOWER = 6
+"""Shrinking looks for the lowest value of each random choice only if at most this many are left. That takes many runs for each."""
+
+_MUTATIONS_PER_PART = 12
+_MAX_MUTATIONS = 48
+"""The random search gives up after so many edits in a row without success: for each fault and operation, and at most."""
 
 _SMALL_OVERHANG_S = 0.01
 """In a shrunk run, a pause or a delay may continue for this long after the test has ended the faults.
@@ -110,8 +131,8 @@ def shrink(test: Test, outcome: Outcome, *, runs: int = RUNS, time_limit_s: floa
     """Shrink a failing run, and return the smallest run that fails in the same way.
 
     The same way means the same class of error, and the same invariant, goal or line. Shrinking leaves out faults, delays and steps of the
-    test. It also tries one partition instead of many lost messages, and earlier and rounder times. While more than three faults are left,
-    it tries other seeds too.
+    test. It also tries one fault instead of several, and earlier and rounder times. The test's random choices stay within their ranges,
+    and the faults stay within the `Faults` of the run.
 
     Args:
         test: the test that failed.
@@ -134,7 +155,7 @@ def shrink(test: Test, outcome: Outcome, *, runs: int = RUNS, time_limit_s: floa
         interrupted = True
     best = shrinker.best or outcome
     try:
-        best = traced(test, best)
+        best = traced(test, outcome) if shrinker.best is None else _replayed(test, best)
     except KeyboardInterrupt:  # This skips the trace, but keeps the result. The caller must still learn that the user wants to stop.
         interrupted = True
     return Shrunk(
@@ -148,35 +169,41 @@ def shrink(test: Test, outcome: Outcome, *, runs: int = RUNS, time_limit_s: floa
     )
 
 
-def _at_earliest_points(decision: Decision) -> Iterator[Decision]:
-    """Yield copies of a fault that are moved to the first few frames, ticks or fsyncs. No copy is later than the original.
+def _replayed(test: Test, outcome: Outcome) -> Outcome:
+    """Repeat the run of a draft from its schedule, with a trace. If it does not fail in the same way, return the old outcome."""
+    repeated = run_once(test, evolve(outcome.plan, untraced=False))
+    return repeated if repeated.kind == outcome.kind else outcome
 
-    If the fault's `at` does not end in the number of a frame, tick or fsync, yield the fault unchanged.
-    """
-    own_number = decision.at[-1] if len(decision.at) > 1 else None
-    if not isinstance(own_number, int):
-        yield decision
-        return
-    for number in range(1, min(own_number, _EARLIEST_POINTS) + 1):
-        yield evolve(decision, at=(*decision.at[:-1], number))
+
+def _chunks(remaining: Callable[[], Sequence[T]]) -> Iterator[Sequence[T]]:
+    """Yield parts of a list that gets shorter meanwhile: halves, then quarters, and so on down to single items. The latest comes first."""
+    size = (len(remaining()) + 1) // 2
+    while size:
+        end = len(remaining())
+        while (end := min(end, len(remaining()))) > 0:
+            yield remaining()[max(end - size, 0) : end]
+            end -= size
+        size //= 2
 
 
 class _Shrinker:
     """Shrinks one failing run. Call `repeats` first, and call `improve` only if the failure repeats.
 
-    Each *pass* proposes edited copies of the best schedule. `_attempt` runs each copy, and keeps it if it is smaller and still fails.
+    Each *pass* proposes edited copies of the best run's draft. `_attempt` runs each copy, and keeps it if it is smaller and still fails.
     The passes use these terms:
 
     - A *fault* is a decision that changes the network or a node (`is_change`).
-    - A *draw* is a random choice of the test. If its decision is removed, the choice is 0.
-    - An *operation* is a step of `sim.operations`. A "skip" decision leaves it out.
-    - The *point* of a decision is its `at`, such as `(sender, receiver, frame number)`. Kind and point together identify a decision.
+    - A *draw* is a random choice of the test. Its simplest value is 0.
+    - An *operation* is a step of `sim.operations`.
 
     Attributes:
         best: the smallest failing run so far, or None until the failure has been repeated.
         runs: the number of runs so far.
         progress: the line that shows how far shrinking has come. The caller enters it.
     """
+
+    _draft: Draft  # The best run. It changes with each successful attempt, even in the middle of a pass.
+    _limits: FaultLimits
 
     def __init__(self, test: Test, outcome: Outcome, max_runs: int, deadline: float) -> None:
         self._test = test
@@ -187,7 +214,7 @@ class _Shrinker:
         options = {name: value for name, value in outcome.plan.options.items() if name != "trace" or value}
         # The schedule has all faults and delays, so the attempts need neither random faults nor a random order.
         self._plan = evolve(outcome.plan, faults=None, order="latency", options=options, untraced="trace" not in options)
-        self._tried_schedules: set[str] = set()
+        self._tried_drafts: set[str] = set()
         self.best: Outcome | None = None
         self.runs = 0
         self.progress = ProgressLine("shrinking a failing run", self._status)
@@ -195,219 +222,181 @@ class _Shrinker:
     def _status(self) -> str:
         return f"{counted(self.runs, 'run')}, {counted(fault_count(self.best or self._original), 'fault')} left"
 
-    @property
-    def _decisions(self) -> tuple[Decision, ...]:
-        """The decisions of the best run. They change with each successful attempt, even in the middle of a pass."""
-        assert self.best is not None
-        return self.best.schedule.decisions
-
     def repeats(self) -> bool:
         """Replay the original schedule, and return whether it fails in the same way. If so, this run becomes `best`."""
-        return self._attempt(self._original.schedule.decisions)
+        outcome, draft = self._run(None)
+        if outcome.kind != self._original.kind:
+            outcome.sim.close()
+            return False
+        self._limits = FaultLimits(self._original, draft.faults)
+        self._keep(outcome, draft)
+        return True
 
     def improve(self) -> None:
-        """Apply all passes again and again, until none of them makes the run smaller."""
-        passes: Sequence[Callable[[], None]] = (
-            self._leave_out_kinds,
-            self._leave_out_faults,
-            self._leave_out_operations,
-            self._leave_out_draws,
-            self._replace_drops_by_partition,
-            self._leave_out_pairs,
-            self._move_faults_earlier,
-            self._keep_one_operation,
-            self._simplify_values,
-        )
-        previous_weight: Weight | None = None
-        while previous_weight != (current_weight := self._best_weight()):
-            previous_weight = current_weight
+        """Leave out as much as possible, and simplify the rest. The most useful passes come first, because a limit may end shrinking."""
+        removals = (self._leave_out_faults, self._merge_faults, self._leave_out_operations, self._leave_out_pairs, self._overlap_clients)
+        self._leave_out_kinds()
+        self._repeat(*removals, self._simplify_faults)
+        self._search_at_random()
+        self._repeat(self._move_faults_earlier, self._simplify_draws, self._simplify_faults, *removals)
+
+    def _repeat(self, *passes: Callable[[], None]) -> None:
+        """Apply some passes again and again, until they remove no more faults or operations."""
+        previous_size = None
+        while previous_size != (size := (len(self._draft.faults), len(self._draft.operations))):
+            previous_size = size
             for run_pass in passes:
                 run_pass()
 
-    # -- passes
+    # -- passes that leave something out
 
     def _leave_out_kinds(self) -> None:
         """Try to leave out all faults, then all faults of each kind, and then all faults except those of one kind."""
-        self._attempt(decision for decision in self._decisions if not is_change(decision))
+        self._attempt(self._draft.with_faults(()))
         for kind in ORDER:
-            self._attempt(decision for decision in self._decisions if decision.kind != kind)
+            self._attempt(self._draft.replacing(self._faults_of(kind)))
         # A failure often needs only one kind of fault.
         for kind in reversed(ORDER):
-            self._attempt(decision for decision in self._decisions if decision.kind == kind or not is_change(decision))
+            self._attempt(self._draft.with_faults(self._faults_of(kind)))
+
+    def _faults_of(self, kind: str) -> list[Fault]:
+        return [fault for fault in self._draft.faults if fault.kind == kind]
 
     def _leave_out_faults(self) -> None:
-        """Try to leave out some faults of each kind."""
+        """Try to leave out some faults of each kind. The other faults keep their times, or else the numbers of their frames and ticks."""
         for kind in ORDER:
-            self._leave_out_chunks(lambda decision, kind=kind: decision.kind == kind)  # type: ignore[misc]
-
-    def _leave_out_draws(self) -> None:
-        """Try to reset some random choices of the test to 0."""
-        self._leave_out_chunks(lambda decision: decision.kind == "draw")
-
-    def _leave_out_chunks(self, is_candidate: Callable[[Decision], bool]) -> None:
-        """Try to leave out chunks of the decisions that `is_candidate` accepts.
-
-        At first, a chunk is half of these decisions. The size is then halved repeatedly, down to one decision.
-        The latest chunk is tried first.
-        """
-        size = (sum(map(is_candidate, self._decisions)) + 1) // 2
-        while size:
-            end = sum(map(is_candidate, self._decisions))
-            while end > 0:
-                # A successful attempt changes the decisions, and may remove more than the chunk. So we list them again each time.
-                removable = [decision for decision in self._decisions if is_candidate(decision)]
-                end = min(end, len(removable))
-                chunk = {(decision.kind, decision.at) for decision in removable[max(end - size, 0) : end]}
-                self._attempt(decision for decision in self._decisions if (decision.kind, decision.at) not in chunk)
-                end -= size
-            size //= 2
-
-    def _leave_out_operations(self) -> None:
-        """Try to skip chunks of the test's operations, which are numbered from 1.
-
-        At first, a chunk is half of the operations. The size is then halved repeatedly, down to one operation.
-        The latest chunk is tried first.
-        """
-        assert self.best is not None
-        total = self.best.sim.operation_count
-        size = (total + 1) // 2
-        while size:
-            for end in range(total, 0, -size):
-                skipped = {decision.at for decision in self._decisions if decision.kind == "skip"}
-                new_points = [(number,) for number in range(max(end - size, 0) + 1, end + 1) if (number,) not in skipped]
-                if new_points:
-                    self._attempt((*self._decisions, *(Decision("skip", point, True) for point in new_points)))
-            size //= 2
-
-    def _replace_drops_by_partition(self) -> None:
-        """Try to replace several lost frames by one partition that loses these frames."""
-        for drops in _drop_groups(decision for decision in self._decisions if decision.kind == "drop"):
-            replaced = {(drop.kind, drop.at) for drop in drops}
-            other_decisions = [decision for decision in self._decisions if (decision.kind, decision.at) not in replaced]
-            for partition in self._partitions_covering(drops):
-                if self._attempt((*other_decisions, partition)):
-                    break
-
-    def _partitions_covering(self, drops: Sequence[Decision]) -> Iterator[Decision]:
-        """Yield partitions that could replace these drops, the narrowest first.
-
-        The value of a partition is `[start, end or None, one side, the other side, whether it is one-way]`.
-        """
-        assert self.best is not None
-        # The point of a drop is `(sender, receiver, frame number)`. Only the trace knows when that frame was sent.
-        points = {drop.at for drop in drops}
-        events = traced(self._test, self.best).sim.trace.events
-        times = [event.time for event in events if event.kind == "send" and event.frame_point in points]
-        if not times:
-            return
-        start = min(times)
-        end = round(max(times) + 1e-6, 6)
-        senders = sorted({str(drop.at[0]) for drop in drops})
-        receivers = sorted({str(drop.at[1]) for drop in drops})
-        # The point of a partition is a number that no other partition has.
-        last_number = max((int(decision.at[0]) for decision in self._decisions if decision.kind == "partition"), default=-1)
-        point = (last_number + 1,)
-        # First try to separate the senders from the receivers. That needs two disjoint sides.
-        if not set(senders) & set(receivers):
-            for until in (end, None):
-                yield Decision("partition", point, [start, until, senders, receivers, True])
-                yield Decision("partition", point, [start, until, senders, receivers, False])
-        # If all frames have the same sender or the same receiver, try to isolate each of the nodes involved.
-        if len(senders) == 1 or len(receivers) == 1:
-            for node in sorted({*senders, *receivers}):
-                others = sorted(set(self.best.sim.members) - {node})
-                yield Decision("partition", point, [start, end, [node], others, False])
-
-    def _move_faults_earlier(self) -> None:
-        """Try to move each fault to an earlier frame, tick or fsync.
-
-        A later pass may then leave out the operations that the fault no longer needs.
-        """
-        for fault in self._decisions:
-            if is_change(fault) and len(fault.at) > 1 and isinstance(own_number := fault.at[-1], int):
-                occupied = {other.at for other in self._decisions if other.kind == fault.kind}
-                # We try the first few numbers, and then the number just before the fault's own.
-                numbers = (*range(1, min(own_number, _EARLIEST_POINTS + 1)), own_number - 1)
-                earlier_points = [(*fault.at[:-1], number) for number in numbers if number > 0]
-                for point in earlier_points:
-                    if point not in occupied and self._replace(fault, evolve(fault, at=point)):
-                        break
-
-    def _keep_one_operation(self) -> None:
-        """Try to skip all operations but one.
-
-        This pass runs only if at most one fault remains. It also moves that fault to one of the first frames, ticks or fsyncs.
-
-        Some operations may matter only because of how points are numbered. Suppose that the fault hits the 5th frame, and earlier
-        operations send the first four. Those operations can be skipped only if the fault moves to the 1st frame.
-        These attempts also reset all random choices of the test.
-        """
-        assert self.best is not None
-        total = self.best.sim.operation_count
-        skipped = {decision.at[0] for decision in self._decisions if decision.kind == "skip"}
-        remaining = [number for number in range(1, total + 1) if number not in skipped]
-        faults = [decision for decision in self._decisions if is_change(decision)]
-        if len(remaining) < 2 or len(faults) > 1:
-            return
-        # Each variant is a list with the moved fault. Without a fault, the only variant is the empty list.
-        variants = [[moved] for fault in faults for moved in _at_earliest_points(fault)] or [[]]
-        for operation in reversed(remaining):
-            skips = [Decision("skip", (number,), True) for number in range(1, total + 1) if number != operation]
-            if any(self._attempt((*skips, *variant)) for variant in variants):
-                return
-
-    def _simplify_values(self) -> None:
-        """Try simpler values for each decision: rounder times, shorter faults and smaller draws."""
-        visited: set[tuple[str, Any]] = set()
-        # A successful attempt changes the decisions, so we cannot loop over a fixed list. Each round looks up the next unvisited decision.
-        while (decision := next((other for other in self._decisions if (other.kind, other.at) not in visited), None)) is not None:
-            visited.add((decision.kind, decision.at))
-            best_value = decision.value
-            for value in candidates(decision, self._original.plan.faults):
-                if complexity(value) <= complexity(best_value) and self._replace(decision, evolve(decision, value=value)):
-                    best_value = value
+            for chunk in _chunks(partial(self._faults_of, kind)):
+                draft = self._draft.replacing(chunk)
+                if not self._attempt(draft):
+                    self._attempt(draft.without_aims())
 
     def _leave_out_pairs(self) -> None:
         """Try to leave out two faults at once, which can work even if neither can be left out alone. Stop at the first success."""
-        faults = [decision for decision in self._decisions if is_change(decision)]
-        if len(faults) <= _MAX_FAULTS_FOR_PAIRS:
-            for pair in combinations(faults, 2):
-                removed = {(fault.kind, fault.at) for fault in pair}
-                if self._attempt(decision for decision in self._decisions if (decision.kind, decision.at) not in removed):
+        if len(self._draft.faults) <= _MAX_FAULTS_FOR_PAIRS:
+            any(self._attempt(self._draft.replacing(pair)) for pair in combinations(self._draft.faults, 2))
+
+    def _merge_faults(self) -> None:
+        """Try to replace several faults by one. Stop at the first success."""
+        assert self.best is not None
+        any(map(self._attempt, merged_drafts(self._draft, self.best.sim.members, self.best.sim.now)))
+
+    def _leave_out_operations(self) -> None:
+        """Try to leave out some operations. The faults move up with the later operations, or else keep their times."""
+        for chunk in _chunks(lambda: list(self._draft.operations)):
+            drafts = [self._draft.cutting(chunk), self._draft.skipping(chunk)]
+            if len(chunk) == 1:
+                drafts.append(self._draft.absorbing(chunk[0]))
+            any(map(self._attempt, drafts))
+
+    def _overlap_clients(self) -> None:
+        """Try to begin two operations of `Clients` at once, and to keep only one fault. The others may only have made them overlap."""
+        draft = self._draft
+        if draft.turns and len(draft.faults) > 1 and len(draft.faults) * len(draft.operations) <= _MAX_OVERLAPS:
+            for fault, operation in product(draft.faults, draft.operations):
+                hurried = draft.with_faults([fault]).hurrying([operation])
+                [moved] = hurried.faults
+                if self._attempt(hurried.with_faults([moved.during(moved.start_s or 0.0, fault.length_s)])):
                     return
+
+    def _search_at_random(self) -> None:
+        """Try random edits until many in a row have not helped. One fault and two operations are small enough."""
+        random = Random(0)
+        misses = 0
+        while len(self._draft.faults) > 1 or len(self._draft.operations) > 2:
+            if misses >= min(_MAX_MUTATIONS, _MUTATIONS_PER_PART * (len(self._draft.faults) + len(self._draft.operations))):
+                return
+            misses = 0 if self._attempt(mutated(self._draft, random)) else misses + 1
+
+    # -- passes that simplify
+
+    def _move_faults_earlier(self) -> None:
+        """Try to move each fault to an earlier frame, tick or fsync. The operations after it may then be needless."""
+        self._simplify_each_fault(self._at_earlier_points)
+
+    def _at_earlier_points(self, fault: Fault) -> Iterator[Fault]:
+        if is_numbered(fault.decision):
+            own_number = _point_number(fault.decision)
+            occupied = {other.decision.at for other in self._faults_of(fault.kind)}
+            for number in (*range(1, _EARLIEST_POINTS + 1), own_number // 2, own_number - 1):
+                point = (*fault.decision.at[:-1], number)
+                if 0 < number < own_number and point not in occupied:
+                    yield Fault(evolve(fault.decision, at=point))
+
+    def _simplify_faults(self) -> None:
+        """Try simpler values for each fault, such as rounder times."""
+        self._simplify_each_fault(self._with_simpler_values)
+
+    def _with_simpler_values(self, fault: Fault) -> Iterator[Fault]:
+        for value in candidates(fault.decision, self._original.plan.faults):
+            if complexity(value) <= complexity(fault.decision.value):
+                yield fault.with_value(value)
+
+    def _simplify_each_fault(self, simpler_than: Callable[[Fault], Iterator[Fault]]) -> None:
+        """Replace each fault by a simpler one for as long as that succeeds."""
+        position = 0
+        while position < len(faults := self._draft.faults):
+            before = faults[:position]
+            after = faults[position + 1 :]
+            drafts = (self._draft.with_faults((*before, simpler, *after)) for simpler in simpler_than(faults[position]))
+            if not any(map(self._attempt, filter(self._limits.allow, drafts))):
+                position += 1
+
+    def _simplify_draws(self) -> None:
+        """Try to reset random choices of the test to 0, and to lower those that remain."""
+        for chunk in _chunks(self._nonzero_draws):
+            self._attempt(self._draft.drawing(dict.fromkeys(chunk, 0)))
+        if len(places := self._nonzero_draws()) <= _MAX_DRAWS_TO_LOWER:
+            for place in places:
+                self._lower_draw(place)
+
+    def _nonzero_draws(self) -> list[DrawPlace]:
+        return [place for place, draw in self._draft.draws.items() if draw.value]
+
+    def _lower_draw(self, place: DrawPlace) -> None:
+        """Search by bisection for the lowest value of a draw with which the run fails."""
+        too_low = 0
+        while place in self._draft.draws and (middle := (too_low + self._draft.draws[place].value) // 2) > too_low:
+            if not self._attempt(self._draft.drawing({place: middle})):
+                too_low = middle
 
     # -- attempts
 
-    def _replace(self, old: Decision, new: Decision) -> bool:
-        """Try the best schedule with one decision replaced. Return whether this run became the best run."""
-        return self._attempt(new if (decision.kind, decision.at) == (old.kind, old.at) else decision for decision in self._decisions)
+    def _attempt(self, draft: Draft) -> bool:
+        """Run a draft. If the run fails in the same way and is smaller, make it the best run and return True."""
+        draft = self._limits.fitted(draft)
+        identity = draft.identity
+        if identity in self._tried_drafts or not self._limits.allow(draft):
+            return False
+        self._tried_drafts.add(identity)
+        outcome, actual = self._run(draft)
+        is_same_failure = outcome.kind == self._original.kind and not self._fails_by_overhang(outcome)
+        # A fault may have hit later than the draft intended, so check the limits again.
+        if not is_same_failure or weight(outcome) >= self._best_weight() or not self._limits.allow(actual):
+            outcome.sim.close()
+            return False
+        self._keep(outcome, actual)
+        return True
 
-    def _attempt(self, decisions: Iterable[Decision]) -> bool:
-        """Run the test with these decisions. If the run fails in the same way and is smaller, make it the best run and return True.
+    def _run(self, draft: Draft | None) -> tuple[Outcome, Draft]:
+        """Run a draft, or the original schedule for None. Return the outcome, and a draft of what really happened.
 
         Raises:
             _ShrinkLimitReached: the runs or the time are used up.
         """
-        schedule = Schedule(tuple(decisions))
-        key = schedule.encode()
-        if key in self._tried_schedules:
-            return False
-        self._tried_schedules.add(key)
         if self.runs >= self._max_runs or time.monotonic() > self._deadline:
             raise _ShrinkLimitReached
         self.progress.update()
         self.runs += 1
-        outcome = run_once(self._test, evolve(self._plan, schedule=schedule))
-        is_same_failure = outcome.kind == self._original.kind and not self._fails_by_overhang(outcome)
-        if not is_same_failure or (self.best is not None and weight(outcome) >= self._best_weight()):
-            outcome.sim.close()
-            return False
+        outcome = run_in(partial(DraftSimulation, draft), self._test, evolve(self._plan, schedule=self._original.schedule))
+        assert isinstance(outcome.sim, DraftSimulation)
+        return evolve(outcome, plan=evolve(outcome.plan, schedule=outcome.schedule)), outcome.sim.as_draft()
+
+    def _keep(self, outcome: Outcome, draft: Draft) -> None:
         self.best = outcome
+        self._draft = draft
+        self._tried_drafts.add(draft.identity)
         # If the test has read its trace, later attempts keep a trace from the start, and need not run twice.
         self._plan = evolve(self._plan, untraced=outcome.plan.untraced)
-        # `outcome.schedule` omits the decisions that the run never reached. It would give the same run, so mark it as tried too.
-        self._tried_schedules.add(outcome.schedule.encode())
-        return True
 
     def _fails_by_overhang(self, outcome: Outcome) -> bool:
         """Return whether a run may have missed its goal only because a pause or a delay now ends later than in the original run.
@@ -436,20 +425,4 @@ def weight(outcome: Outcome) -> Weight:
 
 def _point_number(decision: Decision) -> int:
     """Return the number of the frame, tick or fsync at which a fault happens. Return 0 for a decision without such a number."""
-    return decision.at[-1] if is_change(decision) and len(decision.at) > 1 and isinstance(decision.at[-1], int) else 0
-
-
-def _drop_groups(drops: Iterable[Decision]) -> Iterator[list[Decision]]:
-    """Yield groups of at least two drops that one partition might replace. The point of a drop is `(sender, receiver, frame number)`."""
-    all_drops = list(drops)
-    groupings: list[Callable[[Decision], Any]] = [
-        lambda drop: 0,  # All drops together.
-        lambda drop: drop.at[0],  # By sender.
-        lambda drop: drop.at[1],  # By receiver.
-        lambda drop: drop.at[:2],  # By link.
-    ]
-    for group_key in groupings:
-        for key in dict.fromkeys(map(group_key, all_drops)):
-            members = [drop for drop in all_drops if group_key(drop) == key]
-            if len(members) > 1:
-                yield members
+    return int(decision.at[-1]) if is_numbered(decision) else 0

@@ -4,26 +4,16 @@ Each test has so many names that a set would almost never have the expected orde
 """
 
 from bloompy import Bloom, channel, rule, table
-from bloompy.search.running import Plan, run_once
-from bloompy.search.shrinking import _Shrinker
-from bloompy.sim import Decision, Schedule
+from bloompy.search.shrink_drafts import Aim, Draft, Fault
+from bloompy.search.shrink_merging import merged_drafts
+from bloompy.sim import Decision
 from bloompy.sim.lost_message_blame import _scanned_collections
-from tests.sim.programs import Ping
 
 
 def test_shrinking_isolates_nodes_in_the_order_of_their_names():
-    receivers = list("bcdefgh")
-
-    def test(sim):
-        sim.add(Ping, "a").put.insert(*[(receiver, "hello") for receiver in receivers])
-        nodes = [sim.add(Ping, receiver) for receiver in receivers]
-        sim.settle()
-        assert any(len(node.got) for node in nodes)
-
-    drops = tuple(Decision("drop", ("a", receiver, 1), True) for receiver in receivers)
-    shrinker = _Shrinker(test, run_once(test, Plan(seed=0, schedule=Schedule(drops))), max_runs=10, deadline=float("inf"))
-    assert shrinker.repeats()
-    sides = [partition.value[2] for partition in shrinker._partitions_covering(drops)]
+    drops = tuple(Fault(Decision("drop", ("a", receiver, 1), True), Aim(0.0, 0.0, (), 0)) for receiver in "bcdefgh")
+    drafts = merged_drafts(Draft(faults=drops, skipped=frozenset()), set("abcdefgh"), run_end_s=1.0)
+    sides = [draft.faults[0].decision.value[2] for draft in drafts]
     assert sides[-8:] == [[node] for node in "abcdefgh"]
 
 

@@ -13,6 +13,9 @@ from bloompy.sim.core.cluster_state import VirtualCluster
 
 T = TypeVar("T")
 
+PAUSE_STEPS = 1000
+"""The pause of a client is a multiple of its longest pause divided by this number."""
+
 
 class RandomChoices(VirtualCluster):
     """The methods of a simulation that choose at random. Like a fault, each choice is recorded in the run's schedule."""
@@ -37,6 +40,10 @@ class RandomChoices(VirtualCluster):
             self.operation_count += 1
             if self._decisions.decide("skip", (self.operation_count,)) is None:
                 yield make(number)
+
+    def _client_pause_s(self, client: str, longest_s: float) -> float:
+        """Choose how long one of the `Clients` waits before its next operation. Shrinking overrides this, to keep operations in place."""
+        return self.integer(0, PAUSE_STEPS) / PAUSE_STEPS * longest_s
 
     def _draw(self, draw: Callable[[Random], int]) -> int:
         """Return the next random choice of the test. A replay takes it from the schedule, and any other run calls `draw`."""

@@ -1,0 +1,212 @@
+"""`Draft`: a run in the form in which shrinking edits it.
+
+A schedule counts: it names the 7th random choice of the test, and the 31st frame from a to b. Without one of the test's operations, these
+numbers would mean other choices and other frames. A draft instead ties each choice to its operation, and each fault to its time.
+So shrinking can cut an operation out of a run, and the rest moves up. `shrink_simulation.py` runs a draft, which gives a schedule again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from typing import NamedTuple
+
+from attrs import evolve, field, frozen
+
+from bloompy.sim.schedule import Decision
+
+
+class Aim(NamedTuple):
+    """Says which frame, tick or fsync a fault hits, without its number.
+
+    Attributes:
+        time_s: the fault hits the first one from this time on.
+        lead_s: a frame also counts if it is sent this much earlier.
+        channels: a frame counts only if it has messages of exactly these channels.
+        rank: how many to let pass first, because several have the same time.
+    """
+
+    time_s: float
+    lead_s: float
+    channels: tuple[str, ...]
+    rank: int
+
+
+@frozen
+class Fault:
+    """A decision that changes the network or a node. If it has an aim, that replaces the number in the decision's point."""
+
+    decision: Decision
+    aim: Aim | None = None
+
+    @property
+    def kind(self) -> str:
+        """The kind of the decision."""
+        return self.decision.kind
+
+    @property
+    def start_s(self) -> float | None:
+        """When the fault begins. None if that is unknown, or if the fault applies to the whole run."""
+        if self.kind in ("partition", "pause", "jump"):
+            return float(self.decision.value[0])
+        return None if self.aim is None else self.aim.time_s
+
+    @property
+    def length_s(self) -> float | None:
+        """How long the fault lasts. None if it never ends, and 0 if faults of its kind have no length."""
+        value = self.decision.value
+        length_s: float | None = 0.0
+        match self.kind:
+            case "partition":
+                length_s = None if value[1] is None else round(value[1] - value[0], 6)
+            case "pause" | "disk":
+                length_s = value[1]
+            case "crash":
+                length_s = value[0]
+            case "delay" | "duplicate":
+                length_s = value
+        return length_s
+
+    def with_value(self, value: object) -> Fault:
+        """Return this fault with another value in its decision."""
+        return evolve(self, decision=evolve(self.decision, value=value))
+
+    def during(self, start_s: float, length_s: float | None) -> Fault:
+        """Return this fault with another start and length."""
+        start_s = round(max(start_s, 0.0), 6)
+        length_s = None if length_s is None else round(length_s, 6)
+        value = self.decision.value
+        match self.kind:
+            case "partition":
+                value = [start_s, None if length_s is None else round(start_s + length_s, 6), *value[2:]]
+            case "pause":
+                value = [start_s, length_s]
+            case "jump":
+                value = [start_s, *value[1:]]
+            case "crash":
+                value = [length_s, value[1]]
+            case "disk":
+                value = [value[0], length_s]
+            case "delay" | "duplicate":
+                value = length_s
+        return Fault(evolve(self.decision, value=value), None if self.aim is None else self.aim._replace(time_s=start_s))
+
+
+class DrawPlace(NamedTuple):
+    """Identifies a random choice of the test, such as "the 2nd `choose` of operation 5".
+
+    Attributes:
+        operation: the number of the current operation. Outside a series of operations, minus the number of operations so far.
+        method: "integer", "chance" or "choose".
+        number: how often the operation has called this method before.
+    """
+
+    operation: int
+    method: str
+    number: int
+
+
+class Draw(NamedTuple):
+    """A random choice of the test.
+
+    Attributes:
+        value: the choice, as an integer from 0 to `highest`.
+        highest: the highest value that the test allows.
+        base: what `integer` has added to the value.
+        option: the name of the option that `choose` has returned, if it has one. Another run may offer it at another position.
+    """
+
+    value: int
+    highest: int
+    base: int
+    option: str | int | None
+
+
+class Turn(NamedTuple):
+    """The end of a pause of one of the `Clients`, and the operation that this client has then begun, if any."""
+
+    client: str
+    time_s: float
+    operation: int | None
+
+
+@frozen(kw_only=True)
+class Draft:
+    """The faults and the workload of a run.
+
+    Attributes:
+        faults: the decisions that change the network or a node.
+        skipped: the numbers of the operations to leave out. The first operation has the number 1.
+        draws: the random choices of the test. A missing choice is 0.
+        turns: when each of the `Clients` begins its operations.
+        operations: for each operation that has run, its start and the time at which the test asked for the next one.
+        unreached: the operations that would have followed if the run had gone on.
+    """
+
+    faults: tuple[Fault, ...]
+    skipped: frozenset[int]
+    draws: Mapping[DrawPlace, Draw] = field(factory=dict)
+    turns: tuple[Turn, ...] = ()
+    operations: Mapping[int, tuple[float, float]] = field(factory=dict)
+    unreached: Collection[int] = ()
+
+    @property
+    def identity(self) -> str:
+        """A text that two drafts share only if they give the same run."""
+        draws = [(*place, draw.value, draw.option) for place, draw in self.draws.items()]
+        return repr((self.faults, sorted(self.skipped), draws, self.turns))
+
+    def with_faults(self, faults: Iterable[Fault]) -> Draft:
+        """Return this draft with other faults."""
+        return evolve(self, faults=tuple(faults))
+
+    def replacing(self, old: Collection[Fault], *new: Fault) -> Draft:
+        """Return this draft without the old faults, and with the new ones."""
+        removed = set(old)
+        return self.with_faults([*(fault for fault in self.faults if fault not in removed), *new])
+
+    def without_aims(self) -> Draft:
+        """Return a draft whose faults hit the frames, ticks and fsyncs with the same numbers as before, whenever these happen."""
+        return self.with_faults(Fault(fault.decision) for fault in self.faults)
+
+    def drawing(self, values: Mapping[DrawPlace, int]) -> Draft:
+        """Return this draft with other values for some random choices."""
+        changed = {place: self.draws[place]._replace(value=value, option=None) for place, value in values.items()}
+        return evolve(self, draws={**self.draws, **changed})
+
+    def skipping(self, operations: Collection[int]) -> Draft:
+        """Return this draft without some operations. The faults keep their times, and no unreached operation fills the gap."""
+        return evolve(self, skipped=self.skipped.union(operations, self.unreached))
+
+    def absorbing(self, operation: int) -> Draft:
+        """Return this draft without an operation, and add its last random integer to that of the operation before, as far as it fits.
+
+        If these integers are pauses, the rest of the run keeps its times.
+        """
+        last_integers = {place.operation: place for place in self.draws if place.method == "integer"}
+        previous = max((number for number in self.operations if number < operation), default=0)
+        draft = self.skipping([operation])
+        if operation not in last_integers or previous not in last_integers:
+            return draft
+        removed = self.draws[last_integers[operation]]
+        kept = self.draws[last_integers[previous]]
+        return draft.drawing({last_integers[previous]: min(kept.value + removed.base + removed.value, kept.highest)})
+
+    def cutting(self, operations: Collection[int]) -> Draft:
+        """Return this draft without some operations and the time that they took. Faults move up, and lose that part of their length."""
+        return self.skipping(operations).hurrying(operations)
+
+    def hurrying(self, operations: Collection[int]) -> Draft:
+        """Return a draft in which the faults and turns move up as if no time passed between each of these operations and the next."""
+        gaps = [self.operations[number] for number in operations]
+
+        def moved_up(time_s: float) -> float:
+            return time_s - sum(min(end_s, time_s) - start_s for start_s, end_s in gaps if start_s < time_s)
+
+        def moved(fault: Fault) -> Fault:
+            if fault.start_s is None:
+                return fault
+            start_s = moved_up(fault.start_s)
+            return fault.during(start_s, None if fault.length_s is None else moved_up(fault.start_s + fault.length_s) - start_s)
+
+        turns = tuple(turn._replace(time_s=moved_up(turn.time_s)) for turn in self.turns)
+        return evolve(self, faults=tuple(map(moved, self.faults)), turns=turns)
