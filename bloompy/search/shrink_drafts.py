@@ -168,6 +168,11 @@ class Draft:
         """Return a draft whose faults hit the frames, ticks and fsyncs with the same numbers as before, whenever these happen."""
         return self.with_faults(Fault(fault.decision) for fault in self.faults)
 
+    def without_pauses(self) -> Draft:
+        """Return a draft in which the `Clients` do not wait between operations, and the test's random integers are as low as possible."""
+        draws = {place: draw for place, draw in self.draws.items() if place.method != "integer"}
+        return evolve(self.skipping(()), draws=draws, turns=tuple(turn._replace(time_s=0.0) for turn in self.turns))
+
     def drawing(self, values: Mapping[DrawPlace, int]) -> Draft:
         """Return this draft with other values for some random choices."""
         changed = {place: self.draws[place]._replace(value=value, option=None) for place, value in values.items()}
@@ -193,10 +198,6 @@ class Draft:
 
     def cutting(self, operations: Collection[int]) -> Draft:
         """Return this draft without some operations and the time that they took. Faults move up, and lose that part of their length."""
-        return self.skipping(operations).hurrying(operations)
-
-    def hurrying(self, operations: Collection[int]) -> Draft:
-        """Return a draft in which the faults and turns move up as if no time passed between each of these operations and the next."""
         gaps = [self.operations[number] for number in operations]
 
         def moved_up(time_s: float) -> float:
@@ -209,4 +210,4 @@ class Draft:
             return fault.during(start_s, None if fault.length_s is None else moved_up(fault.start_s + fault.length_s) - start_s)
 
         turns = tuple(turn._replace(time_s=moved_up(turn.time_s)) for turn in self.turns)
-        return evolve(self, faults=tuple(map(moved, self.faults)), turns=turns)
+        return evolve(self.skipping(operations), faults=tuple(map(moved, self.faults)), turns=turns)

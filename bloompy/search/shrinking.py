@@ -12,7 +12,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from itertools import combinations, product
+from itertools import combinations
 from random import Random
 from typing import TypeAlias, TypeVar
 
@@ -46,13 +46,10 @@ TIME_LIMIT_S = 30.0
 """How many seconds shrinking takes at most, by default."""
 
 _MAX_FAULTS_FOR_PAIRS = 10
-"""If a run has at most this many faults, shrinking also tries to leave them out in pairs."""
+"""If a run has at most this many faults, shrinking also tries to leave them out in pairs, and to keep only one."""
 
 _EARLIEST_POINTS = 3
 """Shrinking tries to move a fault to the 1st, 2nd, … frame, tick or fsync, up to this number."""
-
-_MAX_OVERLAPS = 50
-"""Shrinking tries each fault with each overlap of two operations only if that takes at most this many runs."""
 
 _MAX_DRAWS_TO_LOWER = 6
 """Shrinking looks for the lowest value of each random choice only if at most this many are left. That takes many runs for each."""
@@ -234,7 +231,7 @@ class _Shrinker:
 
     def improve(self) -> None:
         """Leave out as much as possible, and simplify the rest. The most useful passes come first, because a limit may end shrinking."""
-        removals = (self._leave_out_faults, self._merge_faults, self._leave_out_operations, self._leave_out_pairs, self._overlap_clients)
+        removals = (self._leave_out_faults, self._merge_faults, self._keep_one_fault, self._leave_out_operations, self._leave_out_pairs)
         self._leave_out_kinds()
         self._repeat(*removals, self._simplify_faults)
         self._search_at_random()
@@ -280,6 +277,13 @@ class _Shrinker:
         assert self.best is not None
         any(map(self._attempt, merged_drafts(self._draft, self.best.sim.members, self.best.sim.now)))
 
+    def _keep_one_fault(self) -> None:
+        """Try each fault alone, also at earlier points, in a run without pauses. The others may only have made operations overlap."""
+        if 1 < len(self._draft.faults) <= _MAX_FAULTS_FOR_PAIRS:
+            hurried = self._draft.without_pauses().without_aims()
+            singles = [single for fault in hurried.faults for single in (fault, *self._at_earlier_points(fault))]
+            any(self._attempt(hurried.with_faults([single])) for single in singles)
+
     def _leave_out_operations(self) -> None:
         """Try to leave out some operations. The faults move up with the later operations, or else keep their times."""
         for chunk in _chunks(lambda: list(self._draft.operations)):
@@ -287,16 +291,6 @@ class _Shrinker:
             if len(chunk) == 1:
                 drafts.append(self._draft.absorbing(chunk[0]))
             any(map(self._attempt, drafts))
-
-    def _overlap_clients(self) -> None:
-        """Try to begin two operations of `Clients` at once, and to keep only one fault. The others may only have made them overlap."""
-        draft = self._draft
-        if draft.turns and len(draft.faults) > 1 and len(draft.faults) * len(draft.operations) <= _MAX_OVERLAPS:
-            for fault, operation in product(draft.faults, draft.operations):
-                hurried = draft.with_faults([fault]).hurrying([operation])
-                [moved] = hurried.faults
-                if self._attempt(hurried.with_faults([moved.during(moved.start_s or 0.0, fault.length_s)])):
-                    return
 
     def _search_at_random(self) -> None:
         """Try random edits until many in a row have not helped. One fault and two operations are small enough."""
