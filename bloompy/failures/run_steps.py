@@ -194,6 +194,9 @@ class SteppedRun:
         else:
             step = RunStep(event.time, event.node, rows=list(self._causes(event)))
             self.steps.append(step)
+            for received in step.having("receive"):  # A message of a node to itself has no frame.
+                if own := self._last_sent.get((event.node, received.fact.collection, received.fact.row)):
+                    self._handed_over.add(own)
         step.events.append(event)
         self._last_ticks[event.node] = event
         self.by_tick[event.node, event.incarnation, event.step] = step
