@@ -41,18 +41,17 @@ def is_numbered(decision: Decision) -> bool:
     return decision.kind not in ("pause", "jump") and len(decision.at) > 1 and isinstance(decision.at[-1], int)
 
 
-class _FaultAimer:
-    """Stands in front of `DecisionLog.decide`. It lets the aimed faults happen, and works out the aim of each fault that happens.
+class _AimingLog(DecisionLog):
+    """Replays a schedule in which some faults have an aim, and works out the aim of each fault that happens.
 
     Attributes:
         aims: the aim of each fault so far, by kind and point.
     """
 
-    def __init__(self, log: DecisionLog, faults: Sequence[Fault], agenda: CallQueue) -> None:
-        self._log = log
-        self._look_up = log.decide
+    def __init__(self, schedule: Schedule, faults: Sequence[Fault], agenda: CallQueue) -> None:
+        super().__init__(schedule, None)
         self._agenda = agenda
-        # The log still has the aimed faults at these points, but must not let them happen there.
+        # The schedule still has the aimed faults at these points, but only their aims count.
         self._old_points = {(fault.kind, fault.decision.at) for fault in faults if fault.aim is not None}
         self._waiting: dict[_Series, list[tuple[Decision, Aim]]] = {}
         for fault in faults:
@@ -68,19 +67,18 @@ class _FaultAimer:
         """Remember the channels of a frame that is being sent, and make the network ask for its faults."""
         point = (frame.source, frame.destination, frame.ordinal)
         self._channels[point] = tuple(sorted(frame.channels))
-        self._log.preset_points.add(point)
+        self.preset_points.add(point)
 
     def decide(self, kind: str, at: Point, draw: Callable[[Random], Any] | None = None) -> Any:
-        """Make the decision at a point, as `DecisionLog.decide` does."""
-        value = None if (kind, at) in self._old_points else self._look_up(kind, at, draw)
+        value = None if (kind, at) in self._old_points else super().decide(kind, at, draw)
         series = (kind, at[:-1])
-        if series not in self._waiting or self._log.is_calm:
+        if series not in self._waiting or self.is_calm:
             return value
         here = self._aim_at_this_point(series, self._channels.get(at, ()))
         if value is None:
             value = self._take_due_fault(series, here)
         if value is not None:
-            self._log.note(kind, at, value)
+            self.note(kind, at, value)
             self.aims[kind, at] = here
         return value
 
@@ -118,7 +116,7 @@ class DraftSimulation(Simulation):
     Whatever the draft says, each choice stays within the limits that the test gives for it.
     """
 
-    def __init__(self, draft: Draft | None, seed: int, *, schedule: Schedule, **options: Any) -> None:
+    def __init__(self, draft: Draft | None, seed: int, **options: Any) -> None:
         self._draft = draft
         self._current_operation = 0
         self._last_operation = 0
@@ -126,21 +124,24 @@ class DraftSimulation(Simulation):
         self._draws: dict[DrawPlace, Draw] = {}
         self._draw_counts: Counter[tuple[int, str]] = Counter()
         self._turns: list[Turn] = []
-        if draft is None:
+        super().__init__(seed, **options)
+        self.network.on_send = self._aiming.note_frame
+
+    def _new_decisions(self, schedule: Schedule | None, random: Random) -> DecisionLog:
+        if self._draft is None:
+            assert schedule is not None
             faults = tuple(Fault(decision) for decision in schedule.decisions if is_change(decision))
         else:
-            faults = draft.faults
-            skips = [Decision("skip", (number,), True) for number in sorted(draft.skipped)]
+            faults = self._draft.faults
+            skips = [Decision("skip", (number,), True) for number in sorted(self._draft.skipped)]
             schedule = Schedule((*(fault.decision for fault in faults), *skips))
-        super().__init__(seed, schedule=schedule, **options)
-        self._aimer = _FaultAimer(self._decisions, faults, self.agenda)
-        self._decisions.decide = self._aimer.decide  # type: ignore[method-assign]
-        self.network.on_send = self._aimer.note_frame
+        self._aiming = _AimingLog(schedule, faults, self.agenda)
+        return self._aiming
 
     def as_draft(self) -> Draft:
         """Return the run so far as a draft."""
         decisions = self.schedule.decisions
-        faults = [Fault(decision, self._aimer.aims.get((decision.kind, decision.at))) for decision in decisions if is_change(decision)]
+        faults = [Fault(decision, self._aiming.aims.get((decision.kind, decision.at))) for decision in decisions if is_change(decision)]
         return Draft(
             faults=tuple(faults),
             skipped=frozenset(int(decision.at[0]) for decision in decisions if decision.kind == "skip"),

@@ -119,7 +119,7 @@ class VirtualCluster:
         self.layouts: dict[str, Layout] = {}
         self.group_names: dict[str, tuple[str, str]] = {}
         self.faults = faults or NO_FAULTS
-        self._decisions = DecisionLog(schedule, Random(f"{seed} faults"))
+        self._decisions = self._new_decisions(schedule, Random(f"{seed} faults"))
         # `draws` is the random generator for faults. It is None in a replay, which takes all faults from its schedule.
         draws = self._decisions.draws
         mix = self._mix_of_run(draws) if draws is not None else NO_FAULTS
@@ -469,6 +469,10 @@ class VirtualCluster:
     def _new_agenda(self, start_s: float) -> CallQueue:
         """Return the queue of future calls, which is also the virtual clock."""
         return CallQueue(start_s)
+
+    def _new_decisions(self, schedule: Schedule | None, random: Random) -> DecisionLog:
+        """Return the object that makes and records the decisions of the run."""
+        return DecisionLog(schedule, random)
 
     def _deliver(self, frame: SimFrame) -> None:
         """Give an arriving frame to its destination, or lose it if there is no such node."""
