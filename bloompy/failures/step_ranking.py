@@ -24,6 +24,8 @@ Clue: TypeAlias = tuple[float, Iterable[RunStep]]
 _MAX_ANCESTORS = 300
 _MAX_WRONG_ROWS = 4
 _MAX_FAULTS = 10
+_MAX_EVALUATIONS = 200_000
+"""Unusual statements are not looked for if that could take more evaluations of a statement than this."""
 
 _CERTAIN = 40.0
 _STRONG = 4.0
@@ -62,6 +64,8 @@ def causes_of(run: SteppedRun, wrong: WrongRows, is_sudden: bool) -> list[Fact]:
 def unusual_statements(run: SteppedRun, twin: SteppedRun) -> dict[RuleText, RunStep]:
     """Return the statements that derive a row in a run but never in its passing twin, each with a step in which it does."""
     unusual: dict[RuleText, RunStep] = {}
+    if sum(len(either.prover(event).program.rules) for either in (run, twin) for event in either.ticks()) > _MAX_EVALUATIONS:
+        return unusual
     for step in run.steps:
         for event in step.events if step.is_news and not step.text else ():
             prover = run.prover(event)

@@ -67,6 +67,11 @@ def wrong_rows(run: SteppedRun, error: BaseException, twin: SteppedRun | None) -
         wrong.lines[_MAX_LINES - 1 :] = []
         others = {place: facts for place, facts in held.items() if place[1] not in compared}
         wrong.lines += _contents({place: facts for place, facts in others.items() if not facts or not set(facts) <= set(wrong.present)})
+    if not wrong.lines and isinstance(error, ClusterViolation):
+        # The check has read no collection, so the test has probably collected these rows with a callback.
+        # A callback runs after the check of its own tick, so they need not be from the very last tick.
+        outputs = next(filter(None, (step.having("output") for step in reversed(run.steps))), [])
+        wrong.lines = _holdings([event.fact for event in outputs], "gave the last output:")
     wrong.lines[_MAX_LINES:] = []
     for fact in wrong.present[:_FEW_ROWS] if isinstance(error, InvariantViolation | ClusterViolation) else ():
         if note := stale_row_note(run.sim, fact):

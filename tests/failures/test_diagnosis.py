@@ -137,6 +137,28 @@ def test_a_failed_always_shows_what_it_read():
     assert "the test read b.known: (plum)\n" in report_text(test)
 
 
+class Announcing(Replica):
+    news = interface.output("text")
+
+    @rule
+    def announce(self):
+        self.news <= self.added
+
+
+def test_a_check_of_collected_rows_shows_the_last_output():
+    def test(sim):
+        a = sim.add(Replica, "a")
+        b = sim.add(Announcing, "b")
+        sim.add(Replica, "c")
+        collected = []
+        b.news.on_insert(collected.append)
+        sim.always(lambda: not collected)
+        a.change.insert(("add", "plum"))
+        sim.run(until=1)
+
+    assert "b gave the last output: news(plum)" in report_text(test)
+
+
 def test_the_page_and_the_diagram_have_the_steps_of_the_text():
     outcome = run_once(add_and_remove, schedule=Schedule((C_MISSES_B,)))
     report = report_of(outcome, "a run", "test", function=add_and_remove)
