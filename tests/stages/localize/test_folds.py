@@ -85,9 +85,12 @@ def test_all_values_end_as_in_one_place():
     check_global(program(*RULES.values()), links("link", costs=(0, 3), changes=3, pause_s=0.1), nodes="abc", runs=1, faults=Faults())
 
 
+MORE_RUNS = {"a value before the join that places its rows": 10}
+"""Random links seldom give this rule a row, and `check_global` demands a run that has one."""
+
+
 @pytest.mark.slow
-@pytest.mark.campaign(size=5)
-@pytest.mark.parametrize("title", RULES)
+@pytest.mark.parametrize("title", [pytest.param(title, marks=pytest.mark.campaign(size=MORE_RUNS.get(title, 5))) for title in RULES])
 def test_a_value_ends_as_in_one_place_under_faults(title, seeds):
     check_four_nodes(program(RULES[title]), links("link", costs=(0, 3)), seeds)
 
