@@ -93,6 +93,15 @@ class Machine:
             The replica then calls `on_tick` itself. Anywhere else, this is None.
     """
 
+    # Python is slower with an object that has more than 30 attributes outside of slots. A new attribute also works without a slot.
+    __slots__ = (
+        "__dict__", "__weakref__", "_counting", "_dead_letter_count", "_environment", "_evaluator", "_events", "_fired_counts",
+        "_given_now", "_has_soft_tables", "_lifetimes", "_listeners", "_make_evaluator", "_periodic", "_questions", "_random",
+        "_retired_by", "_seed", "_staged", "_timers", "_unreported", "_withheld", "awaited", "before_stage", "clock", "committed",
+        "given_params", "intercept", "lock", "me", "member", "now", "on_insert_staged", "on_stage", "on_tick", "program", "resent_channels",
+        "step", "transfer_inputs",
+    )  # fmt: skip
+
     def __init__(
         self,
         program: Program,

@@ -146,6 +146,17 @@ class Driver:
         times_ticks: whether `counters.tick_s` is measured. A simulated tick takes no time.
     """
 
+    # Python is slower with an object that has more than 30 attributes outside of slots. A new attribute also works without a slot.
+    __slots__ = (
+        "__dict__", "__weakref__", "_after_input", "_backoff", "_bisection", "_clock", "_coalescer", "_coalesces", "_codec", "_commit",
+        "_consequential", "_delayed_sync", "_earlier_tick_needs_sync", "_early_channels", "_first", "_flow_control",
+        "_had_timer_or_dead_letter", "_limits", "_linger_until", "_maintenance", "_needs_sync", "_notices", "_on_failure", "_one_input",
+        "_periodic", "_stall_error", "_stdio", "_store", "_tick_needs_sync", "_tick_sent", "_tick_wrote", "_transport", "_transport_paused",
+        "_turn_scheduled", "_turn_timer", "_undelayed_tables", "_unreleased_ticks", "_unstored_error", "before_turn", "calls", "counters",
+        "follower", "gate", "hurries_calls", "leaving", "machine", "mailbox", "monitor", "outbox", "pending_asks", "recorder", "replies",
+        "run_callback", "stopped", "times_ticks",
+    )  # fmt: skip
+
     def __init__(
         self,
         machine: Machine,

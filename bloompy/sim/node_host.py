@@ -159,6 +159,15 @@ class SimHost:
             A schedule identifies a crash point by these numbers.
     """
 
+    # Python is slower with an object that has more than 30 attributes outside of slots. A new attribute also works without a slot.
+    __slots__ = (
+        "__dict__", "__weakref__", "_crash", "_find_difference", "_loop", "_make", "_restart_by_hand", "_undo_start", "_unreported_ticks",
+        "address", "batch", "disk", "down_since_s", "driver", "ended_by", "front", "hidden", "incarnation", "insert_sites", "is_checked",
+        "lives", "machine", "main", "me", "on_start", "own_clock", "pauses", "planned_restart", "program", "runtime_counters", "safe_step",
+        "send_count", "shown_as", "sim", "stand_in", "start", "stored_step", "sync_count", "tick_count", "transport", "up", "variations",
+        "version", "watchdogs",
+    )  # fmt: skip
+
     def __init__(self, sim: VirtualCluster, address: str, make: Make, store: bool, started: Callable[[], object]) -> None:
         self.sim = sim
         self.address = address
@@ -609,7 +618,7 @@ class SimHost:
         if self._loop is not None:
             self._loop.freeze()
         # There is no driver yet if the first start failed on a damaged disk.
-        if "driver" in self.__dict__:
+        if hasattr(self, "driver"):
             self.driver.stopped = self.front.stopped = True
             self.machine.on_stage = None
             self.front.outbox.close()

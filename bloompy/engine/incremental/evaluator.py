@@ -93,6 +93,18 @@ class IncrementalEvaluator:
         fallbacks: how many ticks began on the fast path, and had to be repeated on the general path.
     """
 
+    # Python is slower with an object that has more than 30 attributes outside of slots. A new attribute also works without a slot.
+    __slots__ = (
+        "__dict__", "__weakref__", "_agenda", "_brief", "_conflict", "_constants", "_durable", "_emptied", "_first_updates", "_fixpoints",
+        "_functions", "_is_first_tick", "_is_warm", "_lowered", "_mixed_lattice_scratches", "_needs_tick_row", "_new_pending",
+        "_next_targets_to_wake", "_no_pending", "_pending", "_pending_moves", "_prepared", "_profile", "_raw_pending", "_rebuilt",
+        "_relations", "_runner", "_runs_bootstrap", "_schemas", "_sent", "_sizes", "_staged_views", "_stale_components",
+        "_stateful_fixpoints", "_table_components", "_tables", "_tables_among_views", "_takes_over", "_tally", "_target_rules",
+        "_target_updates", "_targets_to_wake", "_touch", "_variable_rows", "_views", "_wake_changes", "_warmup_left", "_watch",
+        "_with_transient_rows", "_workspace", "environment", "fallbacks", "name_change_ticks", "on_violation", "program",
+        "stale_view_retries",
+    )  # fmt: skip
+
     def __init__(self, program: Program, environment: Environment, brief: bool = False) -> None:
         self.program = program
         self.environment = environment
@@ -536,7 +548,7 @@ class IncrementalEvaluator:
         self._catch_up()
         if self._views.isdisjoint(batch.events):
             return None
-        before_rebuild = dict(vars(self))
+        before_rebuild = {name: getattr(self, name) for name in (*self.__slots__, *vars(self)) if not name.startswith("__")}
         self._rebuild(self._views.intersection(batch.events))
         return before_rebuild
 
@@ -941,7 +953,8 @@ class IncrementalEvaluator:
         # `_rebuild` replaces the relations and the agenda, and does not change the old ones. The old and the new relations share only
         # the rows of the tables, which we have just restored.
         if before_rebuild is not None:
-            vars(self).update(before_rebuild)
+            for name, value in before_rebuild.items():
+                setattr(self, name, value)
 
     def _forget(self) -> None:
         """Clear the bookkeeping of the current tick."""
