@@ -53,7 +53,7 @@ class RowEvent:
         fact: the row, and the tick in which the change is visible.
         message: how a received row arrived, if that is known.
         is_lost: whether the network lost a sent row, or its node went down before it had left.
-        is_pending: whether the node went down before the tick in which the change would have been visible.
+        is_pending: whether the node went down, or the run ended, before the tick in which the change would have been visible.
     """
 
     action: Action
@@ -131,6 +131,7 @@ class SteppedRun:
             if event.kind == "fault" and "failure" in event.rows and event.time == sim.now:
                 break
             self._take(event)
+        self._note_cut_off_steps()
         self.steps.sort(key=lambda step: step.time)
         _fold_repeats(self.steps)
 
@@ -172,16 +173,25 @@ class SteppedRun:
                 self._note_unfinished_work(last)
         elif event.kind in ("fault", "operation") and "failure" not in event.rows:
             text = event.text.removeprefix(f"{event.node} ")
+            if text == "the faults end" and next((step.text for step in reversed(self.steps) if step.is_fault), "") == text:
+                return  # Each `must` ends the faults again.
             self.steps.append(RunStep(event.time, event.node, [event], text, is_fault=event.kind == "fault"))
 
     def _note_unfinished_work(self, last_tick: Event) -> None:
         """Mark the changes and messages that a node had not completed when it went down."""
         prover = self.prover(last_tick)
         step = self.by_tick[last_tick.node, last_tick.incarnation, last_tick.step]
-        step.rows += _pending_changes(prover)
+        step.rows += _pending_changes(prover, prover.replay.last)
         for sent in step.having("send"):
             if sent not in self._handed_over and prover.program.by_name[sent.fact.collection].kind == "channel":
                 sent.is_lost = True
+
+    def _note_cut_off_steps(self) -> None:
+        """Add the pending changes to each step that only seems to have no effect, because the run has ended before its next tick."""
+        for last_tick in self._last_ticks.values():
+            step = self.by_tick[last_tick.node, last_tick.incarnation, last_tick.step]
+            if step.time == self.sim.now and not step.having("refresh", "send", *CHANGES):
+                step.rows += _pending_changes(self.prover(last_tick), last_tick.step)
 
     def _take_tick(self, event: Event) -> None:
         """Begin a step. If the tick has no input, continue the node's last step."""
@@ -267,7 +277,7 @@ class SteppedRun:
             return
         before = self.cluster.prover(life.node, life.incarnation)
         restored = self.prover(restart).replay.restored
-        pending = list(_pending_changes(before))
+        pending = list(_pending_changes(before, before.replay.last))
         for table in sorted(of_interest(before.program), key=lambda table: not table.durable):
             kept = set(restored.get(table.name, ()))
             rows: dict[object, PlainRow | None] = dict(before.replay.at(life.last)[table.name].items())
@@ -287,9 +297,8 @@ def _was_deferred(prover: Prover, change: RowEvent) -> bool:
     return change.action in ("insert", "refresh") and next(prover.asked_for(fact, fact.tick - 1), None) is not None
 
 
-def _pending_changes(prover: Prover) -> Iterator[RowEvent]:
-    """Yield the changes that the last tick of an incarnation has left for the next tick. Their facts are of the last tick."""
-    last = prover.replay.last
+def _pending_changes(prover: Prover, last: int) -> Iterator[RowEvent]:
+    """Yield the changes that the tick `last` has left for the next tick. Their facts are of the tick `last`."""
     rows = prover.replay.at(last)
     for table in of_interest(prover.program):
         new_rows = {

@@ -24,6 +24,7 @@ _GROUP_COLUMNS = 40
 _MANY_CAUSES = 4
 _LINES_OF_A_STEP = 4
 _VIEWS_FOLLOWED = 12
+_ROWS_FOLLOWED = 8
 _PREFIXES = {"input": "input ", "insert": "+", "refresh": "+", "delete": "-", "expire": "-", "output": "outputs ", "send": "sends "}
 
 
@@ -107,7 +108,8 @@ class StepWording:
             return []
         ticks = counted(sum(len(step.events) for step in rounds), "tick")
         messages = [self._named(f"{self._row(row.fact)} from {row.fact.node}") for row in latest.values()]
-        return [listing(f"  after {time_text(quiet_s)}, {ticks} change no table and repeat ", messages)]
+        changed = "only time stamps" if any(step.having("refresh") for step in rounds) else "no table"
+        return [listing(f"  after {time_text(quiet_s)}, {ticks} change {changed} and repeat ", messages)]
 
     def _parts(self, step: RunStep) -> Iterator[str]:
         """Yield the pieces of a step's text. A line may end after each."""
@@ -120,7 +122,8 @@ class StepWording:
         yield from (f"{cause} →" for cause in causes[-1:])
         refreshes = [row for row in step.having("refresh") if self._importance_of(row)]
         effects = self._grouped([*step.having(*CHANGES), *refreshes, *step.having("send")] or step.having("refresh"))
-        rules = [self._rules(group[0]) for group in effects]
+        # Different rules may have caused the rows of one group.
+        rules = ["".join(dict.fromkeys(map(self._rules, group[-_ROWS_FOLLOWED:]))) for group in effects]
         for number, group in enumerate(effects):
             # Neighbours with the same rules name them once.
             is_shared = rules[number] in rules[number + 1 : number + 2]

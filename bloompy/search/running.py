@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import Any, TypeAlias
+from typing import Any, TypeAlias, cast
 
 from attrs import evolve, field, frozen
 
@@ -63,7 +63,7 @@ class Plan:
             self.seed,
             faults=self.faults,
             schedule=self.schedule,
-            order=self.order,
+            order=cast(Any, self.order),  # The simulation checks the value.
             depth=self.depth,
             frames=self.frames,
             **options,

@@ -7,9 +7,12 @@ import re
 import pytest
 
 from bloompy import Bloom, channel, interface, periodic, rule, scratch, table
+from bloompy.errors import ClusterViolation
+from bloompy.failures.run_steps import SteppedRun
+from bloompy.failures.step_text import StepWording
 from bloompy.search.failure_report import report_of
 from bloompy.search.pages.outcome_conversion import case_of
-from bloompy.sim import Decision, Schedule
+from bloompy.sim import Decision, Schedule, Simulation
 from bloompy.testing import run_once
 from bloompy.ui.run.view import RunPresenter
 from tests.bugs.reports import write_report
@@ -91,7 +94,7 @@ def test_a_statement_that_the_passing_run_never_fires_is_marked(report):
 
 
 def test_rounds_fold_although_they_change_time_stamps(report):
-    assert re.search(r"after 4.201 s, \d+ ticks change no table and repeat alive", report)
+    assert re.search(r"after 4.201 s, \d+ ticks change only time stamps and repeat alive", report)
     assert len(report.splitlines()) <= 40
 
 
@@ -181,3 +184,39 @@ def test_a_mistake_in_the_diagnosis_does_not_hide_the_failure(monkeypatch):
 def test_the_report_of_a_realistic_bug_is_short_and_has_the_decisive_step(tmp_path):
     assert write_report(tmp_path, "locks.lease_given_away") <= 40
     assert "restarts without given_away(" in (tmp_path / "locks.lease_given_away.txt").read_text(encoding="utf-8")
+
+
+class Shelf(Bloom):
+    tidy = channel("@to")
+    ring = interface.input("to")
+    book = table("title")
+
+    @rule
+    def ringing(self):
+        self.tidy <~ self.ring
+
+    @rule
+    def selling(self):
+        self.book <- ("old" for t in self.tidy)
+
+    @rule
+    def lending(self):
+        self.book <- ("new" for t in self.tidy)
+
+
+def test_a_step_names_all_its_rules_and_the_changes_that_the_end_cuts_off():
+    sim = Simulation()
+    first, second = sim.add(Shelf, "a"), sim.add(Shelf, "b")
+    first.book.insert("old", "new")
+    second.book.insert("old")
+    sim.calm()
+    sim.calm()
+    sim.add(Shelf, "c").ring.insert("a", "b")
+    sim.always(lambda: sim.now == 0 or len(first.book) == 2)
+    with pytest.raises(ClusterViolation):
+        sim.run(for_s=1)
+    run = SteppedRun(sim)
+    text = "\n".join(line for step in run.steps for line in StepWording(run, (), ()).lines(step))
+    assert "[selling] [lending]" in text or "[lending] [selling]" in text
+    assert "-book(old) (pending) [selling]" in text
+    assert text.count("the faults end") == 1

@@ -48,7 +48,7 @@ def row_changes(
     # Callbacks and cluster invariants ask after each tick, but most ticks touch none of their collections.
     if collections is not None and current_rows.keys().isdisjoint(collections) and previous_rows.keys().isdisjoint(collections):
         for entry in (*deltas, *emptied):
-            if entry[0].name in collections:
+            if entry[0].name in collections:  # type: ignore[union-attr]  # each entry begins with its relation
                 break
         else:
             return {}, {}
