@@ -127,10 +127,11 @@ class SteppedRun:
         self._lasting: dict[int, set[str]] = {}
         self._last_ticks: dict[str, Event] = {}
         for event in sim.trace.events[-MAX_EVENTS:]:
-            # More ticks may follow a failure, if they share an fsync with the failing one.
             if event.kind == "fault" and "failure" in event.rows and event.time == sim.now:
                 break
-            self._take(event)
+            # More ticks may follow the failing one, if they share its fsync.
+            if event.kind != "tick" or event.no not in sim.notes.after_violation or event.time != sim.now:
+                self._take(event)
         self._note_cut_off_steps()
         self.steps.sort(key=lambda step: step.time)
         _fold_repeats(self.steps)

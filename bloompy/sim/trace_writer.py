@@ -34,6 +34,7 @@ class TraceWriter:
         is_on: whether events are recorded. If not, a caller need not build the text of an event.
         reads: for each (address, attribute) of a program that the test has read, how many events the trace had at the last read.
         reads_at_failure: what the test had read between the last failure and the event before. A failed `always` has read these.
+        after_violation: the numbers of the events between a failed `always` and its error, such as later ticks of the same fsync.
     """
 
     def __init__(self, trace: Trace, agenda: CallQueue, nodes: Mapping[str, SimHost], keep: bool) -> None:
@@ -43,6 +44,8 @@ class TraceWriter:
         self.is_on = keep
         self.reads: dict[tuple[str, str], int] = {}
         self.reads_at_failure: list[tuple[str, str]] = []
+        self.after_violation = range(0)
+        self._violation: tuple[int, list[tuple[str, str]]] | None = None  # the number of events and the reads at that moment
         # The number and the rows of the frame that was decoded last. Consecutive events are often about the same frame.
         self._last_decoded: tuple[int, Rows] = (0, {})
 
@@ -121,10 +124,16 @@ class TraceWriter:
         """Return each (address, attribute) that the test has read since the last event."""
         return [place for place, event_count in self.reads.items() if event_count == len(self._events)]
 
+    def violation(self) -> None:
+        """Note that an `always` has just failed. The run ends only after the current turn of the node."""
+        self._violation = len(self._events), self.latest_reads()
+
     def failure(self, error: BaseException) -> None:
         """Record the error that ends the run."""
         if self.is_on:
-            self.reads_at_failure = self.latest_reads()
+            event_count, self.reads_at_failure = self._violation or (len(self._events), self.latest_reads())
+            self.after_violation = range(event_count + 1, len(self._events) + 1)
+            self._violation = None
             name = type(error).__name__
             event = self._append_event("fault", "", f"{name}: {getattr(error, 'message', error)}")
             event.rows = {"failure": [(name,)]}

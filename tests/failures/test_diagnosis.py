@@ -16,6 +16,7 @@ from bloompy.sim import Decision, Schedule, Simulation
 from bloompy.testing import run_once
 from bloompy.ui.run.view import RunPresenter
 from tests.bugs.reports import write_report
+from tests.sim.test_variations import Mover
 
 
 class Replica(Bloom):
@@ -220,3 +221,14 @@ def test_a_step_names_all_its_rules_and_the_changes_that_the_end_cuts_off():
     assert "[selling] [lending]" in text or "[lending] [selling]" in text
     assert "-book(old) (pending) [selling]" in text
     assert text.count("the faults end") == 1
+
+
+def test_the_report_has_the_rows_of_the_failing_tick_among_those_of_one_fsync():
+    def hands_stay_empty(sim):
+        mover = sim.add(Mover, "a")
+        sim.always(lambda: not mover.hand)
+        mover.fill.insert(1, 2)
+        sim.run(for_s=1)
+
+    what_is_wrong = report_text(hands_stay_empty).partition("what it takes")[0]
+    assert "a.hand: (1)" in what_is_wrong or "a has hand(1)" in what_is_wrong

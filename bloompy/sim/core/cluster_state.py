@@ -15,7 +15,7 @@ from typing import Literal, TypeAlias
 from bloompy.base.human_readable_text import counted, time_text
 from bloompy.base.limits import Limits
 from bloompy.engine.rows.tick_types import PlainRow, Tick, TickBatch
-from bloompy.errors import InvariantViolation, UsageError
+from bloompy.errors import ClusterViolation, InvariantViolation, UsageError
 from bloompy.groups.addresses import Layout
 from bloompy.groups.shape import single_node_class
 from bloompy.program import Bloom
@@ -354,6 +354,8 @@ class VirtualCluster:
             if node is not None:
                 error.add_note(f"at {node.address}, {time_text(self.now)}")
             self._failure = error
+            if isinstance(error, ClusterViolation):
+                self.notes.violation()
 
     @property
     def is_failing(self) -> bool:
