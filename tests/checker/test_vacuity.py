@@ -202,6 +202,14 @@ def reading_what_went_outside(**options):
     return then(model, "always", "silent", lambda view: not view.sent("tell"))
 
 
+def two_leaders(second, **options):
+    model = Model(**options)
+    for address, node_class in (("a", Election), ("b", second)):
+        model.add(node_class, address)
+        model.input(address, "leads", (1,))
+    return model
+
+
 DOUBTFUL = {
     "no timers": (lambda **options: checked(talking(sender=Retry, **options)), "timers that never fire: a.beat; "),
     "no expiry": (lambda **options: checked(keeping(Soft, **options)), "soft tables that never expire: a.heard; "),
@@ -224,6 +232,8 @@ DOUBTFUL = {
     "whole steps": (races.offers, "With events between the steps of time, it fails: never accepted"),
     "row order": (races.flusher, "With other orders of a tick's rows, it fails: the expected row is first"),
     "no group commit": (races.journal, "With ticks that share an fsync, it fails: at most one is lost"),
+    "no lost requests": (races.diary_with_a_property, "it fails: no gap"),
+    "separate classes": (lambda **options: two_leaders(NewerElection, **options), "never compares them with those of NewerElection"),
 }
 
 
@@ -494,14 +504,7 @@ class NewerElection(Election):
 
 @pytest.mark.filterwarnings("error::bloompy.errors.DoubtfulTest")
 def test_a_cluster_invariant_that_does_not_see_a_subclass_warns():
-    def two_leaders(second, **options):
-        model = Model(**options)
-        for address, node_class in (("a", Election), ("b", second)):
-            model.add(node_class, address)
-            model.input(address, "leads", (1,))
-        return model.explore()
-
-    assert "one_leader" in two_leaders(Election).counterexample.what
+    assert "one_leader" in two_leaders(Election).explore().counterexample.what
     with pytest.warns(DoubtfulTest, match="class Election, and never compares them with those of NewerElection"):
-        two_leaders(NewerElection)
-    assert two_leaders(NewerElection, allow="separate classes").ok
+        two_leaders(NewerElection).explore()
+    assert two_leaders(NewerElection, allow="separate classes").explore().ok

@@ -239,8 +239,20 @@ class Diary(Bloom):
         (e for e in self.entries if e.no > 1 and e.no - 1 not in self.entries)
 
 
-def diary(**options):
-    model = cluster(Diary, "a", **options)
+class UncheckedDiary(Diary):
+    @invariant
+    def no_gap(self):
+        """The model has this check as a property."""
+
+
+def diary_with_a_property(**options):
+    model = diary(UncheckedDiary, **options)
+    model.always("no gap", lambda view: {entry.no for entry in view["a"].entries} != {2})
+    return model
+
+
+def diary(program=Diary, **options):
+    model = cluster(program, "a", **options)
     model.client("a", [("write", 1), ("write", 2)], lambda client, number, function, no: Ask("write", (no,), "written"))
     model.crash("a")
     return model
