@@ -18,6 +18,7 @@ class Call(Struct, eq=False):
     """A call that the simulation will make at some time. `Simulation.at` returns one.
 
     Attributes:
+        agenda: the queue that holds the call.
         callback: the function to call.
         owner: the node that the call belongs to, or None. While that node is paused, the call waits.
         idle: whether `Simulation.settle` may return without waiting for this call. The timers of nodes are idle calls.
@@ -25,7 +26,7 @@ class Call(Struct, eq=False):
         on_cancel: a function that `cancel` calls, or None.
     """
 
-    _agenda: CallQueue
+    agenda: CallQueue
     callback: Callable[[], None]
     owner: object
     idle: bool
@@ -37,7 +38,7 @@ class Call(Struct, eq=False):
         if not self.cancelled:
             self.cancelled = True
             if not self.idle:
-                self._agenda.busy -= 1
+                self.agenda.busy -= 1
             if self.on_cancel is not None:
                 self.on_cancel()
 
