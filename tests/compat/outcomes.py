@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from tests.docs.pages import Ran, lines_without_times
 
 FAILING_COMMANDS = {
+    "bloompy check shop.py:Cart",
     "bloompy check register.py:Register",
     "bloompy fs --user bob cat /user/ann/notes.txt 2>&1",
     "bloompy mr run grep Grüße --input mail --output found --quiet 2>&1",

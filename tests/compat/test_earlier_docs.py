@@ -53,6 +53,9 @@ LEFT_OUT = {
     ("3c82df5", "docs/nodes.md", 6): "It is a fragment without a program, and it listens at an address that is not on loopback.",
     ("3c82df5", "docs/settings.md", 45): "It is a fragment without imports. The page of 2ff4188 has the whole program.",
     ("681e0285", "docs/files.md", 202): "It needs Spark, and so Java.",
+    ("681e0285", "docs/reference/errors.md", 46): "It shows the error for a `for` block, which rules can have now.",
+    ("b20e3aaa", "docs/reference/errors.md", 46): "It shows the error for a `for` block, which rules can have now.",
+    ("91beeea6", "docs/reference/errors.md", 50): "It shows the error for a `for` block, which rules can have now.",
 }
 """The samples that do not run, each with the reason."""
 
