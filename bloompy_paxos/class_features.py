@@ -22,7 +22,7 @@ def users_classes(cls: type) -> list[type]:
 
 def _only_joins(cls: type) -> bool:
     members = [name for name in vars(cls) if not name.startswith("_") and not hasattr(Bloom, name)]
-    return not members and sum(issubclass(base, Bloom) for base in cls.__bases__) > 1
+    return not members and len(cls.__bases__) > 1 and all(issubclass(base, Bloom) for base in cls.__bases__)
 
 
 def missing_classes(adopted_features: Iterable[str], cls: type) -> list[str]:

@@ -105,6 +105,31 @@ def test_a_mixed_group_serves_only_what_all_members_know():
     assert group.ask("bob", "read", ("count", "")) == 1
 
 
+class AcceptsAll:
+    def fits(self, kind, command):
+        return True
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("bases", "body"),
+    [
+        ((ReplicatedKeyValueStore,), {"fits": staticmethod(lambda kind, command: True)}),
+        ((ReplicatedKeyValueStore,), {"fits": classmethod(AcceptsAll.fits)}),
+        ((AcceptsAll, ReplicatedKeyValueStore), {}),
+        ((AcceptsAll, Journal, Shouting), {}),
+    ],
+)
+def test_a_new_request_waits_for_its_class_wherever_fits_comes_from(bases, body):
+    group = SimulatedGroup(sim=Simulation(allow="separate classes"))
+    leader = group.elect()
+    follower = next(replica for replica in group.replicas if replica is not leader)
+    restart(group, follower, type("Open", bases, body))
+    group.sim.run(for_s=1)
+    with pytest.raises(RequestRefused, match="a feature that the group does not use yet"):
+        group.ask("bob", "stale", ("new", ""), replica=follower)
+
+
 class Counter(ReplicatedState, state="total"):
     total = table("-> n", durable=True, default=0)
     increment = scratch("-> n")

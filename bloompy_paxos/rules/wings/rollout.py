@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from bloompy import agg, row, rule, scratch
+from bloompy import Bloom, agg, row, rule, scratch
 from bloompy_paxos.class_features import CLASS, class_feature, users_classes
 from bloompy_paxos.client_channel_schemas import EMPTY_READ
 from bloompy_paxos.rules.state import ReplicatedState
@@ -34,8 +34,8 @@ class Rollout(ReplicatedState):
 
     def needs_class(self, feature: str, kind: str, command: Any) -> bool:
         """Return whether a feature stands for the class that introduces this request."""
-        classes = (cls for cls in users_classes(type(self)) if class_feature(cls) == feature and "fits" in vars(cls))
-        return any(vars(cls)["fits"](self, kind, command) and not _fits_below(self, cls, kind, command) for cls in classes)
+        classes = (cls for cls in users_classes(type(self)) if class_feature(cls) == feature)
+        return any(_fits_from(self, cls, kind, command) and not _fits_below(self, cls, kind, command) for cls in classes)
 
     @rule
     def waiting_for_classes(self) -> None:
@@ -58,6 +58,14 @@ class Rollout(ReplicatedState):
         self.refused <= (row(h, code=agg.max(h.code)) for h in self.held_for_class)
 
 
-def _fits_below(program: Any, cls: Any, kind: str, command: Any) -> bool:
-    """Return whether the classes after `cls` in the MRO accept a request."""
-    return bool(super(cls, program).fits(kind, command))
+def _fits_from(program: Any, cls: type, kind: str, command: Any) -> bool:
+    """Return whether `cls` and the classes after it in the MRO accept a request. `super` binds any kind of method."""
+    classes: tuple[Any, ...] = type(program).__mro__
+    return bool(super(classes[classes.index(cls) - 1], program).fits(kind, command))
+
+
+def _fits_below(program: Any, cls: type, kind: str, command: Any) -> bool:
+    """Return whether the program accepts a request without `cls`. The plain mixins right after `cls` count as a part of it."""
+    classes = type(program).__mro__
+    next_program = next(base for base in classes[classes.index(cls) + 1 :] if issubclass(base, Bloom))
+    return _fits_from(program, next_program, kind, command)
