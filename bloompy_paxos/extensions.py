@@ -67,7 +67,7 @@ def _deployed(cls: type[Bloom]) -> type:
     from bloompy_paxos.rules.state import ReplicatedState
     from bloompy_paxos.rules.wings.rollout import Rollout
 
-    def __init__(self: Bloom, *arguments: Any, **named: Any) -> None:  # noqa: N807
+    def __init__(self: Bloom, *arguments: Any, **named: Any) -> None:  # noqa: N807  # It becomes a method of the generated class.
         own_features = named.pop("log_features", cast(Any, cls._declared["log_features"]).default)
         if isinstance(own_features, tuple):  # `Bloom` rejects any other value.
             own_features = tuple(dict.fromkeys((*own_features, *map(class_feature, reversed(users_classes(cls))))))

@@ -82,7 +82,7 @@ def declared(cls: type[Operations], program: Program) -> Program:
 def _unread_views(cls: type[Operations]) -> set[str]:
     """Return the collections that bloompy declares for subclasses, but that no rule or invariant of this class reads."""
     views = {name for name, declaration in cls._declared.items() if vars(declaration).get("_is_replaceable")}
-    methods = (method for base in cls.__mro__ if "_own_rules" in vars(base) for method in base._own_rules.values())  # type: ignore[attr-defined]
+    methods = (method for base in cls.__mro__ for method in getattr(base, "_own_rules", {}).values())
     read = {reference.collection for method in methods for rule in method.rules for reference in references(rule, {})}
     return views.union(_OPTIONAL_VIEWS) - read
 

@@ -125,7 +125,7 @@ class StateDigests:
         self._has_begun = False
         self._owes_checkpoint = True
         self._run_tick = machine.run
-        machine.run = self._run_and_follow  # type: ignore[method-assign]
+        machine.run = self._run_and_follow  # type: ignore[method-assign]  # A hook in `Machine` would cost every program's ticks.
 
     def log_row(self, table: str, key: Key = ()) -> PlainRow | None:
         """Return a row of one of the log's tables, or None."""
