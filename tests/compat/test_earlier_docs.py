@@ -108,6 +108,9 @@ def page_to_run(release: str, name: str) -> str:
     fixed = sorted(set(_FIXED_ADDRESS.findall(page)))
     for address, free in zip(fixed, sorted(free_addresses(len(fixed))), strict=True):
         page = page.replace(address, free)
+    # A page kills job 1, starts another, and calls that job 2. But bash uses the number 1 again if it has already seen the first job end.
+    # "%%" names the newest job in both cases.
+    page = page.replace("\nkill %2\n", "\nkill %%\n")
     return page + ADDED_BLOCKS.get((release, name), "")
 
 
