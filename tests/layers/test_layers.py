@@ -42,6 +42,7 @@ LAYERS = [
     # A node
     ["bloompy.groups"],
     ["bloompy.interfaces"],
+    ["bloompy.machine"],
     ["bloompy.recording"],
     ["bloompy.transports"],
     ["bloompy.stores", "bloompy.explainer"],

@@ -1,0 +1,1 @@
+"""What one process sees of its computer. `files.py` has its disks."""
