@@ -1,0 +1,202 @@
+"""The real machine. `Machine` documents its methods. They import large modules late, so that workers and commands start quickly."""
+
+from __future__ import annotations
+
+import os
+import random
+import select
+import socket
+import threading
+import time
+from collections.abc import Callable, Coroutine, Iterable, Iterator
+from contextlib import suppress
+from queue import SimpleQueue
+from typing import TYPE_CHECKING, Any, NoReturn, TypeVar, cast
+
+from bloompy.base import os_compat
+from bloompy.machine.files import Files
+from bloompy.machine.interface import Machine
+
+if TYPE_CHECKING:
+    import asyncio
+    from concurrent.futures import Future
+
+    from anyio import CapacityLimiter
+
+    from bloompy.machine.processes import StartChild
+
+T = TypeVar("T")
+
+_FUTURE_CHECK_S = 1.0
+"""How often a caller that waits for a future can check that its event loop is still running."""
+
+
+class RealMachine(Machine):
+    """The computer on which this interpreter runs."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.files = Files()
+        self.random = cast(random.Random, random)  # The module has the same functions, and gets a new seed after a fork.
+        self.owns_interpreter = True
+
+    def __reduce__(self) -> str:
+        """Let an object that is copied, or pickled for another process, use the machine of that process."""
+        return "REAL_MACHINE"
+
+    # -- time
+
+    def time(self) -> float:
+        return time.time()
+
+    def monotonic(self) -> float:
+        return time.monotonic()
+
+    def sleep(self, seconds: float) -> None:
+        time.sleep(seconds)
+
+    def work(self, seconds: float) -> None:
+        """Do nothing, because real work has taken its time already."""
+
+    def check_wait(self, since: float, awaited: str) -> None:
+        """Do nothing, because a real caller may wait as long as it likes."""
+
+    def check_may_block(self) -> None:
+        """Do nothing, because a real thread may always block."""
+
+    # -- the process
+
+    def host_name(self) -> str:
+        return socket.gethostname()
+
+    def pid(self) -> int:
+        return os.getpid()
+
+    def token_bytes(self, count: int = 32) -> bytes:
+        return os.urandom(count)
+
+    def exit(self, status: int) -> NoReturn:
+        os._exit(status)
+
+    def process_launcher(self, of_system: Callable[[], T], of_machine: Callable[[StartChild], T]) -> T:
+        return of_system()
+
+    def require_real(self, feature: str, hint: str) -> None:
+        """Do nothing, because this machine is real."""
+
+    # -- threads
+
+    def thread(self, target: Callable[..., object], *arguments: Any, name: str) -> threading.Thread:
+        return threading.Thread(target=target, args=arguments, name=name, daemon=True)
+
+    def current_thread(self) -> object:
+        return threading.current_thread()
+
+    def thread_local(self) -> threading.local:
+        return threading.local()
+
+    def lock(self) -> threading.Lock:
+        return threading.Lock()
+
+    def semaphore(self, count: int) -> threading.BoundedSemaphore:
+        return threading.BoundedSemaphore(count)
+
+    def event(self) -> threading.Event:
+        return threading.Event()
+
+    def condition(self) -> threading.Condition:
+        return threading.Condition()
+
+    def queue(self) -> SimpleQueue[Any]:
+        return SimpleQueue()
+
+    def map_in_threads(self, function: Callable[[Any], T], items: Iterable[Any], threads: int) -> list[T]:
+        from concurrent.futures import ThreadPoolExecutor
+
+        with ThreadPoolExecutor(threads) as pool:
+            return list(pool.map(function, items))
+
+    def wait_for_future(self, future: Future[Any]) -> None:
+        # We wait in steps, also because a signal that reaches another thread would not interrupt an endless wait.
+        with suppress(TimeoutError):
+            future.exception(_FUTURE_CHECK_S)
+
+    def wait_for_cleanup(self, thread: threading.Thread) -> None:
+        thread.join()
+
+    # -- event loops
+
+    def new_event_loop(self) -> asyncio.AbstractEventLoop:
+        import asyncio
+
+        return asyncio.new_event_loop()
+
+    def runner(self, loop_factory: Callable[[], asyncio.AbstractEventLoop] | None = None) -> asyncio.Runner:
+        import asyncio
+
+        return asyncio.Runner(loop_factory=loop_factory)
+
+    async def run_in_thread(
+        self, function: Callable[..., T], *arguments: Any, limiter: CapacityLimiter | None = None, abandon_on_cancel: bool = False
+    ) -> T:
+        from anyio import to_thread
+
+        return await to_thread.run_sync(function, *arguments, limiter=limiter, abandon_on_cancel=abandon_on_cancel)
+
+    def run_from_thread(self, function: Callable[..., Coroutine[Any, Any, T]], *arguments: Any) -> T:
+        from anyio import from_thread
+
+        return from_thread.run(function, *arguments)
+
+    # -- byte streams
+
+    def listen(self, host: str, port: int, backlog: int) -> socket.socket:
+        family, _, _, _, address = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)[0]
+        return socket.create_server(address, family=family, backlog=backlog)
+
+    def sockets_towards(self, host: str, port: int) -> Iterator[tuple[socket.socket, Any]]:
+        for family, kind, protocol, _, address in socket.getaddrinfo(host, port, type=socket.SOCK_STREAM):
+            yield socket.socket(family, kind, protocol), address
+
+    def connect(self, host: str, port: int, timeout_s: float | None) -> socket.socket:
+        return socket.create_connection((host, port), timeout_s)
+
+    async def accept(self, listener: socket.socket) -> socket.socket:
+        import asyncio
+
+        connection, _ = await asyncio.get_running_loop().sock_accept(listener)
+        return connection
+
+    async def readable(self, connection: socket.socket) -> None:
+        import asyncio
+
+        loop = asyncio.get_running_loop()
+        has_input = asyncio.Event()
+        descriptor = connection.fileno()
+        loop.add_reader(descriptor, has_input.set)
+        try:
+            await has_input.wait()
+        finally:
+            loop.remove_reader(descriptor)
+
+    def wait_until_readable(self, connection: socket.socket, timeout_s: float) -> bool:
+        poll = select.poll()
+        poll.register(connection, select.POLLIN)
+        return bool(poll.poll(timeout_s * 1_000))
+
+    def unacknowledged_bytes(self, connection: socket.socket) -> int:
+        return os_compat.unacknowledged_bytes(connection.fileno())
+
+    def send_file(self, connection: socket.socket, file: int, offset: int, count: int) -> int:
+        return os.sendfile(connection.fileno(), file, offset, count)
+
+    # -- messages
+
+    def node(self, node_class: Callable[..., T], program: Any, **options: Any) -> T:
+        return node_class(program, **options)
+
+    def client_transport(self, transport_class: Callable[..., T], *arguments: Any, **options: Any) -> T:
+        return transport_class(*arguments, **options)
+
+
+REAL_MACHINE: Machine = RealMachine()
