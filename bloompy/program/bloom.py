@@ -402,12 +402,12 @@ class Bloom:
 
         The graph marks the points of order: the places where the order of messages can change the result.
 
-        `str(…)`, `.svg()`, `.mermaid()`, `.dot()` and `.html()` return the graph as text. `.around("collection")` returns a part of the
-        graph.
+        `str(…)`, `.svg()`, `.mermaid()`, `.dot()` and `.html()` return the graph as text. A large program is drawn as an overview.
+        `.part("Class")` and `.around("collection")` return a part of the graph.
         """
         from bloompy.analysis.dataflow.graph import Dataflow
 
-        return Dataflow.of(cls.program_ir)
+        return Dataflow.of(cls.program_ir, classes=cls.__mro__)
 
     def __setattr__(self, name: str, value: Any) -> None:
         """Reject assignments to collections, params, modules and rule methods, since the running program would not see them."""

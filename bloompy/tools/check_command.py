@@ -76,7 +76,7 @@ def check(
         from bloompy.analysis.dataflow.graph import Dataflow
 
         partitioning = "" if report.extends_server else f"<h2>Partitioning</h2><pre>{html.escape(_choices_text(choices))}</pre>"
-        picture = Dataflow.of(program.program_ir, report.points).svg()
+        picture = Dataflow.of(program.program_ir, report.points, classes=program.__mro__).svg()
         write_page(
             report.program.name, f"<body style='font-family:sans-serif'>{report._repr_html_()}{partitioning}<h2>Dataflow</h2>{picture}"
         )

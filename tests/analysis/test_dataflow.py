@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from itertools import combinations
 from random import Random
 from xml.etree import ElementTree
@@ -15,6 +16,7 @@ from bloompy import Bloom, agg, channel, exec_source, interface, module, rule, s
 from bloompy.analysis.dataflow.graph import Dataflow
 from bloompy.analysis.dataflow.graph_types import DataflowEdge, Vertex
 from bloompy.analysis.dataflow.layered_layout import layout
+from bloompy.analysis.dataflow.tree_layout import tree_sections
 from bloompy.errors import Unstratifiable, UsageError
 from tests.analysis import carts
 from tests.random.programs import random_source
@@ -83,7 +85,8 @@ def test_the_picture_is_xml_with_a_box_for_each_collection_and_a_lane_for_each_m
 
 def test_a_notebook_gets_a_picture_and_mermaid():
     bundle = Relay.dataflow()._repr_mimebundle_()
-    assert sorted(bundle) == ["image/svg+xml", "text/plain", "text/vnd.mermaid"]
+    assert sorted(bundle) == ["image/svg+xml", "text/html", "text/plain", "text/vnd.mermaid"]
+    assert bundle["image/svg+xml"] in bundle["text/html"]
     assert bundle["text/vnd.mermaid"].splitlines()[0] == "flowchart LR"
 
 
@@ -149,5 +152,8 @@ def test_random_programs_can_be_drawn(seeds):
             # Rarely, the value of a query uses a name of a recursive outer query. Such a text is not a program.
             assert not seeds.are_fixed or seed in seeds.regressions
             continue
-        ElementTree.fromstring(flow.svg())
+        for kind in ("graph", "trees", "overview"):
+            ElementTree.fromstring(flow.drawn_as(kind).svg())
+        drawn = [line.statement for trees in tree_sections(flow).values() for tree in trees for line in tree.lines]
+        assert Counter(drawn) == Counter(flow.statements)
         assert flow.mermaid().count("\n  n") >= len(flow.arrows)

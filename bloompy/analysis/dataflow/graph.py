@@ -8,65 +8,132 @@ aggregation, and ? for a read that also gives a result if the row is missing.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import re
+from collections.abc import Iterable, Sequence
+from difflib import get_close_matches
 
-from attrs import evolve, frozen
+from attrs import evolve, field, frozen
 
-from bloompy.analysis.dataflow import drawing, text_formats
-from bloompy.analysis.dataflow.graph_types import DataflowEdge, DataflowGraph, Vertex
-from bloompy.analysis.dependencies import references
+from bloompy.analysis.dataflow import drawing, overview_drawing, text_formats, tree_drawing
+from bloompy.analysis.dataflow.graph_types import DataflowEdge, DataflowGraph, DataflowStatement, Vertex
+from bloompy.analysis.dataflow.statements import compiled_statements, merged_arrows, vertex_of, written_side, written_statements
 from bloompy.analysis.generated_collections import SourceProgram
-from bloompy.analysis.nonmonotone_reasons import obstacles
 from bloompy.analysis.order import Point, order
-from bloompy.base.human_readable_text import did_you_mean
 from bloompy.base.markup import svg
+from bloompy.base.markup.html_markup import scrollable
 from bloompy.errors import UsageError
 from bloompy.ir.migration_rules import without_migration_bookkeeping
-from bloompy.ir.nodes import Program, Rule
+from bloompy.ir.nodes import Program
 
-_SENT_KINDS = ("channel", "loopback", "stdio")
-"""The kinds of collections whose rows are sent. The graph has a separate vertex for their sending side."""
-_MARKS = {"negation": "¬", "aggregation": "Σ", "get": "?", "value": "?", "lattice": "⊔"}
-"""The sign on an arrow for each kind of read that is not monotone."""
+_PICTURES = {"graph": drawing.picture, "trees": tree_drawing.picture, "overview": overview_drawing.picture}
+_MAX_LISTED_NAMES = 12
 
 
 @frozen
 class Dataflow(DataflowGraph):
-    """The dataflow graph of a program. Notebooks display it as a picture."""
+    """The dataflow graph of a program, as `Bloom.dataflow` returns it. Notebooks display it as a picture.
+
+    A small program is drawn as a graph, a larger one as trees of statements, and a very large one as an overview of its classes.
+    `part` and `around` select what to draw, and `drawn_as` selects the kind of picture.
+    """
+
+    layout: str = field(default="", eq=False, repr=False)
+    """The argument of `drawn_as`, or "" if the size decides."""
 
     @classmethod
-    def of(cls, program: Program, points: Iterable[Point] | None = None) -> Dataflow:
+    def of(cls, program: Program, points: Iterable[Point] | None = None, *, classes: Iterable[type] = ()) -> Dataflow:
         """Build the dataflow graph of a program.
 
         Args:
             program: the compiled program.
             points: the points of order to mark. By default, mark all points that the analysis finds.
+            classes: the classes whose docstrings an overview quotes.
         """
         source = SourceProgram.of(program)
         program = without_migration_bookkeeping(source.program)
         marked = tuple(order(program, remote=source.remote).points if points is None else points)
-        arrows = tuple(_arrows(program, marked))
-        used = {vertex_id for arrow in arrows for vertex_id in (arrow.start, arrow.end)}
-        return cls(program.name, tuple(_vertices(program, used, marked)), arrows)
+        vertices = {collection.name: vertex_of(collection, marked) for collection in program.collections}
+        statements = list(compiled_statements(program, vertices, marked))
+        arrows = merged_arrows(statements)
+        drawn = tuple(_drawn_vertices(program, vertices.values(), _ends(arrows)))
+        summaries = {base.__name__: _first_sentence(base.__doc__ or "") for base in classes}
+        return cls(program.name, drawn, arrows, written_statements(statements), summaries)
+
+    def part(self, name: str | type) -> Dataflow:
+        """Return the statements of one class, module or rule method, with the collections that they read and write.
+
+        Args:
+            name: a class, or a name such as "Replication", "net", "condemn" or "Replication.condemn".
+                A class stands for the rules in its own body, without inherited ones. A module includes its inner modules.
+
+        Raises:
+            UsageError: if no statement belongs to such a class, module or method.
+        """
+        name = name.__name__ if isinstance(name, type) else name
+        _check_is_name(name, "part", "a class, module or method")
+        statements = tuple(statement for statement in self.statements if name in statement.selectors)
+        if not statements:
+            parts = [statement.part for statement in self.statements]
+            hint = _name_hint(name, self._selectors(), parts)
+            if name in self._collection_names():
+                hint = f"{name} is a collection: use .around({name!r}), or --around"
+            elif name in self.summaries:
+                hint = f"the class {name} has no rules of its own here; {_choices(parts)}"
+            raise UsageError(f"{self.subject} has no rules in a class, module or method {name!r}", hint=hint)
+        arrows = merged_arrows(statements)
+        used = _ends(arrows)
+        vertices = tuple(vertex for vertex in self.vertices if vertex.id in used)
+        # After `around`, a statement may read collections that are no longer in the graph.
+        arrows = _arrows_between(arrows, {vertex.id for vertex in vertices})
+        return evolve(self, vertices=vertices, arrows=arrows, statements=statements, selection=(*self.selection, name))
 
     def around(self, name: str, steps: int = 1) -> Dataflow:
         """Return the subgraph that is at most `steps` arrows away from the collection `name`.
 
+        Its picture shows the statements that write the collection, and then those that read it.
+
         Raises:
-            UsageError: if the graph has no such collection.
+            UsageError: if the graph has no such collection, or if `steps` is not an integer.
         """
+        _check_is_name(name, "around", "a collection")
+        if not isinstance(steps, int):
+            raise UsageError(f"around() got steps={steps!r}, which is not an integer", hint="pass one collection, and a number of arrows")
+        names = self._collection_names()
+        if name not in names:
+            declared = [known for known in names if known.rpartition(":")[2].replace(".", "").isidentifier()]
+            hint = _name_hint(name, declared, declared)
+            if name in self._selectors():
+                hint = f"{name} is a class, module or method: use .part({name!r}), or --part"
+            raise UsageError(f"{self.subject} has no collection {name!r} in its dataflow", hint=hint)
         near = {vertex.id for vertex in self.vertices if vertex.name == name}
-        if not near:
-            hint = did_you_mean(name, [vertex.name for vertex in self.vertices], "name one of its collections")
-            raise UsageError(f"{self.name} has no collection {name!r} in its dataflow", hint=hint)
         for _ in range(steps):
-            near |= {vertex_id for arrow in self.arrows if near & {arrow.start, arrow.end} for vertex_id in (arrow.start, arrow.end)}
-        arrows = tuple(arrow for arrow in self.arrows if arrow.start in near and arrow.end in near)
-        return evolve(self, vertices=tuple(vertex for vertex in self.vertices if vertex.id in near), arrows=arrows)
+            near |= _ends(arrow for arrow in self.arrows if near & {arrow.start, arrow.end})
+        return evolve(
+            self,
+            vertices=tuple(vertex for vertex in self.vertices if vertex.id in near),
+            arrows=_arrows_between(self.arrows, near),
+            statements=_statements_around(self.statements, name, steps),
+            selection=(*self.selection, f"around {name}"),
+            focus=name,
+        )
+
+    def drawn_as(self, layout: str) -> Dataflow:
+        """Return the same dataflow with a fixed kind of picture, whatever its size.
+
+        Args:
+            layout: "graph" has an arrow for each read, "trees" a line for each statement, and "overview" a row for each class or module.
+
+        Raises:
+            UsageError: if there is no such layout.
+        """
+        _check_is_name(layout, "drawn_as", "a layout")
+        if layout not in _PICTURES:
+            raise UsageError(f"a dataflow has no layout {layout!r}", hint=_choices(_PICTURES))
+        return evolve(self, layout=layout)
 
     def svg(self) -> str:
-        """Return the graph as an SVG document."""
-        return drawing.picture(self)
+        """Return the picture as an SVG document."""
+        return _PICTURES[self._chosen_layout()](self)
 
     def mermaid(self) -> str:
         """Return the graph as a mermaid flowchart."""
@@ -78,7 +145,7 @@ class Dataflow(DataflowGraph):
 
     def html(self) -> str:
         """Return the graph as a complete HTML page."""
-        title = svg.text(f"Dataflow of {self.name}")
+        title = svg.text(self.title)
         return f"<!doctype html><meta charset='utf-8'><title>{title}</title><h1>{title}</h1>{self.svg()}"
 
     def __str__(self) -> str:
@@ -89,59 +156,81 @@ class Dataflow(DataflowGraph):
         return self.svg()
 
     def _repr_mimebundle_(self, **options: object) -> dict[str, str]:
-        return {"text/plain": str(self), "image/svg+xml": self.svg(), "text/vnd.mermaid": self.mermaid()}
+        # JupyterLab prefers mermaid to SVG, and HTML to both. Only a picture inside HTML can follow the notebook's theme.
+        picture = self.svg()
+        return {"text/plain": str(self), "text/html": scrollable(picture), "image/svg+xml": picture, "text/vnd.mermaid": self.mermaid()}
+
+    def _chosen_layout(self) -> str:
+        if not self.statements:
+            return "graph"  # Only the graph shows collections that no statement uses.
+        if self.layout:
+            return self.layout
+        # Selections are never graphs, so that the notation stays the same while the reader explores a program.
+        if not self.selection and drawing.is_readable(self):
+            return "graph"
+        return "overview" if overview_drawing.is_needed(self) else "trees"
+
+    def _selectors(self) -> set[str]:
+        return {selector for statement in self.statements for selector in statement.selectors}
+
+    def _collection_names(self) -> list[str]:
+        return sorted({vertex.name for vertex in self.vertices}.union(*(statement.names for statement in self.statements)))
 
 
-# --- the graph --------------------------------------------------------------------------------------------------
+def _first_sentence(docstring: str) -> str:
+    paragraph = " ".join(docstring.strip().partition("\n\n")[0].split())
+    return re.split(r"(?<=\.) (?=[A-Z])", paragraph)[0]
 
 
-def _arrows(program: Program, points: tuple[Point, ...]) -> Iterable[DataflowEdge]:
-    """Return the arrows of a program. Rules with the same source, target and operator share one arrow."""
-    arrows: dict[tuple[str, str, str], DataflowEdge] = {}
-    for rule in program.rules:
-        if not rule.head or rule.statement < 0:
-            continue
-        rule_points = [point for point in points if point.rule == rule and point.rule.span == rule.span]
-        for name in dict.fromkeys(reference.collection for reference in references(rule, program.schemas)):
-            arrow = _arrow(program, rule, name, rule_points)
-            existing = arrows.get((arrow.start, arrow.end, arrow.operator))
-            if existing is not None:
-                marks = existing.marks + "".join(mark for mark in arrow.marks if mark not in existing.marks)
-                rules = existing.rules + tuple(place for place in arrow.rules if place not in existing.rules)
-                arrow = evolve(arrow, marks=marks, rules=rules, points=(*existing.points, *arrow.points))
-            arrows[arrow.start, arrow.end, arrow.operator] = arrow
-    return arrows.values()
+def _ends(arrows: Iterable[DataflowEdge]) -> set[str]:
+    return {vertex_id for arrow in arrows for vertex_id in (arrow.start, arrow.end)}
 
 
-def _arrow(program: Program, rule: Rule, name: str, points: Iterable[Point]) -> DataflowEdge:
-    """Return the arrow from the collection `name` to the head of `rule`. `points` are that rule's points of order."""
-    kinds = [obstacle.kind for obstacle in obstacles(rule, program) if obstacle.collection == name and obstacle.kind in _MARKS]
-    point_kinds = [
-        point.kind
-        for point in points
-        if point.collection == name or (point.kind in ("deletion", "replacement", "key", "clock", "remote") and point.collection != name)
-    ]
-    end = _sent_id(rule.head) if program.by_name[rule.head].kind in _SENT_KINDS else rule.head
-    marks = "".join(dict.fromkeys(_MARKS[kind] for kind in kinds))
-    return DataflowEdge(name, end, "<=" if rule.operator == "=" else rule.operator, marks, (rule.place,), tuple(point_kinds))
+def _arrows_between(arrows: Iterable[DataflowEdge], vertex_ids: set[str]) -> tuple[DataflowEdge, ...]:
+    return tuple(arrow for arrow in arrows if arrow.start in vertex_ids and arrow.end in vertex_ids)
 
 
-def _sent_id(name: str) -> str:
-    """Return the id of the vertex for the sending side of a channel."""
-    return f"{name} (sent)"
-
-
-def _vertices(program: Program, used: set[str], points: tuple[Point, ...]) -> Iterable[Vertex]:
-    """Yield the vertices of a program. `used` holds the ids of all vertices that an arrow touches."""
+def _drawn_vertices(program: Program, vertices: Iterable[Vertex], used: set[str]) -> Iterable[Vertex]:
+    """Yield the vertices of a program's graph. `used` holds the ids of all vertices that an arrow touches."""
     rule_heads = {rule.head for rule in program.rules}
-    for collection in program.collections:
-        name = collection.name
-        point_count = sum(point.collection == name for point in points)
-        dotted_name = name.partition(":")[0] if collection.kind == "temporary" else name
-        module = dotted_name.rpartition(".")[0]
-        vertex = Vertex(name, name, collection.kind, str(collection.schema), module, point_count)
+    for vertex in vertices:
         # A collection that no rule mentions is drawn too, except for `dead_letter` and stdio.
-        if name in used or (name != "dead_letter" and name not in rule_heads and collection.kind != "stdio"):
+        if vertex.id in used or (vertex.name != "dead_letter" and vertex.name not in rule_heads and vertex.kind != "stdio"):
             yield vertex
-        if _sent_id(name) in used:
-            yield evolve(vertex, id=_sent_id(name), points=0)
+        written = written_side(vertex)
+        if written.id != vertex.id and written.id in used:
+            yield written
+
+
+def _statements_around(statements: Sequence[DataflowStatement], name: str, steps: int) -> tuple[DataflowStatement, ...]:
+    """Return the statements on all paths of at most `steps` arrows from the collection `name`, in either direction."""
+    near = {name}
+    selected: tuple[DataflowStatement, ...] = ()
+    for _ in range(steps):
+        selected = tuple(statement for statement in statements if near & statement.names)
+        sources = {source.vertex.name for statement in selected if statement.target.name in near for source in statement.sources}
+        near |= sources | {statement.target.name for statement in selected}
+    return selected
+
+
+def _check_is_name(name: object, method: str, expected: str) -> None:
+    if not isinstance(name, str):
+        raise UsageError(f"{method}() takes the name of {expected}, but got a value of type {type(name).__name__}", hint="pass a string")
+
+
+def _name_hint(name: str, known: Iterable[str], choices: Iterable[str]) -> str:
+    """Suggest the known names that contain the wrong `name` or resemble it. If there are none, list `choices`."""
+    candidates = sorted(known)
+    containing = sorted((candidate for candidate in candidates if name and name.lower() in candidate.lower()), key=len)
+    near = list(dict.fromkeys([*containing[:3], *get_close_matches(name, candidates)]))
+    if not near:
+        return _choices(choices)
+    return f"did you mean {near[0]}?" + (f" Also similar: {', '.join(near[1:])}" if near[1:] else "")
+
+
+def _choices(names: Iterable[str]) -> str:
+    distinct = list(dict.fromkeys(names))
+    if not distinct:
+        return "there is nothing to select in this dataflow"
+    omitted = len(distinct) - _MAX_LISTED_NAMES
+    return f"choose from {', '.join(distinct[:_MAX_LISTED_NAMES])}" + (f" and {omitted} more" if omitted > 0 else "")

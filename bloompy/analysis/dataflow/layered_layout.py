@@ -17,7 +17,7 @@ from attrs import evolve, frozen
 
 _SWEEPS = 6
 GAP = 14.0
-COLUMN_GAP = 64.0
+COLUMN_GAP = 48.0
 THREAD = 6.0
 """The height of a dummy node: the space that stays free where an arrow passes through a column."""
 LANE_PADDING = 22.0
