@@ -7,16 +7,15 @@ The bytes and their checksums are already in the file, and the checksums show wh
 
 from __future__ import annotations
 
-import os
-
 from google_crc32c import value
 
-from bloompy.base.os_compat import fdatasync
+from bloompy.machine import Machine
+from bloompy.machine.files import Files
 from bloompy_fs.chunks.checksums import PIECE_BYTES, SUM_BYTES, wrong_piece
 from bloompy_fs.chunks.file_format import BLOCK_BYTES, ChunkExtent, data_offset, file_size_for, read_head, sums_offset, write_head
 
 
-def salvage(file: int, chunk: int) -> bool:
+def salvage(machine: Machine, file: int, chunk: int) -> bool:
     """Update the header of `file` so that `chunk` includes all valid bytes in the file. Any bytes after them are truncated.
 
     No writer may have the file open.
@@ -27,27 +26,28 @@ def salvage(file: int, chunk: int) -> bool:
     Raises:
         ChunkDamaged: the header is corrupt.
     """
-    extents = read_head(file) or ()
+    files = machine.files
+    extents = read_head(machine, file) or ()
     if any(extent.chunk > chunk for extent in extents):
         return False
     durable = max(extents, key=lambda extent: extent.length, default=ChunkExtent(chunk, 0, 0))
-    recovered = _extended(file, ChunkExtent(chunk, durable.length, durable.last))
-    fdatasync(file)  # The data goes first, because the header must never claim more bytes than are on disk.
-    write_head(file, (*[extent for extent in extents if extent.chunk != chunk], recovered))
-    if os.fstat(file).st_size > file_size_for(recovered.length):
-        os.ftruncate(file, file_size_for(recovered.length))
-    fdatasync(file)
+    recovered = _extended(files, file, ChunkExtent(chunk, durable.length, durable.last))
+    files.fdatasync(file)  # The data goes first, because the header must never claim more bytes than are on disk.
+    write_head(machine, file, (*[extent for extent in extents if extent.chunk != chunk], recovered))
+    if files.fstat(file).st_size > file_size_for(recovered.length):
+        files.ftruncate(file, file_size_for(recovered.length))
+    files.fdatasync(file)
     return True
 
 
-def _extended(file: int, extent: ChunkExtent) -> ChunkExtent:
+def _extended(files: Files, file: int, extent: ChunkExtent) -> ChunkExtent:
     """Return `extent`, extended over the bytes that follow it in the file. It ends where the bytes stop matching their checksums."""
     start = extent.length // PIECE_BYTES * PIECE_BYTES
     while True:
         block_rest = BLOCK_BYTES - start % BLOCK_BYTES
-        data = os.pread(file, block_rest, data_offset(start))
+        data = files.pread(file, block_rest, data_offset(start))
         piece_count = -(-len(data) // PIECE_BYTES)  # rounded up
-        sums = os.pread(file, piece_count * SUM_BYTES, sums_offset(start))
+        sums = files.pread(file, piece_count * SUM_BYTES, sums_offset(start))
         valid_bytes = _count_valid_bytes(data, sums)
         if start + valid_bytes > extent.length:
             partial_piece = data[valid_bytes // PIECE_BYTES * PIECE_BYTES : valid_bytes]

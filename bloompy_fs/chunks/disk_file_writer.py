@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import errno
 import os
-import threading
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Self
 
-from bloompy.base.os_compat import fdatasync, write_back
+from bloompy.machine import Machine
+from bloompy.machine.files import Files
 from bloompy_fs.chunks.checksums import PIECE_BYTES, SUM_BYTES, sums_of
 from bloompy_fs.chunks.file_format import (
     BLOCK_BYTES,
@@ -22,7 +22,6 @@ from bloompy_fs.chunks.file_format import (
     data_offset,
     file_size_for,
     sums_offset,
-    write_at,
     write_head,
 )
 
@@ -44,6 +43,7 @@ class ChunkWriter:
     Another thread may stop the writer with `take`. Writing, flushing and sharing then raise ChunkTaken.
 
     Args:
+        machine: the machine that has opened the file.
         file: an open file descriptor, which the writer now owns.
         chunk: the number of the chunk.
         name: a callback that renames the file to the chunk's number. The first flush calls it.
@@ -65,6 +65,7 @@ class ChunkWriter:
 
     def __init__(
         self,
+        machine: Machine,
         file: int,
         chunk: int,
         name: Callable[[], None],
@@ -74,6 +75,8 @@ class ChunkWriter:
         given_up: Sequence[int] = (),
         temporary: str = "",
     ) -> None:
+        self._machine = machine
+        self._files = machine.files
         self.file = file
         self.chunk = chunk
         self.tail = tail
@@ -87,8 +90,8 @@ class ChunkWriter:
         self.is_named = False
         self.shared: ChunkExtent | None = None
         self.on_replaced: Callable[[], None] = lambda: None
-        self._lock = threading.Lock()  # held while the file changes, so that `take` never interrupts a write
-        self._closing = threading.Lock()  # keeps `reader` from duplicating a descriptor that is being closed
+        self._lock = machine.lock()  # held while the file changes, so that `take` never interrupts a write
+        self._closing = machine.lock()  # keeps `reader` from duplicating a descriptor that is being closed
         self._is_taken = False
 
     def write(self, data: bytes) -> None:
@@ -112,11 +115,13 @@ class ChunkWriter:
         start = self.length - len(self.tail)
         if not data.startswith(self.tail) or start % BLOCK_BYTES + len(data) > BLOCK_BYTES:
             raise ValueError(f"{len(data)} bytes do not fit on chunk {self.chunk} at byte {self.length}")
-        _check_free_space(self.file)
+        _check_free_space(self._files, self.file)
         tail_bytes = len(data) % PIECE_BYTES
         with self.held():
-            write_at(self.file, data, data_offset(start))
-            write_at(self.file, sums, sums_offset(start))  # Crash recovery (`salvage`) relies on the checksums being written last.
+            self._files.write_at(self.file, data, data_offset(start))
+            self._files.write_at(
+                self.file, sums, sums_offset(start)
+            )  # Crash recovery (`salvage`) relies on the checksums being written last.
             self.length = start + len(data)
             if tail_bytes:
                 self.tail = data[-tail_bytes:]
@@ -139,10 +144,10 @@ class ChunkWriter:
             # If the file already holds a durable chunk, the data must reach the disk before the header that claims it.
             # A new file needs no such fsync, because it has no final name yet.
             if self.extents:
-                fdatasync(self.file)
+                self._files.fdatasync(self.file)
             self.extents = (*[extent for extent in self.extents if extent.chunk != self.chunk], self._current_extent())
-            write_head(self.file, self.extents)
-            fdatasync(self.file)
+            write_head(self._machine, self.file, self.extents)
+            self._files.fdatasync(self.file)
             if not self.is_named:
                 self._name()
             self.is_named = True
@@ -167,7 +172,7 @@ class ChunkWriter:
         """
         with self._closing:
             shared = self.shared  # Read the attribute only once, because another thread may reset it.
-            return ChunkReader(os.dup(self.file), shared) if shared else None
+            return ChunkReader(self._machine, self._files.dup(self.file), shared) if shared else None
 
     def take(self) -> None:
         """Make the shared data durable, and stop this writer permanently. Any thread may call this."""
@@ -180,7 +185,7 @@ class ChunkWriter:
         shared = self.shared
         if shared is not None and not self._is_taken and (not self.is_named or shared.length > self.flushed):
             if shared.length < self.length:
-                os.ftruncate(self.file, file_size_for(shared.length))
+                self._files.ftruncate(self.file, file_size_for(shared.length))
             self.length = shared.length
             self._last = shared.last
             self._flush()
@@ -200,7 +205,7 @@ class ChunkWriter:
         Pages that have not reached the disk yet stay in memory.
         """
         start = data_offset(self.length - _WRITE_BACK_BYTES)
-        write_back(self.file, start, file_size_for(self.length) - start)
+        self._files.write_back(self.file, start, file_size_for(self.length) - start)
 
     def __enter__(self) -> Self:
         return self
@@ -215,7 +220,7 @@ class ChunkWriter:
             finally:
                 with self._closing:
                     self.shared = None
-                    os.close(self.file)
+                    self._files.close(self.file)
 
     def _discard_unflushed(self) -> None:
         """Truncate the data that the header does not list, and tell the store that this writer is done."""
@@ -224,12 +229,12 @@ class ChunkWriter:
             header_length = max((extent.length for extent in self.extents), default=self.flushed)
             # After a takeover, the file belongs to the new writer and must not be truncated.
             if not self._is_taken and self.length > header_length:
-                os.ftruncate(self.file, file_size_for(header_length))
+                self._files.ftruncate(self.file, file_size_for(header_length))
         self._leave(self)
 
 
-def _check_free_space(file: int) -> None:
+def _check_free_space(files: Files, file: int) -> None:
     """Raise ENOSPC if the disk that holds `file` has less free space than the reserve."""
-    disk = os.fstatvfs(file)
-    if disk.f_bavail * disk.f_frsize < min(_RESERVED_BYTES, disk.f_blocks * disk.f_frsize // 20):
+    space = files.space(file)
+    if space.free < min(_RESERVED_BYTES, space.total // 20):
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))

@@ -16,17 +16,17 @@ The regular checksum of that piece, stored before the block, cannot be used: it 
 from __future__ import annotations
 
 import errno
-import os
 import socket
 import struct
-import time
 from collections.abc import Iterator
+from copy import copy
 from hashlib import md5
 from typing import Self
 
 import msgspec
 from google_crc32c import value
 
+from bloompy.machine import Machine
 from bloompy_fs.chunks.checksums import PIECE_BYTES, SUM_BYTES, sums_of, wrong_piece
 
 BLOCK_BYTES = 1024 * 1024
@@ -88,14 +88,14 @@ def file_size_for(length: int) -> int:
     return data_offset(length - 1) + 1 if length else _SECTOR_BYTES
 
 
-def read_head(file: int) -> tuple[ChunkExtent, ...] | None:
+def read_head(machine: Machine, file: int) -> tuple[ChunkExtent, ...] | None:
     """Return the extents in the file's header, or None if the file is in the legacy format or is not a chunk file.
 
     Raises:
         ChunkDamaged: the header is corrupt.
     """
     for _ in range(_HEAD_TRIES):
-        sector = os.pread(file, _SECTOR_BYTES, 0)
+        sector = machine.files.pread(file, _SECTOR_BYTES, 0)
         if sector[: len(_MAGIC)] != _MAGIC:
             return None
         if len(sector) == _SECTOR_BYTES:
@@ -103,23 +103,14 @@ def read_head(file: int) -> tuple[ChunkExtent, ...] | None:
             encoded = sector[_HEAD.size : _HEAD.size + length]
             if value(encoded) == checksum:
                 return _decode(encoded)
-        time.sleep(0.001)  # A writer may be replacing the header right now, so try again.
+        machine.sleep(0.001)  # A writer may be replacing the header right now, so try again.
     raise ChunkDamaged("its header is corrupt")
 
 
-def write_head(file: int, cuts: tuple[ChunkExtent, ...]) -> None:
+def write_head(machine: Machine, file: int, cuts: tuple[ChunkExtent, ...]) -> None:
     """Replace the file's header by one that lists the extents `cuts`. The caller must fsync."""
     encoded = _encode(cuts)
-    write_at(file, (_HEAD.pack(_MAGIC, value(encoded), len(encoded)) + encoded).ljust(_SECTOR_BYTES, b"\0"), 0)
-
-
-def write_at(file: int, data: bytes, place: int) -> None:
-    """Write all of `data` at the file offset `place`, even if that takes several system calls."""
-    unwritten = memoryview(data)
-    while unwritten:
-        count = os.pwrite(file, unwritten, place)
-        unwritten = unwritten[count:]
-        place = place + count
+    machine.files.write_at(file, (_HEAD.pack(_MAGIC, value(encoded), len(encoded)) + encoded).ljust(_SECTOR_BYTES, b"\0"), 0)
 
 
 class ChunkReader:
@@ -130,6 +121,7 @@ class ChunkReader:
     `stretches` returns the stretches for any range of bytes.
 
     Args:
+        machine: the machine that has opened the file.
         file: an open file descriptor, which the reader now owns.
         cut: the extent of the chunk to read, since a file may hold several chunks.
 
@@ -140,7 +132,8 @@ class ChunkReader:
         file: the file descriptor.
     """
 
-    def __init__(self, file: int, cut: ChunkExtent) -> None:
+    def __init__(self, machine: Machine, file: int, cut: ChunkExtent) -> None:
+        self._machine = machine
         self.chunk = cut.chunk
         self.length = cut.length
         self.blocks = -(-self.length // BLOCK_BYTES)
@@ -176,7 +169,7 @@ class ChunkReader:
         count = stop - start
         while count:
             try:
-                sent = os.sendfile(connection.fileno(), self.file, place, count)
+                sent = self._machine.send_file(connection, self.file, place, count)
             except OSError as error:
                 if error.errno != errno.EIO:  # Only EIO comes from the disk. All other errors concern the connection.
                     raise
@@ -219,6 +212,14 @@ class ChunkReader:
         tail = self.checked(start, min(start + PIECE_BYTES, self.length))[: length - start] if start < length else b""
         return ChunkExtent(self.chunk, length, value(tail)), tail
 
+    def first_bytes(self, length: int) -> Self:
+        """Return a second reader of the same chunk, which sees only the first `length` bytes. The caller must close both."""
+        extent, _ = self.cut(length)
+        shorter = copy(self)
+        # Copying and reinitializing keeps the reader's subclass, which knows the format of the file.
+        ChunkReader.__init__(shorter, self._machine, self._machine.files.dup(self.file), extent)
+        return shorter
+
     def digest(self, length: int) -> bytes:
         """Return the MD5 of the checksums of the first `length` bytes.
 
@@ -237,7 +238,7 @@ class ChunkReader:
     def _read(self, count: int, place: int, position: int) -> bytes:
         """Read exactly `count` bytes at the file offset `place`. `position` is the offset in the chunk, for the error message."""
         try:
-            data = os.pread(self.file, count, place)
+            data = self._machine.files.pread(self.file, count, place)
         except OSError as error:
             raise damaged(error, f"byte {position} of chunk {self.chunk} cannot be read") from error
         if len(data) < count:
@@ -248,7 +249,7 @@ class ChunkReader:
         return self
 
     def __exit__(self, *exception: object) -> None:
-        os.close(self.file)
+        self._machine.files.close(self.file)
 
 
 def damaged(error: OSError, what: str) -> Exception:

@@ -6,11 +6,11 @@ These files are read in place. To append to one, the store first copies it into 
 
 from __future__ import annotations
 
-import os
 import socket
 import struct
 from zlib import crc32
 
+from bloompy.machine import Machine
 from bloompy_fs.chunks.checksums import sums_of
 from bloompy_fs.chunks.file_format import ChunkDamaged, ChunkExtent, ChunkReader
 
@@ -23,13 +23,13 @@ _BLOCK_STRIDE = _BLOCK_BYTES + _CRC.size
 class LegacyChunkReader(ChunkReader):
     """Reads a chunk in the legacy format. Every read verifies the data, and CRC32C checksums are computed on demand."""
 
-    def __init__(self, file: int, chunk: int) -> None:
-        size = os.fstat(file).st_size
+    def __init__(self, machine: Machine, file: int, chunk: int) -> None:
+        size = machine.files.fstat(file).st_size
         if 0 < size % _BLOCK_STRIDE <= _CRC.size:  # The file ends within a CRC, or right after a CRC.
             raise ChunkDamaged(f"chunk {chunk} is cut off")
         block_count = -(-size // _BLOCK_STRIDE)  # rounded up
         length = max(0, size - _CRC.size * block_count)
-        super().__init__(file, ChunkExtent(chunk, length, 0))
+        super().__init__(machine, file, ChunkExtent(chunk, length, 0))
 
     def data(self, start: int, stop: int) -> bytes:
         first_block = start // _BLOCK_BYTES

@@ -15,15 +15,10 @@ generation. Two kinds of files in the subdirectory `pipelines` keep a DataNode's
 from __future__ import annotations
 
 import logging
-import os
-import threading
-import time
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from bloompy.base.os_compat import fsync
-from bloompy.tools.serving.private_directories import private_directory
 from bloompy_fs.chunks.crash_recovery import salvage
 from bloompy_fs.chunks.disk_file_writer import ChunkTaken, ChunkWriter
 from bloompy_fs.chunks.store import ChunkDamaged, ChunkStore
@@ -55,8 +50,9 @@ class PipelineReplicas:
 
     def __init__(self, store: ChunkStore) -> None:
         self._store = store
+        self._files = store.machine.files
         self._folder = store.directory / "pipelines"
-        self._recovering = threading.Lock()
+        self._recovering = store.machine.lock()
 
     # -- writing
 
@@ -68,8 +64,8 @@ class PipelineReplicas:
         Raises:
             ChunkTaken: lease recovery of the chunk has begun.
         """
-        private_directory(self._folder)
-        os.link(self._store.directory / writer.temporary, self._marker(writer))
+        self._files.ensure_directory(self._folder)
+        self._files.link(self._store.directory / writer.temporary, self._marker(writer))
         writer.share()
         # `recover` sets the fence and then looks for a writer that has called `share`. So either `recover` finds this writer, or this
         # writer finds the fence.
@@ -94,7 +90,7 @@ class PipelineReplicas:
         """Make the pipeline's data durable, remove its marker, and close the writer."""
         with writer:
             writer.take()
-            self._marker(writer).unlink(missing_ok=True)
+            self._files.unlink(self._marker(writer), missing_ok=True)
 
     def _marker(self, writer: ChunkWriter) -> Path:
         """Return the path of the hard link that marks the writer's file as open."""
@@ -147,15 +143,11 @@ class PipelineReplicas:
 
         The old writer may not have reached this DataNode yet, and must be rejected when it does.
         """
-        private_directory(self._folder)
-        self._fence(chunk).touch(0o600)
+        self._files.ensure_directory(self._folder)
+        self._files.open_file(self._fence(chunk), "wb").close()
         # The parent directory needs an fsync too, because the subdirectory may have just been created.
         for directory in (self._folder, self._store.directory):
-            descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
-            try:
-                fsync(descriptor)
-            finally:
-                os.close(descriptor)
+            self._files.fsync(directory)
 
     def expire_fences(self) -> None:
         """Remove the fences that are older than a ticket's lifetime.
@@ -163,15 +155,15 @@ class PipelineReplicas:
         A writer needs a ticket (an access token) from the NameNode. Once the old writer's ticket has expired, the fence is no longer
         needed.
         """
-        for fence in self._folder.glob(f"*{_FENCED}"):
-            if time.time() - fence.stat().st_mtime > VALID_S:
-                fence.unlink()
+        for fence in sorted(self._folder.glob(f"*{_FENCED}")):
+            if self._store.machine.time() - self._files.stat(fence).st_mtime > VALID_S:
+                self._files.unlink(fence)
 
     # -- starting
 
     def restore(self) -> None:
         """Recover the data that pipelines had written when the previous process was killed. Call this before any write."""
-        numbers = {marker: marker.name.partition(".")[0] for marker in self._folder.glob(f"*{_OPEN}")}
+        numbers = {marker: marker.name.partition(".")[0] for marker in sorted(self._folder.glob(f"*{_OPEN}"))}
         chunks = {marker: int(number) for marker, number in numbers.items() if number.isascii() and number.isdigit()}
         # Several generations may share a file. Its last bytes belong to the latest generation, so we restore that generation first.
         for marker in sorted(chunks, key=chunks.__getitem__, reverse=True):
@@ -182,14 +174,14 @@ class PipelineReplicas:
                 # Keep the damaged file, so that lease recovery does not conclude that the replica never existed.
                 with suppress(FileExistsError):
                     self._store.adopt(marker, chunks[marker])
-            marker.unlink()
+            self._files.unlink(marker)
 
     def _restore(self, marker: Path, chunk: int) -> None:
         """Repair the header of a marked file, and give the file the chunk's name.
 
         Do nothing if an append has already continued the chunk under a newer number.
         """
-        with marker.open("r+b") as file:
-            if salvage(file.fileno(), chunk):
+        with self._files.open_file(marker, "r+b") as file:
+            if salvage(self._store.machine, file.fileno(), chunk):
                 with suppress(FileExistsError):
                     self._store.adopt(marker, chunk)

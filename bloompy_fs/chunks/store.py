@@ -14,23 +14,18 @@ import errno
 import os
 import re
 import stat
-import threading
-import time
 from collections import OrderedDict
 from collections.abc import Iterable, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
 from itertools import count
 from pathlib import Path
 from typing import NamedTuple
 
 import msgspec
 
-from bloompy.base.os_compat import fdatasync, fsync
 from bloompy.base.resource_errors import is_shortage
 from bloompy.errors import UsageError
+from bloompy.machine import current_machine
 from bloompy.tools.serving.identity_files import MetadataFileFormat
-from bloompy.tools.serving.private_directories import private_directory
 from bloompy_fs.chunks.disk_file_writer import ChunkTaken, ChunkWriter
 from bloompy_fs.chunks.file_format import BLOCK_BYTES as BLOCK_BYTES
 from bloompy_fs.chunks.file_format import ChunkDamaged as ChunkDamaged
@@ -76,6 +71,7 @@ class ChunkStore:
         directory: the data directory. It is created if it does not exist.
 
     Attributes:
+        machine: the machine on which the store was created.
         writing: the temporary names that writers are using. `clean` does not remove these files.
         written: the stamps of the chunks that the store itself has changed or listed.
             A stamp is a file's inode, size and change time. The scanner reads and clears this dict.
@@ -85,10 +81,12 @@ class ChunkStore:
 
     def __init__(self, directory: str | Path) -> None:
         self.directory = Path(directory)
-        private_directory(self.directory)
-        self._fd = os.open(self.directory, os.O_RDONLY | os.O_DIRECTORY)
+        self.machine = current_machine()
+        self._files = self.machine.files
+        self._files.ensure_directory(self.directory)
+        self._fd = self._files.open(self.directory, os.O_RDONLY | os.O_DIRECTORY)
         self._temporary = count()  # makes temporary names unique
-        self._lock = threading.Lock()  # held while a writer takes over a file or gives one up
+        self._lock = self.machine.lock()  # held while a writer takes over a file or gives one up
         self._writers: dict[int, ChunkWriter] = {}  # the current writer of each file, by inode
         self.writing: set[str] = set()
         self.written: dict[int, ChunkFileStamp] = {}
@@ -98,19 +96,18 @@ class ChunkStore:
 
     def close(self) -> None:
         """Close the directory's file descriptor."""
-        os.close(self._fd)
+        self._files.close(self._fd)
 
     def clean(self) -> None:
         """Remove the temporary files that no writer is using, such as those left by a crash."""
-        for name in os.listdir(self._fd):
+        for name in self._files.listdir(self._fd):
             if _TEMPORARY_NAME.fullmatch(name) and name not in self.writing:
-                with suppress(FileNotFoundError):
-                    os.unlink(name, dir_fd=self._fd)
+                self._files.unlink(name, dir_fd=self._fd, missing_ok=True)
 
     def stamps(self) -> dict[int, ChunkFileStamp]:
         """Return the stamp of every chunk file, by chunk number. Ignore other names, and entries that are not regular files."""
         stamps = {}
-        for name in os.listdir(self._fd):
+        for name in self._files.listdir(self._fd):
             if name.isascii() and name.isdigit() and str(int(name)) == name and (stamp := self.stamp(int(name))):
                 stamps[int(name)] = stamp
         return stamps
@@ -118,7 +115,7 @@ class ChunkStore:
     def stamp(self, chunk: int) -> ChunkFileStamp | None:
         """Return the stamp of a chunk's file, or None if there is no such file."""
         try:
-            return _stamp(os.stat(_file_name(chunk), dir_fd=self._fd))
+            return _stamp(self._files.stat(_file_name(chunk), dir_fd=self._fd))
         except OSError as error:
             if is_shortage(error):  # The file may well exist, so the chunk must not be reported as lost.
                 raise
@@ -136,8 +133,7 @@ class ChunkStore:
         """Return the length in bytes of every chunk, by chunk number. Also record all stamps in `written`."""
         stamps = self.stamps()
         self.written.update(stamps)
-        with ThreadPoolExecutor(_STARTUP_THREADS) as readers:
-            return dict(zip(stamps, readers.map(self.length, stamps), strict=True))
+        return dict(zip(stamps, self.machine.map_in_threads(self.length, stamps, _STARTUP_THREADS), strict=True))
 
     def length(self, chunk: int) -> int:
         """Return the length of a chunk in bytes, or 0 if the chunk is missing or cannot be opened."""
@@ -164,18 +160,18 @@ class ChunkStore:
 
     def set_identity(self, identity: DataNodeIdentity) -> None:
         """Store the owner of the directory in `identity.json`."""
-        _IDENTITY_FORMAT.write(self.directory / "identity.json", {"node": identity.node, "cluster": identity.cluster})
+        _IDENTITY_FORMAT.write(self.directory / "identity.json", {"node": identity.node, "cluster": identity.cluster}, files=self._files)
 
     def usage(self) -> tuple[int, int]:
         """Return the free bytes and the used bytes of the disk that holds the directory."""
-        disk = os.statvfs(self._fd)
-        return disk.f_bavail * disk.f_frsize, (disk.f_blocks - disk.f_bfree) * disk.f_frsize
+        space = self._files.space(self._fd)
+        return space.free, space.used
 
     def write(self, chunk: int) -> ChunkWriter:
         """Return a writer for a new chunk. The chunk's file gets its final name at the first flush."""
         temporary = self._new_temporary_name(chunk)
         try:
-            file = os.open(temporary, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600, dir_fd=self._fd)
+            file = self._files.open(temporary, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600, dir_fd=self._fd)
         except BaseException:
             self.writing.discard(temporary)
             raise
@@ -235,9 +231,9 @@ class ChunkStore:
         temporary = self._new_temporary_name(chunk)
         file = -1
         try:
-            os.link(_file_name(reader.chunk), temporary, src_dir_fd=self._fd, dst_dir_fd=self._fd)
-            file = os.open(temporary, os.O_RDWR, dir_fd=self._fd)
-            extents = read_head(file) or ()
+            self._files.link(_file_name(reader.chunk), temporary, src_dir_fd=self._fd, dst_dir_fd=self._fd)
+            file = self._files.open(temporary, os.O_RDWR, dir_fd=self._fd)
+            extents = read_head(self.machine, file) or ()
             if (latest := max(extent.chunk for extent in extents)) > chunk:
                 raise ChunkTaken(f"chunk {reader.chunk} went on as {latest}, which is later than {chunk}")
             base, tail = reader.cut(length)
@@ -245,32 +241,31 @@ class ChunkStore:
             kept_extents = (oldest, base) if keeps_oldest and oldest.chunk < base.chunk and oldest.length <= length else (base,)
             # Shorten the header before the file, so that the header never claims bytes that are gone.
             if any(extent.length > length for extent in extents):
-                write_head(file, kept_extents)
-                fdatasync(file)
+                write_head(self.machine, file, kept_extents)
+                self._files.fdatasync(file)
             # Remove the bytes beyond `length`. After a crash, `salvage` could otherwise mistake them for new data.
-            if os.fstat(file).st_size > file_size_for(length):
-                os.ftruncate(file, file_size_for(length))
-                fdatasync(file)
+            if self._files.fstat(file).st_size > file_size_for(length):
+                self._files.ftruncate(file, file_size_for(length))
+                self._files.fdatasync(file)
             kept_chunks = {extent.chunk for extent in kept_extents}
             given_up = [extent.chunk for extent in extents if extent.chunk not in kept_chunks and self._is_link_to(extent.chunk, file)]
             for old_chunk in given_up:
-                os.unlink(_file_name(old_chunk), dir_fd=self._fd)
+                self._files.unlink(_file_name(old_chunk), dir_fd=self._fd)
                 self.acknowledged.pop(old_chunk, None)
             writer = self._create_writer(file, chunk, temporary, base, tail, given_up)
             writer.extents = kept_extents
             return writer
         except BaseException:
             if file >= 0:
-                os.close(file)
-            with suppress(FileNotFoundError):
-                os.unlink(temporary, dir_fd=self._fd)
+                self._files.close(file)
+            self._files.unlink(temporary, dir_fd=self._fd, missing_ok=True)
             self.writing.discard(temporary)
             raise
 
     def _is_link_to(self, chunk: int, file: int) -> bool:
         """Return whether the name of `chunk` is a hard link to the open `file`."""
         stamp = self.stamp(chunk)
-        return stamp is not None and stamp.inode == os.fstat(file).st_ino
+        return stamp is not None and stamp.inode == self._files.fstat(file).st_ino
 
     def _copy_legacy(self, reader: ChunkReader, chunk: int, length: int) -> ChunkWriter:
         """Return a writer for a new file that starts with the first `length` bytes of a chunk in the legacy format."""
@@ -297,7 +292,7 @@ class ChunkStore:
         def leave(writer: ChunkWriter) -> None:
             """Unregister a writer that is closing, and delete its temporary file if it never flushed."""
             if not writer.is_named:
-                os.unlink(temporary, dir_fd=self._fd)
+                self._files.unlink(temporary, dir_fd=self._fd)
             self.writing.discard(temporary)
             with self._lock:
                 # `resume` may have registered a new writer for this file in the meantime.
@@ -305,8 +300,8 @@ class ChunkStore:
                     self._record_stamps(cut.chunk for cut in writer.extents)
                     del self._writers[inode]
 
-        inode = os.fstat(file).st_ino
-        writer = ChunkWriter(file, chunk, lambda: self._name(chunk, temporary), leave, base, tail, given_up, temporary)
+        inode = self._files.fstat(file).st_ino
+        writer = ChunkWriter(self.machine, file, chunk, lambda: self._name(chunk, temporary), leave, base, tail, given_up, temporary)
         self._writers[inode] = writer
         return writer
 
@@ -315,17 +310,17 @@ class ChunkStore:
         try:
             self._rename(temporary, _file_name(chunk))
         except IsADirectoryError:  # A directory has the chunk's name. It is not ours to delete, so move it aside.
-            self._rename(_file_name(chunk), f"{_file_name(chunk)}.{time.time_ns()}.aside")
+            self._rename(_file_name(chunk), f"{_file_name(chunk)}.{int(self.machine.time() * 1e9)}.aside")
             self._rename(temporary, _file_name(chunk))
-        fsync(self._fd)
+        self._files.fsync(self._fd)
 
     def adopt(self, path: Path, chunk: int) -> None:
         """Durably link the file at `path` under the chunk's number. Raise FileExistsError if that name is taken."""
-        os.link(path, _file_name(chunk), dst_dir_fd=self._fd)
-        fsync(self._fd)
+        self._files.link(path, _file_name(chunk), dst_dir_fd=self._fd)
+        self._files.fsync(self._fd)
 
     def _rename(self, name: str, new: str) -> None:
-        os.replace(name, new, src_dir_fd=self._fd, dst_dir_fd=self._fd)
+        self._files.replace(name, new, dir_fd=self._fd)
 
     def _record_stamps(self, chunks: Iterable[int]) -> None:
         """Record the current stamps of chunks that the store itself has changed.
@@ -345,7 +340,7 @@ class ChunkStore:
             return shared
         try:
             # O_NONBLOCK keeps the call from hanging if a FIFO has the chunk's name.
-            file = os.open(_file_name(chunk), os.O_RDONLY | os.O_NONBLOCK, dir_fd=self._fd)
+            file = self._files.open(_file_name(chunk), os.O_RDONLY | os.O_NONBLOCK, dir_fd=self._fd)
         except FileNotFoundError:
             raise
         except OSError as error:
@@ -353,7 +348,7 @@ class ChunkStore:
         try:
             return self._create_reader(file, chunk)
         except BaseException:
-            os.close(file)
+            self._files.close(file)
             raise
 
     def open_continued(self, chunk: int) -> ChunkReader:
@@ -372,8 +367,7 @@ class ChunkStore:
         if shared_bytes is None or shared_bytes >= reader.length:
             return reader
         with reader:
-            extent, _ = reader.cut(shared_bytes)
-            return ChunkReader(os.dup(reader.file), extent)
+            return reader.first_bytes(shared_bytes)
 
     def _sharing_writer(self, chunk: int) -> ChunkWriter | None:
         """Return the writer of `chunk` if it lets readers see unflushed data, or else None."""
@@ -382,19 +376,19 @@ class ChunkStore:
 
     def _create_reader(self, file: int, chunk: int) -> ChunkReader:
         """Return a reader for `chunk` in an open file, in the current or the legacy format. On an error, the caller must close the file."""
-        if (stamp := _stamp(os.fstat(file))) is None:
+        if (stamp := _stamp(self._files.fstat(file))) is None:
             raise FileNotFoundError(errno.ENOENT, f"{_file_name(chunk)} is not a file", str(self.directory / _file_name(chunk)))
         try:
-            extents = read_head(file)
+            extents = read_head(self.machine, file)
         except OSError as error:
             raise damaged(error, f"chunk {chunk} cannot be read") from error
         if extents is None:
-            return LegacyChunkReader(file, chunk)
+            return LegacyChunkReader(self.machine, file, chunk)
         for extent in extents:
             if extent.chunk == chunk and stamp.size < file_size_for(extent.length):
                 raise ChunkDamaged(f"chunk {chunk} is cut off")
             if extent.chunk == chunk:
-                return ChunkReader(file, extent)
+                return ChunkReader(self.machine, file, extent)
         raise ChunkDamaged(f"the file of chunk {chunk} contains another chunk")
 
     def delete(self, chunk: int) -> None:
@@ -402,12 +396,12 @@ class ChunkStore:
         others = self._linked_chunks(chunk)
         self.acknowledged.pop(chunk, None)
         try:
-            os.unlink(_file_name(chunk), dir_fd=self._fd)
+            self._files.unlink(_file_name(chunk), dir_fd=self._fd)
         except OSError:  # The name may be missing or a directory. macOS and Linux report different errors for a directory.
             if self.stamp(chunk):
                 raise
             return
-        fsync(self._fd)
+        self._files.fsync(self._fd)
         self._record_stamps(others)
 
     def _linked_chunks(self, chunk: int) -> list[int]:
@@ -416,9 +410,9 @@ class ChunkStore:
         `delete` needs them, because removing one link changes the stamps of all the others.
         """
         try:
-            if os.stat(_file_name(chunk), dir_fd=self._fd).st_nlink > 1:
+            if self._files.stat(_file_name(chunk), dir_fd=self._fd).st_nlink > 1:
                 with self.open(chunk) as reader:
-                    return [cut.chunk for cut in read_head(reader.file) or ()]
+                    return [cut.chunk for cut in read_head(self.machine, reader.file) or ()]
         except (OSError, ChunkDamaged):
             pass  # A damaged file must be deleted too.
         return []

@@ -12,10 +12,8 @@ All code here uses blocking I/O, so it runs in a worker thread.
 from __future__ import annotations
 
 import logging
-import os
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
-from copy import copy
 from typing import Any
 
 from bloompy.transports.addresses import join_address
@@ -182,7 +180,7 @@ class DataTransferHandler:
             else:
                 # The replica may be longer than the ticket allows. Truncating a file does not shorten its replicas, and a replica may also
                 # have grown since the ticket was issued.
-                with _first_bytes(reader, limit_bytes) as shorter:
+                with reader.first_bytes(limit_bytes) as shorter:
                     yield shorter
 
     def _read(self, request: dict[str, Any]) -> None:
@@ -340,12 +338,3 @@ class DataTransferHandler:
         for dropped_chunk in writer.given_up:
             self._served.failed(dropped_chunk, FileNotFoundError())
         return writer, base
-
-
-def _first_bytes(reader: ChunkReader, length: int) -> ChunkReader:
-    """Return a second reader of the same chunk, which sees only the first `length` bytes."""
-    cut, _ = reader.cut(length)
-    shorter = copy(reader)
-    # Copying and reinitializing keeps the reader's subclass, which knows the format of the file.
-    ChunkReader.__init__(shorter, os.dup(reader.file), cut)
-    return shorter

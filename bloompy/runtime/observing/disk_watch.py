@@ -4,17 +4,14 @@ from __future__ import annotations
 
 import logging
 import os
-import tempfile
-import threading
-import time
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import Self
 
-from bloompy.base.os_compat import fdatasync
 from bloompy.base.resource_errors import is_shortage
 from bloompy.errors import NodeStopped
+from bloompy.machine import current_machine
 from bloompy.runtime.observing.health import HEALTHY, Health
 
 PROBE_S = 2.0
@@ -40,13 +37,14 @@ class DiskWatch:
 
     def __init__(self, directory: Path, on_change: Callable[[str], object]) -> None:
         self.fault = ""
+        self._machine = current_machine()
         self._directory = directory.absolute()
         self._on_change = on_change
-        self._identity = directory.stat()
+        self._identity = self._machine.files.stat(directory)
         self._good_probes = 0
         self._probing_since: float | None = None
-        self._has_ended = threading.Event()
-        self._thread = threading.Thread(target=self._run, name="bloompy disk watch", daemon=True)
+        self._has_ended = self._machine.event()
+        self._thread = self._machine.thread(self._run, name="bloompy disk watch")
 
     def __enter__(self) -> Self:
         self._thread.start()
@@ -60,14 +58,14 @@ class DiskWatch:
         """Return whether the disk works, with the reason if it does not."""
         if self.fault:
             return Health(False, f"it cannot write to its disk ({self.fault})", str(self._directory))
-        if (since := self._probing_since) is not None and time.monotonic() - since > HANG_S:
+        if (since := self._probing_since) is not None and self._machine.monotonic() - since > HANG_S:
             return Health(False, "its disk hangs", str(self._directory))
         return HEALTHY
 
     def _run(self) -> None:
         with suppress(NodeStopped):
             while not self._has_ended.wait(PROBE_S):
-                self._probing_since = time.monotonic()
+                self._probing_since = self._machine.monotonic()
                 fault = self._probe()
                 self._probing_since = None
                 self._good_probes = 0 if fault else self._good_probes + 1
@@ -76,11 +74,9 @@ class DiskWatch:
 
     def _probe(self) -> str:
         try:
-            if not os.path.samestat(self._identity, self._directory.stat()):
+            if not os.path.samestat(self._identity, self._machine.files.stat(self._directory)):
                 return "its directory was replaced or unmounted"
-            with tempfile.TemporaryFile(dir=self._directory, buffering=0) as file:
-                file.write(b"probe")
-                fdatasync(file.fileno())
+            self._machine.files.probe(self._directory)
         except FileNotFoundError:
             return "its directory is gone"
         except (OSError, MemoryError) as error:

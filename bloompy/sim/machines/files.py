@@ -96,7 +96,7 @@ class SimulatedFiles(Files):
         if is_new:
             self._disk.note_created(path)
         self._open_files[file] = _OpenFile(self._existing(path), path)
-        if flags & os.O_TRUNC and os.fstat(file).st_size:
+        if flags & os.O_TRUNC and not is_new:
             self.ftruncate(file, 0)
         return file
 

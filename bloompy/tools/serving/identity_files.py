@@ -7,16 +7,16 @@ from __future__ import annotations
 
 import errno
 import json
-import os
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, TypeVar
 
 from attrs import frozen
 
-from bloompy.base.os_compat import fsync
 from bloompy.base.version import version
 from bloompy.errors import UsageError
+from bloompy.machine import current_machine
+from bloompy.machine.files import Files
 
 T = TypeVar("T")
 
@@ -73,11 +73,11 @@ class MetadataFileFormat:
             message = f"{path} has version {file_version}, written by {writer}; this is {_this_program()}, which reads up to {self.version}"
             raise UsageError(message, hint="use that version, or a later one")
 
-    def write(self, path: Path, content: Mapping[str, Any], mode: int = 0o644) -> None:
-        """Replace the file atomically. The new content is durable when this method returns."""
+    def write(self, path: Path, content: Mapping[str, Any], mode: int = 0o644, *, files: Files | None = None) -> None:
+        """Replace the file atomically and durably. `files` defaults to the current machine's."""
         document = {"kind": self.kind, "version": self.version, "written_by": _this_program(), **content}
         try:
-            self._replace(path, document, mode)
+            self._replace(files or current_machine().files, path, document, mode)
         except OSError as error:
             # A server rewrites its file at each start, and must also start on a full disk. Ignoring the failed write is safe if the content
             # is unchanged.
@@ -90,15 +90,15 @@ class MetadataFileFormat:
         # The round trip through JSON turns tuples into lists, so that the two can be compared.
         return stored is not None and {**stored, "written_by": document["written_by"]} == json.loads(json.dumps(document))
 
-    def _replace(self, path: Path, document: Mapping[str, Any], mode: int) -> None:
+    def _replace(self, files: Files, path: Path, document: Mapping[str, Any], mode: int) -> None:
         """Write and fsync a temporary file, rename it to `path`, and fsync the directory. A crash leaves the old or the new file."""
         temporary = path.with_name(f".{path.name}")
-        with open(os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode), "w", encoding="utf-8") as file:
-            file.write(json.dumps(document, indent=1) + "\n")
+        with files.open_file(temporary, "wb", mode) as file:
+            file.write(json.dumps(document, indent=1).encode() + b"\n")
             file.flush()
-            fsync(file.fileno())
-        temporary.replace(path)
-        fsync(path.parent)
+            files.fsync(file.fileno())
+        files.replace(temporary, path)
+        files.fsync(path.parent)
 
 
 def _this_program() -> str:

@@ -10,6 +10,8 @@ import stat
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from bloompy.machine import current_machine
+
 if TYPE_CHECKING:
     from bloompy.monitoring.health import Health
 
@@ -20,7 +22,7 @@ def private_directory(path: Path) -> None:
     Raises:
         OSError: if the directory cannot be created.
     """
-    path.mkdir(mode=0o700, parents=True, exist_ok=True)
+    current_machine().files.ensure_directory(path)
 
 
 def is_private(path: Path) -> bool:
