@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 from pathlib import Path
-from typing import BinaryIO, Literal, NamedTuple, TypeAlias, cast
+from typing import BinaryIO, Literal, NamedTuple, TypeAlias
 
 from bloompy.base import os_compat
 
@@ -39,7 +39,7 @@ class Files:
 
     def open_file(self, path: AnyPath, mode: FileMode, permissions: int = 0o600, *, buffering: int = -1) -> BinaryIO:
         """Return a file object, as the built-in `open` does."""
-        return cast(BinaryIO, open(path, mode, buffering, opener=lambda name, flags: os.open(name, flags, permissions)))
+        return open(path, mode, buffering, opener=lambda name, flags: os.open(name, flags, permissions))
 
     def dup(self, file: int) -> int:
         """Return a second descriptor of an open file."""
@@ -126,8 +126,9 @@ class Files:
             durable: also sync the name of the directory, and of each new parent.
                 Otherwise a power cut may lose the directory, even with synced files in it.
         """
-        if not path.parent.exists():
-            self.ensure_directory(path.parent, 0o777, durable=durable)
+        if not os.path.lexists(path.parent) and path.parent != path:
+            with suppress(NotADirectoryError):  # The error below names the caller's path.
+                self.ensure_directory(path.parent, 0o777, durable=durable)
         try:
             self.mkdir(path, permissions)
         except OSError:

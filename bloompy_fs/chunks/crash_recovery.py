@@ -15,10 +15,10 @@ from bloompy_fs.chunks.checksums import PIECE_BYTES, SUM_BYTES, wrong_piece
 from bloompy_fs.chunks.file_format import BLOCK_BYTES, ChunkExtent, data_offset, file_size_for, read_head, sums_offset, write_head
 
 
-def salvage(machine: Machine, file: int, chunk: int) -> bool:
+def salvage(machine: Machine, file: int, chunk: int, is_named: bool) -> bool:
     """Update the header of `file` so that `chunk` includes all valid bytes in the file. Any bytes after them are truncated.
 
-    No writer may have the file open.
+    No writer may have the file open. `is_named` says whether the file already has the chunk's name.
 
     Returns:
         True if the header was updated. False if an append has already continued `chunk` under a newer number. The file is then unchanged.
@@ -30,6 +30,8 @@ def salvage(machine: Machine, file: int, chunk: int) -> bool:
     extents = read_head(machine, file) or ()
     if any(extent.chunk > chunk for extent in extents):
         return False
+    if not is_named and all(extent.chunk == chunk for extent in extents):
+        extents = ()  # A new file's first flush syncs header and data together, so a power cut may have kept only the header.
     durable = max(extents, key=lambda extent: extent.length, default=ChunkExtent(chunk, 0, 0))
     recovered = _extended(files, file, ChunkExtent(chunk, durable.length, durable.last))
     files.fdatasync(file)  # The data goes first, because the header must never claim more bytes than are on disk.

@@ -60,6 +60,7 @@ class ChunkWriter:
         extents: the extents in the file's header.
         is_named: whether the file has been renamed to the chunk's number.
         shared: the extent that readers may see although it may not be durable yet. If None, they see only flushed data.
+        on_stopped: a callback that `take` calls when the shared data is durable.
         on_replaced: a callback that the store calls, from any thread, when another writer takes over the chunk.
     """
 
@@ -89,10 +90,25 @@ class ChunkWriter:
         self._leave = leave
         self.is_named = False
         self.shared: ChunkExtent | None = None
+        self.on_stopped: Callable[[], None] = lambda: None
         self.on_replaced: Callable[[], None] = lambda: None
         self._lock = machine.lock()  # held while the file changes, so that `take` never interrupts a write
         self._closing = machine.lock()  # keeps `reader` from duplicating a descriptor that is being closed
         self._is_taken = False
+
+    def erase_leftovers(self) -> None:
+        """Durably erase what earlier writers have left beyond the chunk's end, so that `salvage` cannot mistake it for new data.
+
+        Their bytes are already truncated, but perhaps not durably. Their checksums are still there, because these precede the block.
+        Call this before the first write. Raise ChunkTaken if the writer was stopped.
+        """
+        with self.held():
+            if self.extents:
+                if self.length % BLOCK_BYTES:
+                    start = sums_offset(self.length)  # The header has the checksum of a partial last piece.
+                    end = data_offset(self.length // BLOCK_BYTES * BLOCK_BYTES)
+                    self._files.write_at(self.file, bytes(end - start), start)
+                self._files.fdatasync(self.file)
 
     def write(self, data: bytes) -> None:
         """Append data of any length, and compute its checksums."""
@@ -119,9 +135,8 @@ class ChunkWriter:
         tail_bytes = len(data) % PIECE_BYTES
         with self.held():
             self._files.write_at(self.file, data, data_offset(start))
-            self._files.write_at(
-                self.file, sums, sums_offset(start)
-            )  # Crash recovery (`salvage`) relies on the checksums being written last.
+            # Crash recovery (`salvage`) relies on the checksums being written last.
+            self._files.write_at(self.file, sums, sums_offset(start))
             self.length = start + len(data)
             if tail_bytes:
                 self.tail = data[-tail_bytes:]
@@ -179,16 +194,19 @@ class ChunkWriter:
         with self._lock:
             self._flush_shared()
             self._is_taken = True
+            self.on_stopped()
 
     def _flush_shared(self) -> None:
         """Make the shared data durable, and discard the data written after it. The caller must hold `_lock`."""
         shared = self.shared
         if shared is not None and not self._is_taken and (not self.is_named or shared.length > self.flushed):
-            if shared.length < self.length:
-                self._files.ftruncate(self.file, file_size_for(shared.length))
+            has_unshared_data = shared.length < self.length
             self.length = shared.length
             self._last = shared.last
             self._flush()
+            # The stored checksum of the last piece may cover unshared bytes. So they must stay until the header has its own checksum.
+            if has_unshared_data:
+                self._files.ftruncate(self.file, file_size_for(shared.length))
         self.shared = None  # From now on, readers get the length from the file's header.
 
     @contextmanager

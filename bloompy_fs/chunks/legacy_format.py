@@ -29,6 +29,7 @@ class LegacyChunkReader(ChunkReader):
             raise ChunkDamaged(f"chunk {chunk} is cut off")
         block_count = -(-size // _BLOCK_STRIDE)  # rounded up
         length = max(0, size - _CRC.size * block_count)
+        self._file_size = size  # `length` cannot tell where the last block ends, because `first_bytes` shortens it.
         super().__init__(machine, file, ChunkExtent(chunk, length, 0))
 
     def data(self, start: int, stop: int) -> bytes:
@@ -49,7 +50,7 @@ class LegacyChunkReader(ChunkReader):
     def _block(self, number: int) -> bytes:
         """Return the data of one legacy block. Raise ChunkDamaged if it does not match its CRC."""
         place = number * _BLOCK_STRIDE
-        stored = self._read(min(_BLOCK_STRIDE, _CRC.size + self.length - number * _BLOCK_BYTES), place, number * _BLOCK_BYTES)
+        stored = self._read(min(_BLOCK_STRIDE, self._file_size - place), place, number * _BLOCK_BYTES)
         data = stored[_CRC.size :]
         if _CRC.unpack_from(stored)[0] != crc32(data, crc32(_SEED.pack(self.chunk, number))):
             raise ChunkDamaged(f"block {number} of chunk {self.chunk}")

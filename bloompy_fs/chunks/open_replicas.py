@@ -51,7 +51,7 @@ class PipelineReplicas:
     def __init__(self, store: ChunkStore) -> None:
         self._store = store
         self._files = store.machine.files
-        self._folder = store.directory / "pipelines"
+        self._folder = store.pipelines_directory
         self._recovering = store.machine.lock()
 
     # -- writing
@@ -65,7 +65,12 @@ class PipelineReplicas:
             ChunkTaken: lease recovery of the chunk has begun.
         """
         self._files.ensure_directory(self._folder)
-        self._files.link(self._store.directory / writer.temporary, self._marker(writer))
+        writer.erase_leftovers()
+        marker = self._marker(writer)
+        with writer.held():
+            self._files.link(self._store.directory / writer.temporary, marker)
+            # If another writer takes over the file, its bytes must not be restored under this writer's number.
+            writer.on_stopped = lambda: self._files.unlink(marker, missing_ok=True)
         writer.share()
         # `recover` sets the fence and then looks for a writer that has called `share`. So either `recover` finds this writer, or this
         # writer finds the fence.
@@ -90,7 +95,6 @@ class PipelineReplicas:
         """Make the pipeline's data durable, remove its marker, and close the writer."""
         with writer:
             writer.take()
-            self._files.unlink(self._marker(writer), missing_ok=True)
 
     def _marker(self, writer: ChunkWriter) -> Path:
         """Return the path of the hard link that marks the writer's file as open."""
@@ -182,6 +186,6 @@ class PipelineReplicas:
         Do nothing if an append has already continued the chunk under a newer number.
         """
         with self._files.open_file(marker, "r+b") as file:
-            if salvage(self._store.machine, file.fileno(), chunk):
+            if salvage(self._store.machine, file.fileno(), chunk, is_named=self._store.has(chunk)):
                 with suppress(FileExistsError):
                     self._store.adopt(marker, chunk)

@@ -16,6 +16,7 @@ import re
 import stat
 from collections import OrderedDict
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from itertools import count
 from pathlib import Path
 from typing import NamedTuple
@@ -72,6 +73,7 @@ class ChunkStore:
 
     Attributes:
         machine: the machine on which the store was created.
+        pipelines_directory: the subdirectory with the markers of `open_replicas.py`. It exists once an HDFS client has written.
         writing: the temporary names that writers are using. `clean` does not remove these files.
         written: the stamps of the chunks that the store itself has changed or listed.
             A stamp is a file's inode, size and change time. The scanner reads and clears this dict.
@@ -81,9 +83,10 @@ class ChunkStore:
 
     def __init__(self, directory: str | Path) -> None:
         self.directory = Path(directory)
+        self.pipelines_directory = self.directory / "pipelines"
         self.machine = current_machine()
         self._files = self.machine.files
-        self._files.ensure_directory(self.directory)
+        self._files.ensure_directory(self.directory, durable=True)
         self._fd = self._files.open(self.directory, os.O_RDONLY | os.O_DIRECTORY)
         self._temporary = count()  # makes temporary names unique
         self._lock = self.machine.lock()  # held while a writer takes over a file or gives one up
@@ -201,6 +204,7 @@ class ChunkStore:
             if writer:
                 writer.take()
                 writer.on_replaced()
+            self._sync_removed_markers()
             with self.open(base) as reader:
                 keeps = keeps or length is None
                 length = reader.length if length is None else length
@@ -215,6 +219,14 @@ class ChunkStore:
             copy = self._copy_legacy(reader, chunk, length)
         with self._lock:
             return self._record_successor(base, copy)
+
+    def _sync_removed_markers(self) -> None:
+        """Keep a power cut from bringing back the markers of finished pipelines.
+
+        The next start would restore such a pipeline's chunk, although it was deleted, or add the bytes of a later writer to it.
+        """
+        with suppress(FileNotFoundError):
+            self._files.fsync(self.pipelines_directory)
 
     def _record_successor(self, base: int, writer: ChunkWriter) -> ChunkWriter:
         """Record for `open_continued` that `writer` continues the chunk `base`, and return `writer`."""
@@ -240,11 +252,13 @@ class ChunkStore:
             oldest = min(extents, key=lambda extent: extent.chunk)
             kept_extents = (oldest, base) if keeps_oldest and oldest.chunk < base.chunk and oldest.length <= length else (base,)
             # Shorten the header before the file, so that the header never claims bytes that are gone.
-            if any(extent.length > length for extent in extents):
+            # A header that looks short enough may not be durable, if the process that wrote it was killed.
+            is_file_longer = self._files.fstat(file).st_size > file_size_for(length)
+            if is_file_longer or any(extent.length > length for extent in extents):
                 write_head(self.machine, file, kept_extents)
                 self._files.fdatasync(file)
             # Remove the bytes beyond `length`. After a crash, `salvage` could otherwise mistake them for new data.
-            if self._files.fstat(file).st_size > file_size_for(length):
+            if is_file_longer:
                 self._files.ftruncate(file, file_size_for(length))
                 self._files.fdatasync(file)
             kept_chunks = {extent.chunk for extent in kept_extents}
@@ -393,6 +407,7 @@ class ChunkStore:
 
     def delete(self, chunk: int) -> None:
         """Durably remove a chunk. Do nothing if it does not exist."""
+        self._sync_removed_markers()
         others = self._linked_chunks(chunk)
         self.acknowledged.pop(chunk, None)
         try:

@@ -17,12 +17,12 @@ if TYPE_CHECKING:
 
 
 def private_directory(path: Path) -> None:
-    """Create a server's data directory with mode 700, unless it exists. Missing parent directories are created too.
+    """Durably create a server's data directory with mode 700, unless it exists. Missing parent directories are created too.
 
     Raises:
         OSError: if the directory cannot be created.
     """
-    current_machine().files.ensure_directory(path)
+    current_machine().files.ensure_directory(path, durable=True)
 
 
 def is_private(path: Path) -> bool:

@@ -16,7 +16,7 @@ from typing import Any, BinaryIO, ClassVar
 import msgspec
 from attrs import define, evolve, frozen
 
-from bloompy.tools.serving.private_directories import private_directory
+from bloompy.machine import current_machine
 from bloompy_mr.errors import DataError, InputError, JobFailed
 from bloompy_mr.flows.columnar_steps import job_state
 from bloompy_mr.flows.columnar_steps.in_threads import COUNTS, reason_for
@@ -127,7 +127,7 @@ class ColumnarStage(Work):
         if isinstance(plans := plans_of(self.job, self.splits, task), str):
             raise RowFallback(plans)
         plan = plans[self.rule]
-        private_directory(task.directory)
+        current_machine().files.ensure_directory(task.directory)
         state = ColumnarJob(self.job, {self.rule: plan}, task, None, self.splits)
         joins = state.joins.get(self.rule, [])
         partner, part = self.readings[task.partition] if self.readings else (-1, task.partition)

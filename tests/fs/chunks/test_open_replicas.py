@@ -10,12 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from bloompy_fs.chunks import disk_file_writer as writing
 from bloompy_fs.chunks.disk_file_writer import ChunkTaken, ChunkWriter
 from bloompy_fs.chunks.file_format import BLOCK_BYTES, data_offset
 from bloompy_fs.chunks.open_replicas import PipelineReplicas
 from bloompy_fs.chunks.store import ChunkDamaged, ChunkStore
-from tests.campaigns.seeds import Seeds
 
 DATA = random.Random(45).randbytes(2 * BLOCK_BYTES + 5_000)
 
@@ -64,52 +62,6 @@ class Node:
 @pytest.fixture
 def node(tmp_path: Path) -> Node:
     return Node(tmp_path / "chunks")
-
-
-@pytest.mark.campaign(size=6)
-def test_a_kill_after_any_write_keeps_what_was_acknowledged(tmp_path: Path, seeds: Seeds) -> None:
-    for seed in seeds:
-        directory = tmp_path / str(seed)
-        with pytest.MonkeyPatch.context() as monkeypatch:
-            kill_after_each_write(directory, random.Random(seed), monkeypatch)
-        shutil.rmtree(directory)
-
-
-def kill_after_each_write(directory: Path, draw: random.Random, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Append to a chunk at random, and check what a DataNode would recover if it were killed after each write to its disk."""
-    node = Node(directory / "chunks")
-    write_at = writing.write_at
-    after_kills = []
-    committed = draw.choice([0, 700, BLOCK_BYTES - 3])
-    if committed:
-        node.put(1, DATA[:committed] + b"cut off by a truncation" * 99)
-    chunk, acknowledged = 2, committed
-    writer = node.begin(chunk, 1 if committed else 0, committed)
-    writers = [writer]
-
-    def write_and_kill(file: int, data: bytes, place: int) -> None:
-        write_at(file, data, place)
-        after_kills.append((node.killed(directory / str(len(after_kills))), chunk, acknowledged))
-
-    monkeypatch.setattr(writing, "write_at", write_and_kill)
-    for _ in range(6):
-        end = acknowledged + draw.choice([1, 100, 512, 513, 5_000])
-        node.flush(writer, DATA[acknowledged:end])
-        acknowledged = end
-        if draw.random() < 0.3:
-            writer.flush()
-        if draw.random() < 0.3:  # the pipeline breaks, and its old connection is still there
-            writer, chunk = node.begin(chunk + 1, chunk, acknowledged, keeps=True), chunk + 1
-            writers.append(writer)
-    for restarted, chunk, acknowledged in after_kills:
-        length, is_intact = restarted.replicas.recover(chunk, 99)
-        assert (length >= acknowledged, is_intact) == (True, False)
-        assert restarted.read(99) == DATA[:length]
-        assert not committed or restarted.read(1) == DATA[:committed]
-        restarted.store.close()
-    for begun in writers:  # a long campaign would run out of file descriptors
-        os.close(begun.file)
-    node.store.close()
 
 
 @pytest.mark.parametrize("whole", [700, 1_024, 1_100, 2_999])

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import errno
 import os
-import random
-import shutil
 import struct
 from pathlib import Path
 from zlib import crc32
@@ -13,11 +11,10 @@ from zlib import crc32
 import pytest
 
 from bloompy_fs.chunks.checksums import sums_of
-from bloompy_fs.chunks.disk_file_writer import ChunkTaken, ChunkWriter
+from bloompy_fs.chunks.disk_file_writer import ChunkTaken
 from bloompy_fs.chunks.file_format import data_offset
 from bloompy_fs.chunks.legacy_format import LegacyChunkReader
 from bloompy_fs.chunks.store import BLOCK_BYTES, ChunkDamaged, ChunkStore
-from tests.campaigns.seeds import Seeds
 
 
 @pytest.fixture
@@ -128,66 +125,6 @@ def test_a_chunk_that_cannot_go_on_leaves_nothing_behind(store: ChunkStore, monk
     assert (os.listdir(store.directory), store.writing) == (["1"], set())
 
 
-@pytest.mark.campaign(size=4)
-def test_whatever_is_written_continued_and_cut_off_by_crashes_what_was_flushed_is_there(tmp_path: Path, seeds: Seeds) -> None:
-    for seed in seeds:
-        directory = tmp_path / str(seed)
-        take_random_steps(directory, random.Random(seed))
-        shutil.rmtree(directory)
-
-
-def take_random_steps(directory: Path, draw: random.Random) -> None:
-    """Write, continue, delete and crash at random. After each step, the store must have exactly what was flushed."""
-    number = 0
-    store, safe = ChunkStore(directory), dict[int, bytes]()
-    writer: ChunkWriter | None = None
-    data = b""
-    for _ in range(60):
-        match draw.choice(("new", "go on", "write", "write", "flush", "flush", "crash", "delete", "close")):
-            case "new" | "go on" as how:
-                number += 1
-                base = max(safe, default=0) if how == "go on" else 0
-                late = writer
-                if base:
-                    data = safe[base] = safe[base][: draw.choice((len(safe[base]), draw.randrange(len(safe[base]) + 1)))]
-                    writer = store.resume(number, base, len(data))
-                    for one in writer.given_up:
-                        del safe[one]
-                else:
-                    writer, data = store.write(number), b""
-                if late is not None:
-                    late.__exit__()
-            case "write" if writer:
-                more = draw.randbytes(draw.choice((1, 100, 511, 512, 5_000, BLOCK_BYTES - 1, BLOCK_BYTES)))
-                writer.write(more)
-                data += more
-            case "flush" if writer and data:
-                writer.flush()
-                safe[writer.chunk] = data
-            case "crash":
-                end_process(store, writer)
-                store, writer = ChunkStore(directory), None
-                store.clean()
-            case "close" if writer:
-                writer.__exit__()
-                writer = None
-            case "delete" if safe:
-                gone = draw.choice(list(safe))
-                if writer is None or writer.chunk != gone:
-                    store.delete(gone)
-                    del safe[gone]
-        assert store.chunks() == {chunk: len(there) for chunk, there in safe.items()}
-        assert {chunk: read(store, chunk) for chunk in safe} == safe
-    end_process(store, writer)
-
-
-def end_process(store: ChunkStore, writer: ChunkWriter | None) -> None:
-    """Do what the system does for a process that crashes: close its file descriptors, and nothing else."""
-    store.close()
-    if writer is not None:
-        os.close(writer.file)
-
-
 # --- chunks of earlier versions ----------------------------------------------------------------------------------
 
 
@@ -206,6 +143,8 @@ def test_chunks_of_earlier_versions_are_read_checked_and_go_on(store: ChunkStore
     with store.open(5) as old:
         assert isinstance(old, LegacyChunkReader)
         digest = old.digest(length)
+        with old.first_bytes(1) as shorter:
+            assert shorter.block(0) == data[:1]
         for start, stop in old.stretches(0, length):
             assert old.sums(start, stop) == sums_of(data[start:stop])
     with store.resume(6, 5, length) as writer:

@@ -43,7 +43,7 @@ def test_whoever_makes_a_directory_for_data_makes_it_so() -> None:
     root = Path(bloompy.__file__).parents[1]
     files = [path for package in ("bloompy", "bloompy_fs", "bloompy_mr", "bloompy_paxos") for path in (root / package).rglob("*.py")]
     found = {str(path.relative_to(root)) for path in files if re.search(r"\.(mkdir|makedirs)\(.*exist_ok", path.read_text())}
-    assert found == {"bloompy/tools/serving/private_directories.py", *ELSEWHERE}
+    assert found == set(ELSEWHERE)  # All others call `private_directory`, or `ensure_directory` of their machine's files.
 
 
 def test_health_has_a_word_where_every_user_can_read_the_data(tmp_path: Path) -> None:
