@@ -5,4 +5,5 @@ Users declare collections through `bloompy.declarations`, which calls these modu
 - `default_rows` checks `default=` and builds default rows.
 - `durability` checks `durable=`, `was=` and `added=`.
 - `arrow` converts rows to pyarrow tables.
+- `data_frames` converts rows to the data frames of pandas.
 """

@@ -191,6 +191,19 @@ class Collection(Generic[R, *Ts]):
         column_values = list(zip(*rows, strict=True)) or [()] * self.schema.width
         return settled(table_of(self.schema.columns, column_values))
 
+    def to_pandas(self) -> Any:
+        """Return all rows as a `pandas.DataFrame`, sorted: `node.link.to_pandas().cost.sum()`. Sets and data classes stay as they are.
+
+        `pandas.DataFrame(node.link)` works too. But it does not sort the rows, and it has no columns if the collection is empty.
+
+        Raises:
+            UsageError: pandas is not installed.
+        """
+        from bloompy.collections.data_frames import data_frame_of
+
+        rows: list[Any] = [(self.value,)] if isinstance(self, LatticeCollection) else list(self)
+        return data_frame_of(self.schema.columns[: self.schema.shown], rows)
+
     def __iter__(self) -> Iterator[R]:
         return iter(self._require_host().rows(self._name))
 

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 
 from attrs import field, frozen
 
 from bloompy.analysis.generated_collections import belongs_to_mirror
 from bloompy.base.markup import html_markup
-from bloompy.base.markup.value_format import cut, display_width, number, one_line, value_text
+from bloompy.base.markup.row_layout import aligned_lines, omitted_note, sort_key
+from bloompy.base.markup.row_layout import in_order as in_order
+from bloompy.base.markup.value_format import one_line, value_text
 from bloompy.base.notebook_cells import print_as_text
 from bloompy.engine.rows.tick_types import PlainRow
 
@@ -19,8 +21,6 @@ if TYPE_CHECKING:
 
 SHOWN_ROWS = 40
 """How many rows of a table are shown by default."""
-
-_CELL_COLUMNS = 40
 
 Change: TypeAlias = Literal["+", "-", "~"]
 
@@ -73,7 +73,7 @@ class Tables:
         for table in self.tables.values():
             if table.rows:
                 lines = [table.columns, *([*map(value_text, row)] for row in table.rows[:rows])]
-                parts.append("\n".join([f"\n{one_line(table.name)}", *_aligned(lines), *_omitted_note(len(table.rows), rows)]))
+                parts.append("\n".join([f"\n{one_line(table.name)}", *aligned_lines(lines), *omitted_note(len(table.rows), rows)]))
         empty = [one_line(table.name) for table in self.tables.values() if not table.rows]
         return "\n".join([*parts, *([f"\nempty: {', '.join(empty)}"] if empty else [])])
 
@@ -129,8 +129,8 @@ class TablesDifference:
         parts = [f"{one_line(self.before)} → {one_line(self.after)}"]
         for name, changes in self.changes.items():
             lines = [[change.how, *_cells(change)] for change in changes[:rows]]
-            aligned = _aligned([[" ", *self.columns[name]], *lines], ruled=False)
-            parts.append("\n".join([f"\n{one_line(name)}", *aligned, *_omitted_note(len(changes), rows)]))
+            aligned = aligned_lines([[" ", *self.columns[name]], *lines], ruled=False)
+            parts.append("\n".join([f"\n{one_line(name)}", *aligned, *omitted_note(len(changes), rows)]))
         return "\n".join(parts if self.changes else [*parts, "", "nothing changed"])
 
     def html(self, rows: int = SHOWN_ROWS) -> str:
@@ -205,19 +205,6 @@ def of_interest(program: Program) -> Iterator[Collection]:
             yield collection
 
 
-def in_order(rows: Iterable[PlainRow]) -> list[PlainRow]:
-    """Sort rows by their values: first numbers, then text, then everything else by its `repr`."""
-    return sorted(rows, key=lambda row: tuple(map(_sort_key, row)))
-
-
-def _sort_key(value: Any) -> tuple[int, Any, str]:
-    """Return a sort key that makes values of any types comparable."""
-    # NaN is not equal to itself and cannot be ordered, so it is sorted with the values that are neither numbers nor text.
-    if isinstance(value, int | float) and value == value:
-        return 0, value, ""
-    return (1, value, "") if isinstance(value, str) else (2, "", value_text(value))
-
-
 def _changes(before: Mapping[Any, PlainRow], after: Mapping[Any, PlainRow]) -> Iterator[RowChange]:
     """Compare two versions of a table, each indexed by key, and return the changes sorted by row."""
     changes = [RowChange("-", row) for key, row in before.items() if key not in after]
@@ -227,7 +214,7 @@ def _changes(before: Mapping[Any, PlainRow], after: Mapping[Any, PlainRow]) -> I
             changes.append(RowChange("+", row))
         elif old != row:
             changes.append(RowChange("~", row, old))
-    return iter(sorted(changes, key=lambda change: tuple(map(_sort_key, change.row))))
+    return iter(sorted(changes, key=lambda change: tuple(map(sort_key, change.row))))
 
 
 def _cells(change: RowChange) -> list[str]:
@@ -236,20 +223,6 @@ def _cells(change: RowChange) -> list[str]:
         return [value_text(value) for value in change.row]
     pairs = zip(change.before, change.row, strict=True)
     return [value_text(new) if old == new else f"{value_text(old)} → {value_text(new)}" for old, new in pairs]
-
-
-def _aligned(lines: Sequence[Sequence[str]], ruled: bool = True) -> list[str]:
-    """Format rows of cells as aligned columns. If `ruled` is true, underline the first row."""
-    cells = [[cut(cell, _CELL_COLUMNS) for cell in line] for line in lines]
-    widths = [max(map(display_width, column)) for column in zip(*cells, strict=True)]
-    padded = [
-        " | ".join(cell + " " * (width - display_width(cell)) for cell, width in zip(line, widths, strict=True)).rstrip() for line in cells
-    ]
-    return [padded[0], *(["-+-".join("-" * width for width in widths)] if ruled else []), *padded[1:]]
-
-
-def _omitted_note(count: int, shown: int) -> list[str]:
-    return [f"… {number(count - shown, 'more row')}"] if count > shown else []
 
 
 # --- HTML ---------------------------------------------------------------------------------------------------------

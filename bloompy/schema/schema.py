@@ -437,6 +437,18 @@ on_row_class: list[Callable[[type["Row"]], object]] = []
 """Callbacks that get each `Row` class that a user defines. `bloompy.testing.registering` registers them with Hypothesis."""
 
 
+class _ColumnNames:
+    """The attribute `_fields` of a row, from which pandas takes the names of the columns.
+
+    Only rows have it, and not their classes. Otherwise codecs and recordings would take these classes for named tuples.
+    """
+
+    def __get__(self, row: "Row | None", owner: type["Row"]) -> tuple[str, ...]:
+        if row is None:
+            raise AttributeError(f"only a row has _fields; write {owner.__name__}.schema.names")
+        return owner.schema.names[: len(row)]
+
+
 @dataclass_transform(frozen_default=True, field_specifiers=(key, private))
 class Row(tuple[Any, ...]):
     """A row with named columns. Subclass it to declare a typed schema that mypy and pyright check:
@@ -457,6 +469,7 @@ class Row(tuple[Any, ...]):
     schema: ClassVar[Schema]
     _field_defaults: ClassVar[Mapping[str, Any]] = {}  # Named tuples have this attribute too, and the codecs read it from both.
     _is_keyless: ClassVar[bool] = False
+    _fields = _ColumnNames()
 
     if typing.TYPE_CHECKING:
         # A column may have the name of these methods of tuples.

@@ -1,0 +1,24 @@
+"""Converts rows to a data frame of pandas. bloompy does not depend on pandas, and imports it only here."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from importlib import import_module
+from typing import Any
+
+from bloompy.base.markup.row_layout import in_order
+from bloompy.errors import UsageError
+from bloompy.schema import Column, PlainRow
+
+
+def data_frame_of(columns: Sequence[Column], rows: Sequence[PlainRow]) -> Any:
+    """Return a `pandas.DataFrame` with these columns and the sorted rows. Raise UsageError if pandas is not installed."""
+    try:
+        pandas = import_module("pandas")
+    except ImportError:
+        raise UsageError("to_pandas() needs pandas, which is not installed", hint="pip install pandas") from None
+    frame = pandas.DataFrame(in_order(row[: len(columns)] for row in rows), columns=[column.name for column in columns])
+    if rows:
+        return frame
+    # Without values, pandas cannot infer the types.
+    return frame.astype({column.name: column.type for column in columns if column.type in (int, float, bool, str)})
