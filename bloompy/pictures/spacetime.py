@@ -79,15 +79,16 @@ class SpaceTime:
         """Return the diagram as a complete HTML page."""
         return page(caption, self.svg(), self.summary())
 
-    def text(self, width: int = 110, *, ascii: bool = False) -> str:
+    def text(self, width: int = 110, *, ascii: bool = False, note_lines: int = 6) -> str:
         """Return the diagram as text for a terminal.
 
         Args:
             width: how many columns the text can have.
             ascii: use only ASCII characters.
+            note_lines: how many lines the changed rows of one tick may take.
         """
         lines = lines_of(self.story, choose(self.story, self._limit or SHOWN_LINES, self._focus, self._selected))
-        return TextDiagram(self.story, lines, width, ascii).text()
+        return TextDiagram(self.story, lines, width, ascii, note_lines).text()
 
     def summary(self) -> str:
         """Return how many nodes, ticks and messages the run has, as one line of text."""

@@ -7,7 +7,6 @@ It usually shows a moment, which is one event at one node, such as a tick.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Mapping, Sequence
 from textwrap import wrap
 
@@ -15,6 +14,7 @@ from attrs import define, field
 
 from bloompy.base.human_readable_text import time_text
 from bloompy.base.markup.value_format import cut, display_width, number, one_line
+from bloompy.pictures.change_notes import change_lines, without_modules
 from bloompy.pictures.spacetime_model import DiagramModel
 from bloompy.pictures.spacetime_row_assignment import DiagramLine
 
@@ -31,10 +31,13 @@ _MAX_LANE = 220.0
 # The limits for the width of the column of notes. The column is narrower than the minimum only if its notes are short.
 _MIN_NOTES = 118.0
 _MAX_NOTES = 250.0
+# A typical row needs this width. To make room for it, the lanes may become narrow.
+_ROW_NOTES = 186.0
+_NARROW_LANE = 96.0
 _TEXT_LINE = 15.0  # the height of a line of text
 _NOTE_LINES = 3  # the most lines of text in a note
+_CHANGE_LINES = 6  # the most lines of text for the rows that a tick has changed
 _NAME_LINES = 3  # the most lines of text in a node's name
-_MODULES = re.compile(r"^(\w+\.)+(?=\w+\()")  # matches the prefix `a.b.` in `a.b.put(…)`
 
 
 @define(eq=False)
@@ -76,12 +79,7 @@ class SpaceTimeLayout:
         self.gutter = 24 + CHARACTER * max([4, *(display_width(line.time or elapsed(line)) for line in self.lines)])
         count = max(len(self.story.lanes), 1)
         room = self.wished - self.gutter
-        longest_note = max(
-            (display_width(text) for line in self.lines for text in self._note(line, int(_MAX_NOTES / CHARACTER))), default=0
-        )
-        wanted_notes_px = min(longest_note * CHARACTER + 20, _MAX_NOTES) if longest_note else 0.0
-        # The lanes get their preferred width, and the notes get the rest. But the notes always get at least their minimum width.
-        notes_px = max(min(wanted_notes_px, room - count * _PREFERRED_LANE), min(wanted_notes_px, _MIN_NOTES))
+        notes_px = self._notes_width(room, count)
         self.lane = min(max((room - notes_px) / count, _MIN_LANE), _MAX_LANE)
         self.notes = self.gutter + self.lane * count
         self.width = self.notes + notes_px
@@ -108,6 +106,16 @@ class SpaceTimeLayout:
     def below(self, line: DiagramLine) -> float:
         """Return the offset of a failure's text from the top of its line. For a failure at one node, the text is below the mark."""
         return 27.0 if line.moment is not None and line.moment.node else 5.0
+
+    def _notes_width(self, room: float, lane_count: int) -> float:
+        """Return the width of the column of notes, which shares `room` with the lanes."""
+        widest = _MAX_NOTES * max(self.wished / WIDTH, 1)
+        longest_note = max((display_width(text) for line in self.lines for text in self._note(line, int(widest / CHARACTER))), default=0)
+        wanted = min(longest_note * CHARACTER + 20, widest) if longest_note else 0.0
+        if room < lane_count * _MIN_LANE + _MIN_NOTES:  # The picture is wider than wished in any case.
+            return min(wanted, _ROW_NOTES)
+        beside_narrow_lanes = min(room - lane_count * _NARROW_LANE, _ROW_NOTES)
+        return min(wanted, max(room - lane_count * _PREFERRED_LANE, beside_narrow_lanes, _MIN_NOTES))
 
     def _note(self, line: DiagramLine, characters: int) -> list[str]:
         """Return a line's note, wrapped to `characters` columns. A label that did not fit on the line's arrow comes first."""
@@ -136,10 +144,7 @@ def elapsed(line: DiagramLine) -> str:
 
 
 def beside(line: DiagramLine, characters: int) -> list[str]:
-    """Return the note at the right edge of a `DiagramLine`, wrapped to `characters` columns.
-
-    A moment's note has at most three lines of text.
-    """
+    """Return the note at the right edge of a `DiagramLine`, wrapped to `characters` columns."""
     if line.gap is not None:
         return packed([f"… {number(line.gap.count, 'event')}", "left out"], characters)
     moment = line.moment
@@ -151,23 +156,7 @@ def beside(line: DiagramLine, characters: int) -> list[str]:
         if len(parts) > _NOTE_LINES:
             parts = [*parts[: _NOTE_LINES - 1], " ".join(parts[_NOTE_LINES - 1 :])]
         return [cut(part, characters) for part in parts]
-    return changes(moment.changes, characters)
-
-
-def changes(facts: Sequence[str], characters: int) -> list[str]:
-    """Summarize a tick's changes in about two lines of `characters` columns.
-
-    Show the changed rows if all of them fit. Otherwise show as many names of changed tables as fit.
-    """
-    shown = [f"{'−' if fact[0] == '-' else '+'}{_MODULES.sub('', fact[1:])}" for fact in facts]
-    if all(display_width(fact) <= characters for fact in shown) and len(fact_lines := packed(shown, characters)) <= 2:
-        return fact_lines
-    names = list(dict.fromkeys(fact.partition("(")[0] for fact in shown))
-    for name_count in range(len(names), 0, -1):
-        remainder = [f"and {len(names) - name_count:,} more"] if name_count < len(names) else []
-        if len(lines := packed([*names[:name_count], *remainder], characters)) <= 2:
-            return lines
-    return packed([*names[:1], f"and {len(names) - 1:,} more"], characters)
+    return change_lines([without_modules(change) for change in moment.changes], characters, _CHANGE_LINES, minus="−")
 
 
 def packed(words: Iterable[str], characters: int) -> list[str]:

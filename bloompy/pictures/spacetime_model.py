@@ -26,8 +26,8 @@ Fate: TypeAlias = Literal["arrived", "lost", "refused", "held", "under way"]
 Kind: TypeAlias = Literal["tick", "arrival", "lost", "send", "start", "crash", "restart", "stop", "fault", "operation", "failure", "begin"]
 """The kinds of moments. "begin" marks the start of the recording, for a node that was already running."""
 
-SHOWN_CHANGES = 4
-"""How many changed rows the note beside a tick lists."""
+SHOWN_CHANGES = 12
+"""How many changed rows a note of one line lists, if it has the room."""
 
 SHOWN_FACTS = 40
 """How many rows a tooltip lists."""

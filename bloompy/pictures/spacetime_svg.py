@@ -355,9 +355,11 @@ class SpaceTimeDrawing:
         tone = "wrong" if kind in ("failure", "crash", "stop", "fault") else "dim"
         left = self.at.gutter if line.failed else self.at.notes + 6
         first = y - 1 + self.at.below(line) if line.failed else y + 4 - 7.5 * (len(note_lines) - 1)
-        for i, shown in enumerate(note_lines):
+        for i, indented in enumerate(note_lines):
+            shown = indented.lstrip()  # SVG drops leading spaces, so we move the text instead.
             half = text_width(shown, FONT) / 2
-            yield self._label(LabelBox(shown, left + half, first + 15 * i, -half, -9.5, half, 3), tone, line.note)
+            indent = CHARACTER * (len(indented) - len(shown))
+            yield self._label(LabelBox(shown, left + indent + half, first + 15 * i, -half, -9.5, half, 3), tone, line.note)
 
     def _label(self, box: LabelBox, style: str, tooltip: str = "") -> str:
         """Draw the text of a box. Add the tooltip only if it differs from the text."""

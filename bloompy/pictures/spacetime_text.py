@@ -10,7 +10,8 @@ from textwrap import wrap
 from attrs import define, field, frozen
 
 from bloompy.base.markup.value_format import cut, display_width, one_line
-from bloompy.pictures.spacetime_model import DiagramModel, MessageArrow
+from bloompy.pictures.change_notes import change_lines
+from bloompy.pictures.spacetime_model import SHOWN_CHANGES, DiagramModel, MessageArrow
 from bloompy.pictures.spacetime_row_assignment import DiagramLine
 
 _TIME_COLUMNS = 12
@@ -53,6 +54,7 @@ class TextDiagram:
         lines: the lines to show.
         width: the maximal width in terminal columns.
         ascii: use only ASCII characters.
+        note_lines: how many lines the changed rows of one tick may take.
 
     Attributes:
         characters: the characters to draw with.
@@ -65,6 +67,7 @@ class TextDiagram:
     lines: list[DiagramLine]
     width: int
     ascii: bool = False
+    note_lines: int = 1
     characters: LineCharacters = field(init=False)
     spacing: int = field(init=False)
     _down: set[str] = field(init=False, factory=set)
@@ -108,23 +111,22 @@ class TextDiagram:
             names.write(max(self._x(node) - display_width(shown) // 2, 0), shown)
         started_later = {line.moment.node for line in self.lines if line.moment is not None and line.moment.kind == "start"}
         self._down = set(started_later)
-        return [str(names), *map(self._line, self.lines)]
+        return [str(names), *(drawn for line in self.lines for drawn in self._line(line))]
 
     def _x(self, node: str) -> int:
         return _TIME_COLUMNS + 2 + self.spacing * self.story.lanes.index(node)
 
-    def _line(self, line: DiagramLine) -> str:
-        """Draw one line: the time, the lifelines, an arrow, a mark and a note. Lines must be drawn in order."""
+    def _lifelines(self) -> _TerminalLine:
+        """Return a new line that has only the lifelines."""
         canvas = _TerminalLine()
-        canvas.write(0, line.time.rjust(_TIME_COLUMNS - 1))
         for node in self.story.lanes:
-            if line.gap or line.pause_s:
-                lifeline = " "
-            elif node in self._down:
-                lifeline = self.characters.dead
-            else:
-                lifeline = self.characters.life
-            canvas.write(self._x(node), lifeline)
+            canvas.write(self._x(node), self.characters.dead if node in self._down else self.characters.life)
+        return canvas
+
+    def _line(self, line: DiagramLine) -> list[str]:
+        """Draw one line: the time, the lifelines, an arrow, a mark and a note, which may continue below. Lines must be drawn in order."""
+        canvas = self._lifelines()
+        canvas.write(0, line.time.rjust(_TIME_COLUMNS - 1))
         if line.gap is not None or line.pause_s:
             for node in self.story.lanes:
                 canvas.write(self._x(node), self.characters.gap)
@@ -132,10 +134,22 @@ class TextDiagram:
             self._arrow(canvas, line)
         if line.moment is not None and line.moment.node:
             self._mark(canvas, line)
-        if line.note:
-            start = self._x(self.story.lanes[-1]) + 4 if self.story.lanes else _TIME_COLUMNS
-            canvas.write(start, cut(self._note(line), max(self.width - start, 8)))
-        return str(canvas)
+        start = self._x(self.story.lanes[-1]) + 4 if self.story.lanes else _TIME_COLUMNS
+        drawn = []
+        for note in self._wrapped_note(line, max(self.width - start, 8)):
+            canvas.write(start, note)
+            drawn.append(str(canvas))
+            canvas = self._lifelines()
+        return drawn
+
+    def _wrapped_note(self, line: DiagramLine, columns: int) -> list[str]:
+        """Return a line's note as one or more lines of text. Only the changes of a tick take several."""
+        note = self._note(line)
+        changes = line.moment.changes if line.moment is not None and line.last else []
+        fits = display_width(note) <= columns and len(changes) <= SHOWN_CHANGES
+        if fits or not changes or self.note_lines < 2:
+            return [cut(note, columns)]
+        return change_lines([self._encodable(change) for change in changes], columns, self.note_lines)
 
     def _arrow(self, canvas: _TerminalLine, line: DiagramLine) -> None:
         """Draw a line's arrow horizontally, with its label next to the receiver."""

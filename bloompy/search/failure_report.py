@@ -192,7 +192,7 @@ def report_of(
         error=_headline(outcome),
         diagnosis=diagnosis,
         folded=outcome.sim.notes.folded_log_note(),
-        diagram=run_display.diagram_of(outcome.sim, outcome.error, diagnosis).text(report_width()) if len(outcome.sim.trace) else "",
+        diagram=_diagram_text(outcome, diagnosis),
         picture=run_display.picture_html(outcome.sim, outcome.error, diagnosis) if shows_html() else "",
         why=tuple(map(with_node_names, why_lines(outcome.sim, outcome.error))),
         faults=tuple(map(with_node_names, fault_descriptions.describe_faults(outcome.schedule, outcome.sim))),
@@ -303,3 +303,10 @@ def _test_decision_lines(report: Report) -> Iterator[str]:
 def _shell_quoted(text: str) -> str:
     """Put `text` in single quotes for a POSIX shell."""
     return "'" + text.replace("'", "'\"'\"'") + "'"
+
+
+def _diagram_text(outcome: Outcome, diagnosis: Diagnosis) -> str:
+    """Return the diagram of a run, or "" without a trace. A report has few lines, so the changes of a tick get only one."""
+    if not len(outcome.sim.trace):
+        return ""
+    return run_display.diagram_of(outcome.sim, outcome.error, diagnosis).text(report_width(), note_lines=1)

@@ -64,7 +64,7 @@ class PresentedRun:
             call=self._call,
             is_failure=not failure.is_example,
             faults=self._faults,
-            diagram=SpaceTime(self._trace).text(report_width()),
+            diagram=SpaceTime(self._trace).text(report_width(), note_lines=1),
             picture=self._trace._repr_html_() if shows_html() else "",
             why=tuple(line for subject in subjects for line in explanation_lines(self._explanation.cluster, subject)),
             final_state=tuple(_state_lines(self._space, failure.run.states[-1])) if failure.run.states else (),
