@@ -32,6 +32,8 @@ def stale_row_note(sim: SimulationCore, fact: Fact) -> str:
     Return "" if the row would stay, if it is already gone, or if the check does not apply. `sim` is the simulation at its end, with its
     trace. The simulation is not changed.
     """
+    if fact.node not in sim.nodes:  # Its start has failed.
+        return ""
     run = cluster_of(sim).incarnations[fact.node, fact.incarnation]
     host = sim.nodes[fact.node]._host
     last_tick_time = run.times[-1]

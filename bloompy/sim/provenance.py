@@ -6,6 +6,7 @@ The trace has the input of every tick, and every frame. That is enough to replay
 
 from __future__ import annotations
 
+from collections import ChainMap
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
@@ -115,8 +116,8 @@ class SimulationProvenance(CrossNodeProvenance):
     """The provenance of all nodes of a simulation. Get it from `cluster_of`, which keeps it up to date as the trace grows."""
 
     def __init__(self, sim: VirtualCluster) -> None:
-        super().__init__(sim.trace.events, sim.nodes)
-        self._sim_nodes = sim.nodes
+        self._sim_nodes = ChainMap(sim.nodes, sim.abandoned_nodes)
+        super().__init__(sim.trace.events, self._sim_nodes)
         self._groups = sim.groups
         self._network = sim.network
 

@@ -82,7 +82,8 @@ class WhatIfRuns:
             return self._without(int(rest))
         incarnation, _, tick_and_node = rest.partition("/")
         step, _, node = tick_and_node.partition("/")
-        if action not in _EXTRA_FAULTS or not incarnation.isdecimal() or not step.isdecimal() or node not in self.outcome.sim.nodes:
+        has_node = node in self.outcome.sim.nodes or node in self.outcome.sim.abandoned_nodes
+        if action not in _EXTRA_FAULTS or not incarnation.isdecimal() or not step.isdecimal() or not has_node:
             raise UsageError(f"there is no fork {name!r:.80}", hint="undo/NUMBER, or crash, cut or hold/INCARNATION/TICK/NODE")
         moment = before(self.outcome.sim, node, int(step), int(incarnation))
         then, words = _EXTRA_FAULTS[action](node, f"its tick {moment.step}", self._hold_s())

@@ -147,6 +147,7 @@ class VirtualCluster:
         self._always: list[tuple[str, Callable[[], object]]] = []  # (name, check) for each call of `always`
         self.watchdogs: dict[type[Bloom], Watchdog] = {}
         self._replica_comparisons: dict[object, ReplicaComparison] = {}  # by the method that has made each
+        self.abandoned_nodes: dict[str, SimNode] = {}  # the nodes whose first start raised an error, by address
         self.operation_count = 0
         self._draw_count = 0
         self._events_at_this_time = 0
@@ -162,6 +163,9 @@ class VirtualCluster:
 
     def _repr_html_(self) -> str:
         return self.trace._repr_html_()
+
+    def _ipython_key_completions_(self) -> list[str]:
+        return list({**self.names, **self.groups, **self.nodes, **self.members})
 
     @property
     def now(self) -> float:
@@ -222,7 +226,12 @@ class VirtualCluster:
         self.mishaps.set_pauses(host)
         try:
             host.begin()
-        except BaseException:
+        except BaseException as error:
+            if host.up:
+                # The node has started, so it would go on ticking. The trace has its events, which pages and `why` must still explain.
+                host.end("stop", f"{type(error).__name__} at its start")
+            if hasattr(host, "program"):
+                self.abandoned_nodes[address] = node
             # Free the address, so that a corrected call can use it.
             del self.nodes[address], self.members[address], self.hosts[address]
             raise
