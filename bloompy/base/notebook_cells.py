@@ -63,3 +63,9 @@ def print_as_text(result: object, printer: Any, cycle: bool) -> None:
     A base class would not do, because IPython prefers the `__repr__` that attrs gives to the class itself.
     """
     printer.text(str(result))
+
+
+def print_overview(result: Any, printer: Any, cycle: bool) -> None:
+    """Let IPython show the text of `result._overview()`. Use it like `print_as_text`. An item of a list or dict keeps its short `repr`."""
+    is_item = len(printer.stack) > 1
+    printer.text(repr(result) if is_item else result._overview().text())

@@ -544,8 +544,9 @@ class Machine:
         self.before_stage = None  # The caller has taken the program over from a node that has stopped.
         tick = self.run(self.take(self.clock() if now is None else now))
         self._given_now = now
-        for channel, rows in tick.sent.items():
-            self._deliver_locally(self.program.by_name[channel], rows)
+        tick._program = program = self.program
+        for channel in tick.sent:
+            self._deliver_locally(program.by_name[channel], tick.sent[channel])
         if self._unreported:
             self._report_later(tick)
             tick.sent, self._unreported = self._unreported, {}

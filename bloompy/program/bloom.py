@@ -23,7 +23,6 @@ from bloompy.analysis.on_demand_views import check_readers
 from bloompy.analysis.transient_collections import check_soft
 from bloompy.base.gc_pause import gc_slowed
 from bloompy.base.human_readable_text import counted
-from bloompy.declarations import Collection
 from bloompy.engine.evaluator_protocols import Evaluator
 from bloompy.engine.machine import Machine
 from bloompy.engine.one_input_machine import OneInputMachine
@@ -306,7 +305,7 @@ class Bloom:
             now: the time of the tick, in seconds. By default, it is read from the clock.
 
         Returns:
-            the tick, with the messages that it sent.
+            the tick, with the messages that it sent. A notebook shows what it changed.
 
         Raises:
             KeyConflict: two rows have the same key, but different values.
@@ -425,7 +424,9 @@ class Bloom:
 
     def _repr_html_(self) -> str:
         """Return an HTML table for each collection that has rows. Notebooks call this method."""
-        return "".join(value._repr_html_() for value in vars(self).values() if isinstance(value, Collection) and len(value))
+        from bloompy.program.collection_overview import overview_of
+
+        return overview_of(repr(self).strip("<>"), vars(self)).html()
 
 
 RESERVED = reserved_names(Bloom)

@@ -145,6 +145,11 @@ class ModuleHandle:
         public_names = [name for name in vars(self) if name and not name.startswith("_")]
         return f"<module {vars(self)['']}: {', '.join(public_names)}>"
 
+    def _repr_html_(self) -> str:
+        from bloompy.program.collection_overview import overview_of  # Only notebooks need this import.
+
+        return overview_of(f"module {vars(self)['']}", vars(self)).html()
+
 
 def instance_attributes(cls: type[ProgramClass], host: CollectionHost, params: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
     """Return the attributes of an instance by name: a handle for each collection and inner module, and the value of each param.

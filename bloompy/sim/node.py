@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from bloompy.base.forwarded_names import dir_of_proxy
 from bloompy.base.human_readable_text import counted, time_text
+from bloompy.base.notebook_cells import ipython_shell, print_overview
 from bloompy.errors import NodeStopped, UsageError
 from bloompy.program import Bloom
 from bloompy.recording.trace_events import shown
@@ -21,6 +22,7 @@ from bloompy.sim.node_host import Make, SimHost
 from bloompy.sim.tasks import Answer
 
 if TYPE_CHECKING:
+    from bloompy.base.markup.overview import Overview
     from bloompy.sim.core.cluster_state import VirtualCluster
 
 
@@ -71,7 +73,7 @@ class SimNode:
 
     You can use the collections of its program as attributes: `node.kv.insert(…)`, `("k",) in node.kv`.
     These attributes raise NodeStopped while the node is down. If a collection has the same name as a method of the node, write
-    `node.program.NAME`.
+    `node.program.NAME`. A notebook shows a node as its collections.
 
     Attributes:
         tick_count, sync_count, send_count: the number of ticks, fsyncs and sent frames, over all starts of the node. A schedule uses
@@ -91,6 +93,10 @@ class SimNode:
         host_class: Callable[..., SimHost] = SimHost,
     ) -> None:
         self.__dict__["_host"] = host_class(sim, address, make, store, lambda: setup(self) if setup is not None else None)
+        if (shell := ipython_shell()) is not None:
+            from bloompy.sim.tab_completion import complete_nodes_in
+
+            complete_nodes_in(shell)
 
     def __repr__(self) -> str:
         host = self._host
@@ -278,6 +284,23 @@ class SimNode:
     def ask_sync(self, view: str, /, **columns: Any) -> Any:
         """Do the same as `ask`, but run the simulation until the answer has come, and return the rows."""
         return self._wait_for(self._ask(view, columns))
+
+    # -- notebooks
+
+    _repr_pretty_ = print_overview
+
+    def _repr_html_(self) -> str:
+        return self._overview().html()
+
+    def _overview(self) -> Overview:
+        from bloompy.program.collection_overview import overview_of
+
+        remark = "" if self.up else "These were its last rows before it went down. Only durable rows can survive."
+        return overview_of(repr(self).strip("<>"), self._program_attributes(), remark)
+
+    def _program_attributes(self) -> Mapping[str, Any]:
+        """Return the collections, modules and params that the node has as attributes, even while it is down."""
+        return vars(self.program)
 
     # -- helpers
 

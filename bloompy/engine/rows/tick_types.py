@@ -8,12 +8,17 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import cached_property
-from typing import Any, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from attrs import Factory, define, field, frozen
 
+from bloompy.base.notebook_cells import print_overview
 from bloompy.schema import Key
 from bloompy.schema import PlainRow as PlainRow
+
+if TYPE_CHECKING:
+    from bloompy.base.markup.overview import Overview
+    from bloompy.ir.nodes import Program
 
 
 @frozen
@@ -208,7 +213,7 @@ RowChanges: TypeAlias = "tuple[Mapping[str, list[PlainRow]], Mapping[str, list[P
 
 @define
 class Tick:
-    """A finished tick.
+    """A finished tick. A notebook shows the rows that it changed and sent.
 
     Attributes:
         step: the number of the tick.
@@ -262,6 +267,21 @@ class Tick:
     @cached_property
     def _row_changes(self) -> RowChanges:
         return self._tell()
+
+    @cached_property
+    def _program(self) -> Program | None:
+        """The program, which knows the columns. Only a tick by hand sets it. A field would take time in each tick of a node."""
+        return None
+
+    def _overview(self) -> Overview:
+        from bloompy.engine.rows.tick_overview import overview_of_tick  # Only notebooks need this import.
+
+        return overview_of_tick(f"tick {self.step}", self, self._program)
+
+    _repr_pretty_ = print_overview
+
+    def _repr_html_(self) -> str:
+        return self._overview().html()
 
 
 Commit: TypeAlias = Callable[[DurableChanges], None]

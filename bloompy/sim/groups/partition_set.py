@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from bloompy.base.notebook_cells import print_overview
 from bloompy.engine.input_checks import check_stageable, staged_rows
 from bloompy.engine.machine import Machine
 from bloompy.errors import NodeStopped, UsageError
@@ -122,14 +123,20 @@ class SimPartitions(MemberFaults):
         running = sum(partition.up for partition in self._partitions)
         return f"<SimPartitions {type(self.program).__name__} {self.address}, {running} of {len(self._partitions)} up>"
 
+    _repr_pretty_ = print_overview
+
     def __getattr__(self, name: str) -> Any:
         if "_attributes" not in self.__dict__:
             return super().__getattr__(name)
+        attributes = self._program_attributes()
+        return attributes[name] if name in attributes else super().__getattr__(name)
+
+    def _program_attributes(self) -> Mapping[str, Any]:
         host = self._host
         if self._attributes[0] is not host.program:  # A restart may have brought another version.
             self._attributes = host.program, instance_attributes(type(host.program), self._rows, host.machine.environment.parameters)
         _, attributes = self._attributes
-        return attributes[name] if name in attributes else super().__getattr__(name)
+        return attributes
 
     @property
     def address(self) -> str:

@@ -16,6 +16,7 @@ from typing import Any
 
 from attrs import evolve
 
+from bloompy.base.notebook_cells import print_overview
 from bloompy.engine.input_checks import StagedRow
 from bloompy.engine.rows.tick_types import PlainRow, Tick, TickBatch
 from bloompy.errors import NodeStopped, NotDeterministic
@@ -248,6 +249,11 @@ class SimReplica(SimNode):
             state = "leads" if self.leads else "up"
         return f"<SimReplica {type(self._host.served).__name__} {self.address}, {state}, start {self.incarnation}>"
 
+    _repr_pretty_ = print_overview
+
+    def _program_attributes(self) -> Mapping[str, Any]:
+        return vars(self._host.served)
+
     def __getattr__(self, name: str) -> Any:
         host = self.__dict__.get("_host")
         if name.startswith("_") or host is None or name not in vars(host.served):
@@ -283,6 +289,8 @@ class SimReplicas(MemberFaults):
     def __repr__(self) -> str:
         running = sum(member.up for member in self.members)
         return f"<SimReplicas {type(self.program).__name__} {self.address}, {running} of {len(self.members)} up>"
+
+    _repr_pretty_ = print_overview
 
     @property
     def up(self) -> bool:

@@ -1,0 +1,43 @@
+"""Chooses what a notebook shows of an instance, of one of its modules, or of a simulated node."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from bloompy.base.markup.overview import Excerpt, Overview
+from bloompy.declarations import Collection
+from bloompy.errors import NodeStopped, UsageError
+from bloompy.program.instance_setup import ModuleHandle
+from bloompy.user_code.ownership import is_users_file
+
+
+def overview_of(title: str, attributes: Mapping[str, Any], remark: str = "") -> Overview:
+    """Return the overview of the collections among some attributes, and of those in their modules."""
+    excerpts = []
+    for handle in sorted(_handles_in(attributes), key=_rank):
+        try:
+            rows = list(handle)
+        except NodeStopped as error:
+            return Overview(title, remark=error.message)
+        except UsageError:  # Some collections cannot be listed, such as a view that is derived on demand.
+            continue
+        if rows or handle._name != "dead_letter":
+            kind = handle.lattice.__name__ if handle.lattice else handle._kind
+            columns = handle.schema.names[: handle.schema.shown]
+            excerpts.append(Excerpt.of(handle._name, f"durable {kind}" if handle.durable else kind, columns, rows))
+    return Overview(title, excerpts, remark)
+
+
+def _handles_in(attributes: Mapping[str, Any], is_module: bool = False) -> Iterator[Collection[Any]]:
+    for name, value in attributes.items():
+        if isinstance(value, ModuleHandle):
+            yield from _handles_in(vars(value), is_module=True)
+        elif isinstance(value, Collection) and not (is_module and name == "dead_letter"):  # All modules share that of the instance.
+            yield value
+
+
+def _rank(handle: Collection[Any]) -> tuple[bool, ...]:
+    """Return a sort key: the user's collections before ours, tables before the rest, the program's own before those of modules."""
+    span = vars(handle).get("_span") or handle.span  # See `Collection.bind`.
+    return not is_users_file(span.file), handle._kind != "table", "." in handle._name, not handle.durable
