@@ -406,7 +406,7 @@ class ChunkStore:
         raise ChunkDamaged(f"the file of chunk {chunk} contains another chunk")
 
     def delete(self, chunk: int) -> None:
-        """Durably remove a chunk. Do nothing if it does not exist."""
+        """Durably remove a chunk. It need not exist."""
         self._sync_removed_markers()
         others = self._linked_chunks(chunk)
         self.acknowledged.pop(chunk, None)
@@ -415,8 +415,7 @@ class ChunkStore:
         except OSError:  # The name may be missing or a directory. macOS and Linux report different errors for a directory.
             if self.stamp(chunk):
                 raise
-            return
-        self._files.fsync(self._fd)
+        self._files.fsync(self._fd)  # A missing name needs this too, because `resume` drops chunks without a sync.
         self._record_stamps(others)
 
     def _linked_chunks(self, chunk: int) -> list[int]:

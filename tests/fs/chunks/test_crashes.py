@@ -30,7 +30,7 @@ def random_script(draw: Random) -> list[str]:
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=8)
+@pytest.mark.campaign(size=8, regressions=[123])
 def test_a_crash_at_each_step_of_random_operations_breaks_no_promise(tmp_path: Path, seeds: Seeds) -> None:
     directory = tmp_path / "chunks"
     for seed in seeds:
