@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import secrets
 from collections.abc import AsyncGenerator, Sequence
 from types import TracebackType
 from typing import Any, Self
@@ -161,7 +160,7 @@ class AsyncClient:
         """Request a listing page by page, and yield (keys, values) for each page."""
         if not isinstance(prefix, str | bytes | tuple) or request_fault(prefix, 2**63):
             raise UsageError(f"prefix={prefix!r:.200}", hint="give a str, bytes, or a tuple without NaN")
-        request = PageRequest("list", secrets.token_hex(8), prefix, (), PAGE_KEYS, with_values)
+        request = PageRequest("list", self._requests.machine.token_hex(8), prefix, (), PAGE_KEYS, with_values)
         while True:
             try:
                 keys, values, after = await self._requests.ask("read", tuple(request))
@@ -260,7 +259,8 @@ class Client(BlockingClient[AsyncClient]):
     def __init__(
         self, replicas: Sequence[str], secret: Secret = None, *, timeout_s: float = 30.0, tls: GivenTLS = None, classes: Sequence[type] = ()
     ) -> None:
-        super().__init__(AsyncClient(replicas, secret, timeout_s=timeout_s, tls=tls, classes=classes))
+        client = AsyncClient(replicas, secret, timeout_s=timeout_s, tls=tls, classes=classes)
+        super().__init__(client, client._requests.machine)
 
     @property
     def replicas(self) -> tuple[str, ...]:

@@ -6,12 +6,12 @@ A follower forwards requests to the leader. If the follower does not know a lead
 from __future__ import annotations
 
 import asyncio
-import random
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any, Literal, TypeAlias
 
 from bloompy.errors import UsageError
+from bloompy.machine import machine_for
 from bloompy.runtime.clients.session import ClientRetryPolicy, ClientSession, SessionRequest
 from bloompy.transports.addresses import split_address
 from bloompy.transports.client_transport import ClientTransport
@@ -45,10 +45,10 @@ class ReplicaSession(ClientSession):
             split_address(address)
         if not timeout_s > 0:
             raise UsageError(f"timeout_s={timeout_s}", hint="give a number of seconds above 0")
-        transport = ClientTransport(replicas, secret=secret, is_operator=is_operator)
+        transport = machine_for(replicas).client_transport(ClientTransport, replicas, secret=secret, is_operator=is_operator)
         transport.watch_transfers()
         super().__init__(MESSAGES, ["reply"], replicas, secret, timeout_s, PATIENCE, transport=transport)
-        self.target = random.choice(self.replicas)
+        self.target = self.machine.random.choice(self.replicas)
 
     async def ask(self, kind: Kind, command: Any) -> Any:
         """Send one request, and wait for its result. A write is applied only once, however often it is resent.
@@ -91,7 +91,7 @@ class ReplicaSession(ClientSession):
 
     def target_of(self, request: SessionRequest) -> str:
         """Return the replica to send a request to: the presumed leader, or a random replica for a stale read."""
-        return self.target if request.needs_leader else random.choice(self.replicas)
+        return self.target if request.needs_leader else self.machine.random.choice(self.replicas)
 
     def transfer_time_s(self, request: SessionRequest) -> float:
         """Return the minimum time before a retry, which grows with the size of the command.

@@ -1,17 +1,17 @@
-"""Runs all replicas of a key-value store on this machine, in threads or as processes. It is meant for demos, notebooks and tests."""
+"""Runs all replicas of a key-value store in threads, as processes, or in a simulation. It is meant for demos, notebooks and tests."""
 
 from __future__ import annotations
 
 import logging
 import os
-import secrets as random_secrets
-import time
 from contextlib import suppress
 from operator import attrgetter
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, Self, overload
 
-from bloompy.tools.serving.launchers import Server, are_free, free_addresses, wait_for
+from bloompy.errors import UsageError
+from bloompy.machine import running_on
+from bloompy.tools.serving.launchers import Server, wait_for
 from bloompy.tools.serving.local_cluster import LocalServers
 from bloompy.tools.serving.program_option import own_defaults, program_arguments
 from bloompy.transports.authentication_handshake import secret_bytes
@@ -25,9 +25,14 @@ from bloompy_paxos.replica_relocation import move_group
 from bloompy_paxos.server import LostStore, ReplicaIdentity, has_lost_store, replica_class_of, replica_server
 from bloompy_paxos.state import ReplicatedState
 
+if TYPE_CHECKING:
+    from bloompy.sim import Simulation
+
 log = logging.getLogger(__name__)
 
 _STATUS_TIMEOUT_S = 0.5
+_WHOLE_CLUSTER = "all"
+"""The default address of `start` and `stop`. It is not None, so that a lookup without a result cannot stop the whole cluster."""
 
 
 class _Setup(NamedTuple):
@@ -44,7 +49,7 @@ class _Setup(NamedTuple):
 
 
 class LocalCluster(LocalServers):
-    """A group of replicas on this machine. Use it in a `with` statement.
+    """A group of replicas on this machine. Use it in a `with` statement, or call `start()` and `stop()`.
 
         with LocalCluster(3) as cluster, cluster.client() as store:
             store.put("x", 1)
@@ -59,6 +64,8 @@ class LocalCluster(LocalServers):
             a random one.
         tls: a directory with a server's certificate for 127.0.0.1. A new group then gets no secret, unless you give one.
         program: your subclass of the key-value store, or of `ReplicatedState`. With `processes`, it must be at the top level of a file.
+        sim: a simulation, in which the replicas and the clients then run. A blocking call runs it until the answer comes.
+            The replicas are its nodes "replica1", "replica2" and so on. You cannot also give `directory`, `processes` or `tls`.
         **parameters: the params of the program.
 
     Attributes:
@@ -79,23 +86,27 @@ class LocalCluster(LocalServers):
         secret: str | bytes | None = None,
         tls: GivenTLS = None,
         program: type[ReplicatedState] | None = None,
+        sim: Simulation | None = None,
         **parameters: Any,
     ) -> None:
         self.addresses: list[str] = []
         self.servers: dict[str, Server] = {}
-        super().__init__(self.servers, directory=directory, processes=processes)
+        super().__init__(self.servers, directory=directory, processes=processes, sim=sim)
+        if tls is not None:
+            self.machine.require_real("TLS", "leave out tls=; the cluster then uses a secret")
         self.secret = os.fsdecode(secret_bytes(secret) or b"")
         self._tls = credentials_of(None, tls).tls
         self._count = replicas
         self._newest_setup = _Setup(None, {}).changed(program, parameters)  # for new replicas and clients
         self._setups: dict[str, _Setup] = {}  # what each replica ran last, by address
+        self._names: dict[str, str] = {}  # the name of each replica in a simulation, by address
 
     def _start(self) -> None:
         """Load or create the group, start its replicas, and replace any replica that has lost its store."""
         self._make_directory()
         group = load(self.directory) or self._new_group()
         # The ports may be taken, for example if this directory is a copy of a group that is running.
-        if group.moving or not are_free(group.replicas):
+        if group.moving or not self._are_free(group.replicas):
             group = move_group(self.directory)
         self.addresses = list(group.replicas)
         if self.secret not in ("", group.secret):
@@ -116,14 +127,20 @@ class LocalCluster(LocalServers):
     def client(self, **options: Any) -> Client:
         """Return a client of this cluster. It knows the `classes` of the newest program. The options are those of `Client`."""
         self._check_running()
-        return Client(
-            self.addresses, self.secret or None, **{"tls": self._tls, "classes": classes_of(self._newest_setup.program), **options}
-        )
+        defaults: dict[str, Any] = {"tls": self._tls, "classes": classes_of(self._newest_setup.program)}
+        with running_on(self.machine):
+            return Client(self.addresses, self.secret or None, **(defaults | options))
 
     # -- replicas
 
-    def start(self, address: str, program: type[ReplicatedState] | None = None, **parameters: Any) -> None:
-        """Restart a replica that was stopped or killed, with its data.
+    @overload
+    def start(self) -> Self: ...
+
+    @overload
+    def start(self, address: str, program: type[ReplicatedState] | None = None, **parameters: Any) -> None: ...
+
+    def start(self, address: str = _WHOLE_CLUSTER, program: type[ReplicatedState] | None = None, **parameters: Any) -> Self | None:
+        """Restart a replica that was stopped or killed, with its data. Without arguments, start the whole cluster, and return it.
 
         Args:
             address: one of `addresses`.
@@ -134,6 +151,14 @@ class LocalCluster(LocalServers):
         Raises:
             WrongProgram: if the program lacks a class that the group uses. For a process, you get a RuntimeError with the same text.
         """
+        if address != _WHOLE_CLUSTER:
+            self._start_replica(address, program, parameters)
+            return None
+        if program is not None or parameters:
+            raise UsageError("start() got a program or params, but no address", hint="name a replica, or give them to LocalCluster(…)")
+        return super().start()
+
+    def _start_replica(self, address: str, program: type[ReplicatedState] | None, parameters: dict[str, Any]) -> None:
         self._check_running()
         setup = self._setups.get(address, self._newest_setup).changed(program, parameters)
         server = self._begin(address, setup)
@@ -151,10 +176,10 @@ class LocalCluster(LocalServers):
 
     def _wait_until_all_are_heard(self) -> None:
         """Wait until the leader has a new message from each replica. It then knows their classes, and accepts the requests of those."""
-        began_s = time.monotonic()
+        began_s = self.machine.monotonic()
 
         def are_heard() -> bool:
-            waited_s = time.monotonic() - began_s
+            waited_s = self.machine.monotonic() - began_s
             for status in client.status(_STATUS_TIMEOUT_S, self.addresses):
                 heard = {status.address, *(peer.address for peer in status.peers if peer.heard_s < waited_s)}
                 if status.role == "leader" and heard.issuperset(status.members):
@@ -162,11 +187,14 @@ class LocalCluster(LocalServers):
             return False
 
         with self.client() as client:
-            wait_for(are_heard, "a leader that hears all replicas")
+            wait_for(are_heard, "a leader that hears all replicas", machine=self.machine)
 
-    def stop(self, address: str) -> None:
-        """Shut a replica down cleanly."""
-        self._take_server(self.servers, address).stop()
+    def stop(self, address: str = _WHOLE_CLUSTER) -> None:
+        """Shut a replica down cleanly. Without an address, stop the whole cluster."""
+        if address == _WHOLE_CLUSTER:
+            super().stop()
+        else:
+            self._take_server(self.servers, address).stop()
 
     def kill(self, address: str) -> None:
         """Stop a replica without notice (kill -9, if it is a process)."""
@@ -175,7 +203,7 @@ class LocalCluster(LocalServers):
     def add(self) -> str:
         """Start another replica, add it to the members, and return its address."""
         self._check_running()
-        (address,) = free_addresses(1)
+        (address,) = self._free_addresses(1)
         ReplicaIdentity(address, ()).save(self._directory_of(address))
         self.start(address)
         with self.client() as client:
@@ -205,7 +233,7 @@ class LocalCluster(LocalServers):
             return bool(elected)
 
         with self.client() as client:
-            wait_for(has_leader, "a leader", timeout_s)
+            wait_for(has_leader, "a leader", timeout_s, self.machine)
         return elected[0]
 
     def _check_can_replace(self, lost: list[str]) -> None:
@@ -237,8 +265,8 @@ class LocalCluster(LocalServers):
         The identity files are written now, before any replica starts. So a replica whose directory is missing later cannot be a new
         replica: it must have lost its store.
         """
-        secret = self.secret or (random_secrets.token_hex(16) if self._tls is None else None)
-        group = GroupAddresses(tuple(free_addresses(self._count)), secret)
+        secret = self.secret or (self.machine.token_hex(16) if self._tls is None else None)
+        group = GroupAddresses(tuple(self._free_addresses(self._count)), secret)
         for address in group.replicas:
             ReplicaIdentity(address, group.replicas).save(self._directory_of(address))
         group.save(self.directory)
@@ -256,6 +284,8 @@ class LocalCluster(LocalServers):
             lambda: replica_server(directory, secret=self.secret or None, tls=self._tls, program=setup.program, **setup.parameters),
             ["serve", str(directory), *tls_options, *program_options],
             directory.name,
+            "" if self._processes else self._names.setdefault(address, f"replica{len(self._names) + 1}"),
+            address,
         )
 
     def _save(self) -> None:

@@ -6,6 +6,7 @@ from typing import Any, TypeVar
 
 from bloompy.base.limits import Limits
 from bloompy.ir.nodes import Rule
+from bloompy.machine import current_machine
 from bloompy.program import machine_of
 from bloompy.runtime.node import Node
 from bloompy.transports.certificate_subjects import Subject
@@ -38,7 +39,7 @@ def replica_node(program: P, **options: Any) -> Node[P]:
         **options: passed to `Node`. By default, a client with a user's certificate may send requests, but may not change the members.
     """
     options.setdefault("users", user_may_send)
-    node = _node_class(program)(program, limits=Limits(linger_s=LINGER_S, idle_linger_s=IDLE_LINGER_S), **options)
+    node = current_machine().node(_node_class(program), program, limits=Limits(linger_s=LINGER_S, idle_linger_s=IDLE_LINGER_S), **options)
     # Otherwise a follower would compile a leader's rules after the leader's death. That takes ten times as long as the election.
     machine_of(program).compile_ahead(_belongs_to_replication)
     node.about.keeps(node.store, program.me if ":" in program.me else options.get("listen") or "")

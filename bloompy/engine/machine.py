@@ -218,8 +218,11 @@ class Machine:
             if (compile_ahead := getattr(self.evaluator, "compile_ahead", None)) is not None:
                 compile_ahead(wanted)
 
-    def move(self, me: str) -> None:
-        """Set the node's address, which a node knows only after it has started listening. Raise UsageError after the first tick."""
+    def move(self, me: str, seed: int | None = None) -> None:
+        """Set the node's address, which a node knows only after it has started listening. Raise UsageError after the first tick.
+
+        A simulation also gives another seed.
+        """
         if self.step:
             raise UsageError("a program that has ticked cannot get another address", hint="give the node a new instance, or listen=None")
         with self.lock:
@@ -227,6 +230,7 @@ class Machine:
             self._staged = {name: readdressed_changes(collections[name], staged, self.me, me) for name, staged in self._staged.items()}
             self._events = {name: readdressed_rows(collections[name], rows, self.me, me) for name, rows in self._events.items()}
             self.me = self.member = me
+            self._seed = self._seed if seed is None else seed
             # The evaluator and the random numbers depend on the address.
             self._evaluator = None
             self._random = self._new_random()

@@ -218,4 +218,7 @@ class Machine(ABC):
 
     @abstractmethod
     def client_transport(self, transport_class: Callable[..., T], *arguments: Any, **options: Any) -> T:
-        """Return the transport of a client: `transport_class(*arguments, **options)`, or its simulated counterpart."""
+        """Return the transport of a client: `transport_class(*arguments, **options)`, or its simulated counterpart.
+
+        The positional arguments must be optional addresses. A simulated machine ignores them.
+        """

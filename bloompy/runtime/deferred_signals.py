@@ -14,6 +14,8 @@ from typing import Any
 
 from attrs import define, field
 
+from bloompy.machine import current_machine
+
 
 @define
 class _DeferredSignals:
@@ -37,8 +39,9 @@ def held_interrupts() -> Iterator[None]:
     """Defer SIGINT and SIGTERM until the block ends, or until it calls `let_interrupts_through()`.
 
     A nested block has no effect. A block outside the main thread has no effect either, because signals interrupt only the main thread.
+    Nor has a block in a simulated process, which may be killed inside it.
     """
-    if _held or threading.current_thread() is not threading.main_thread():
+    if _held or not current_machine().owns_interpreter or threading.current_thread() is not threading.main_thread():
         yield
         return
     held = _DeferredSignals()

@@ -7,6 +7,7 @@ from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
 from bloompy.base.traceback_logger import traceback_logger
+from bloompy.machine import REAL_MACHINE, Machine
 
 T = TypeVar("T")
 
@@ -15,12 +16,14 @@ traceback_logger("asyncio")
 traceback_logger("concurrent.futures")
 
 
-def run(work: Coroutine[Any, Any, T], on_failure: Callable[[BaseException], object] = lambda error: None) -> T:
+def run(
+    work: Coroutine[Any, Any, T], on_failure: Callable[[BaseException], object] = lambda error: None, machine: Machine = REAL_MACHINE
+) -> T:
     """Run a coroutine in a new event loop, like `asyncio.run`. With uvloop, a replicated log commits more commands per second.
 
     If an error ends the loop, `on_failure` gets it before the remaining tasks are cancelled.
     """
-    with asyncio.Runner(loop_factory=_factory()) as runner:
+    with machine.runner(_factory()) as runner:
         try:
             return runner.run(work)
         except BaseException as error:

@@ -4,6 +4,7 @@ Begin with `simulation.py`, the public class, and with `core/`, which has most o
 
 - Nodes: `node.py` is a node as a test sees it. `node_host.py` runs it, with `clock.py`, `disk.py`, `node_transport.py` and `network.py`.
 - Coroutines: `coroutines/` is asyncio in virtual time, and `tasks.py` runs clients in it.
+- Whole servers: `machines/` gives them threads, byte streams, files and processes.
 - Faults: `faults.py` sets their rates. `network.py` and `node_faults.py` draw them at random. `schedule.py` records them for replay.
 - Group commits: `node_variations.py` varies what shares a tick or an fsync, and `earlier_rows.py` shows each tick to the checks.
 - Looking at a run: `trace.py` holds its events, and `provenance.py` explains its rows. `sent_frames.py` finds the frame of a fault.

@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterable
 from math import inf
 from random import Random
-from typing import Any, TypeAlias
+from typing import Any, Protocol, TypeAlias
 
 from attrs import define, evolve, field
 from msgspec import Struct, structs
@@ -41,6 +41,17 @@ _set_unvalidated = object.__setattr__
 """Sets a counter of a `Link`. A plain assignment goes through the link's validation, which takes four calls."""
 
 
+class Envelope(Protocol):
+    """Says which server or client of a simulated machine has sent a frame, and which must get it."""
+
+    @property
+    def is_from_client(self) -> bool:
+        """Whether a client has sent the frame, and not the node of its machine."""
+
+    def intercepts(self, frame: SimFrame) -> bool:
+        """Give an arriving frame to its client, or reject it. Return False if the node must read it instead."""
+
+
 class SimFrame(Struct, frozen=True):
     """A frame in flight.
 
@@ -52,6 +63,7 @@ class SimFrame(Struct, frozen=True):
         sent_s: the virtual time at which the frame was sent.
         channels: the names of the channels that have messages in the frame.
         whole: whether the frame is free of corruption. A real transport learns that from a checksum.
+        envelope: None, unless the sender belongs to a `LocalCluster`.
     """
 
     number: int
@@ -62,6 +74,7 @@ class SimFrame(Struct, frozen=True):
     sent_s: float = 0.0
     channels: Collection[str] = ()
     whole: bool = True
+    envelope: Envelope | None = None
 
 
 class ArrivalCallback(Struct, eq=False):
@@ -386,14 +399,14 @@ class Network:
 
     # -- frames
 
-    def send(self, source: str, destination: str, data: bytes, channels: Collection[str] = ()) -> None:
+    def send(self, source: str, destination: str, data: bytes, channels: Collection[str] = (), envelope: Envelope | None = None) -> None:
         """Send a frame: lose it, hold it back, or schedule its arrival. After that, a random partition may begin."""
         link = self._links.get((source, destination)) or self.link(source, destination)
         _set_unvalidated(link, "sent", link.sent + 1)
         _set_unvalidated(link, "sent_bytes", link.sent_bytes + len(data))
         self._frame_count += 1
         now = self.agenda.now
-        frame = SimFrame(self._frame_count, source, destination, link.sent, data, now, channels)
+        frame = SimFrame(self._frame_count, source, destination, link.sent, data, now, channels, True, envelope)
         self.record("send", frame, "")
         if self.partitions and self.is_cut(source, destination, now):
             self.lose(frame, "partition")
@@ -506,7 +519,7 @@ class Network:
 
     def _allows_faults(self) -> bool:
         """Return whether random faults may still happen: they stop at `Faults.until_s`."""
-        return self._faults.until_s is None or self.agenda.now < self._faults.until_s
+        return (self._faults.until_s is None or self.agenda.now < self._faults.until_s) and not self._decisions.is_suspended
 
     def _decide_drop(self, frame: SimFrame, link: Link, point: Point) -> bool:
         """Decide whether a frame is lost, because of the link's `drop`, a random fault, or the schedule."""

@@ -83,7 +83,7 @@ class NodeFaults:
 
         Args:
             node: the node that has reached the point.
-            point: "tick", "before_sync", "in_sync", "after_sync" or "send".
+            point: "tick", "before_sync", "in_sync", "after_sync" or "send". The server of a `LocalCluster` also has "io".
             number: the number of the tick, fsync or frame, counted over all starts of the node.
 
         Returns:
@@ -181,7 +181,7 @@ class NodeFaults:
 
     def _is_before_end(self) -> bool:
         """Return whether random faults may still happen: they stop at `Faults.until_s`."""
-        return self._mix.until_s is None or self._agenda.now < self._mix.until_s
+        return (self._mix.until_s is None or self._agenda.now < self._mix.until_s) and not self._decisions.is_suspended
 
     def _draw_crash(self, node: SimHost, random: Random) -> Any:
         """Draw whether the node crashes here. Return [down_s, how] as `crash` does, or None."""

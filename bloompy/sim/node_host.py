@@ -9,7 +9,7 @@ At such a point, the host raises `Crashed`. The exception propagates through the
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 from inspect import iscoroutine, signature
 from types import FrameType
@@ -55,6 +55,9 @@ if TYPE_CHECKING:
 
 Make = Callable[..., Bloom]
 """A function that creates a program instance from the keyword arguments `me`, `seed` and `clock`."""
+
+CRASH_TEXTS = {"power": "power loss", "wipe": "and the disk is lost"}
+"""What the trace says about the special kinds of crashes."""
 
 _FRAME_CODECS: WeakKeyDictionary[type[Bloom], dict[int, FrameCodec]] = WeakKeyDictionary()
 """The frame codecs of each program class, by their limit of rows in a frame. All nodes of the class with that limit share one."""
@@ -221,9 +224,7 @@ class SimHost:
         self.ended_by = None
         self._crash = None
         self._loop = None
-        # Each incarnation gets another seed, so that a restart does not repeat the same random numbers.
-        seed = self.sim.random_seed * 1_000 + self.incarnation
-        program = self._make(*self.version, me=self.me, seed=seed, clock=self.own_clock.now)
+        program = self._make(*self.version, me=self.me, seed=self.seed_of_start(self.incarnation), clock=self.own_clock.now)
         if machine_of(program).me != self.me:
             hint = "create it with the address that the function is given"
             raise UsageError(f"the program of {self.me!r} has the address {program.me!r}", hint=hint)
@@ -239,7 +240,7 @@ class SimHost:
         if self.ended_by is not None:  # the disk could not be read, and the node is down again
             return
         self._find_difference = self.sim.watch_replica(self)
-        limits = limits_for_batching(self.sim.limits, self.batch)
+        limits = self._limits()
         counters = Counters(clock=self.own_clock.now, pace=UnwatchedPace())
         transport = SimTransport(self, limits, self.sim.layouts)
         check_messages_in_ticks(machine_of(program))
@@ -252,6 +253,13 @@ class SimHost:
             self.driver.resume_after_tick(start.mailbox)
         self.driver.wake()
         self.on_start()
+
+    def seed_of_start(self, incarnation: int) -> int:
+        """Return the seed of an incarnation. Each has another, so that a restart does not repeat the same random numbers."""
+        return self.sim.random_seed * 1_000 + incarnation
+
+    def _limits(self) -> Limits:
+        return limits_for_batching(self.sim.limits, self.batch)
 
     def _keep_earlier_lives(self) -> None:
         """Remember which version the incarnations so far have run, since `why` runs their ticks again."""
@@ -362,7 +370,10 @@ class SimHost:
         self.send_count += 1
         if self.sim.mishaps.crashes or self._crash is not None:
             self.crash_point("send", self.send_count)
-        self.sim.network.send(self.address, address, frame, transport.channels)
+        self._transmit(address, frame, transport.channels)
+
+    def _transmit(self, address: str, frame: bytes, channels: Collection[str]) -> None:
+        self.sim.network.send(self.address, address, frame, channels)
 
     def slow_transfers(self) -> SlowTransfers:
         """Return a new follower of the queues of this node's links. It reports to the transports at both ends."""
@@ -402,7 +413,7 @@ class SimHost:
         """Take the node down after `Crashed` was raised, and schedule its restart. `down` is [down_s, how], from `NodeFaults.crash`."""
         down_s, how = down
         self.sim.counts["crash"] += 1
-        self.end("crash", {"power": "power loss", "wipe": "and the disk is lost"}.get(how, ""))
+        self.end("crash", CRASH_TEXTS.get(how, ""))
         if how == "wipe" and self.disk is not None:
             self.disk.wipe()
         if down_s is not None:
@@ -602,6 +613,11 @@ class SimHost:
             self.sim.fail(error, self)
 
     # -- stopping
+
+    def stop_with(self, error: BaseException) -> None:
+        """Take the node down because of an error outside its driver."""
+        self._on_error(error)
+        self.stop_failed()
 
     def stop_failed(self) -> None:
         """Take the node down because of the error in `ended_by`."""

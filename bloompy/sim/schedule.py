@@ -215,6 +215,7 @@ class DecisionLog:
     Attributes:
         draws: the generator, or None if nothing is drawn. Callers may draw from it themselves, and record the result with `note`.
         is_calm: whether `calm` has ended the faults.
+        is_suspended: whether no random fault may begin at the moment. Those who draw faults check this.
         preset_points: the points that have a scheduled or prescribed value. At any other point, only a draw can make a decision.
         has_variations: whether the run may have `VARIATIONS`. A caller that prescribes them must set this before it adds nodes.
     """
@@ -231,6 +232,7 @@ class DecisionLog:
         self.preset_points = {point for _, point in self._given}
         self._scheduled_kinds = frozenset(kind for kind, _ in self._given)
         self.is_calm = False
+        self.is_suspended = False
         self.has_variations = not self._scheduled_kinds.isdisjoint(VARIATIONS)
 
     def calm(self) -> None:
@@ -324,6 +326,7 @@ _CRASH_POINT_TEXTS = {
     "in_sync": "crashes during its {n} fsync, when the data is on disk",
     "after_sync": "crashes after its {n} fsync, before it sends messages",
     "send": "crashes before it sends its {n} frame",
+    "io": "crashes in its {n} step of receiving bytes or syncing a file",
 }
 _TORN_FSYNC_TEXT = "crashes during its {n} fsync, when only a part of the data is on disk"
 """A power loss during an fsync tears the record. After any other crash there, the record is complete."""

@@ -150,7 +150,9 @@ class TraceWriter:
         if cached_number == frame.number:
             return cached_rows
         rows_by_channel: dict[str, list[PlainRow]] = {}
-        node = self._nodes.get(frame.source)
+        # The program on a client's machine does not know the client's channels.
+        is_from_client = frame.envelope is not None and frame.envelope.is_from_client
+        node = self._nodes.get(frame.destination if is_from_client else frame.source)
         if node is not None and frame.whole:
             for channel, rows in node.driver.decoded(frame.data):
                 if channel not in ROUTING_CHANNELS:

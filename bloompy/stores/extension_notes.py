@@ -33,19 +33,26 @@ class StoreExtensions:
     def are_noted_in(self, main: MainFile) -> bool:
         """Return whether the store's note is up to date. Raise StoreError if it names a class that is neither present nor retired."""
         noted = _read_note(main)
+        self.check(noted, main.path)
+        return noted == self.tables
+
+    def check(self, noted: Mapping[str, list[str]], path: str) -> None:
+        """Raise StoreError if the note of the store at `path` names a class that is neither present nor retired."""
         if missing := sorted(noted.keys() - {*self.tables, *self.retired}):
             retire_options = " ".join(f"--retire {name}" for name in missing)
             hint = (
                 "start it with that class or a subclass: --program FILE.py:CLASS (in Python, program=); "
                 f"to give a class up and delete its rows, start once with {retire_options} (in Python, retire=)"
             )
-            raise StoreError(f"{main.path} was used with the class {' and '.join(missing)}, which this server lacks", hint=hint)
-        return noted == self.tables
+            raise StoreError(f"{path} was used with the class {' and '.join(missing)}, which this server lacks", hint=hint)
+
+    def retired_tables(self, noted: Mapping[str, list[str]], declared: Collection[str]) -> list[str]:
+        """Return the tables that a note lists for the retired classes, unless they are still `declared`."""
+        return sorted({table for name in self.retired for table in noted.get(name, ()) if table not in declared})
 
     def note_in(self, main: MainFile, declared: Collection[str]) -> None:
         """Update the note, inside the caller's transaction. Empty the tables of retired classes, unless they are still `declared`."""
-        noted = _read_note(main)
-        for table in {table for name in self.retired for table in noted.get(name, ()) if table not in declared}:
+        for table in self.retired_tables(_read_note(main), declared):
             for (number,) in main.all("SELECT id FROM collections WHERE name = ?", table):
                 main.place({(number, key): None for key, _, _ in main.rows(number)})
         main.connection.execute("INSERT OR REPLACE INTO notes VALUES (?, ?)", (NOTE, json.dumps(self.tables, sort_keys=True)))

@@ -20,7 +20,7 @@ from tests.never_waits import HANG_S, Planted, assert_all_refuse, assert_clear, 
 from tests.runtime.waiting import until_sync
 
 ARGUMENTS = {"address": "127.0.0.1:1", "name": "datanode0", "host": "a"}
-SETTINGS = ["MODULE", "prefix"]
+SETTINGS = ["MODULE", "prefix", "start", "stop"]
 FS_SETTINGS = [*SETTINGS, "credentials", "hdfs", "urls", "wait_for", "web"]
 CLUSTERS = {
     "fs": (lambda: LocalCluster(1), FS_SETTINGS, []),

@@ -8,15 +8,15 @@ from __future__ import annotations
 
 import asyncio
 import os
-import threading
 from collections.abc import Awaitable, Callable, Coroutine
-from concurrent.futures import CancelledError, Future, wait
+from concurrent.futures import CancelledError, Future
 from contextlib import AbstractAsyncContextManager, suppress
 from types import TracebackType
 from typing import Any, Generic, Self, TypeVar
 
 from bloompy.base.caller_context import callers_context
 from bloompy.errors import BloomError, ClientClosed, UsageError
+from bloompy.machine import REAL_MACHINE, Machine, running_on
 from bloompy.runtime.deferred_signals import held_interrupts
 from bloompy.runtime.event_loop_factory import run
 from bloompy.runtime.not_running import ended_by
@@ -27,7 +27,7 @@ C = TypeVar("C", bound=AbstractAsyncContextManager[Any])
 THREAD = "bloompy client"
 """The name of a client's background thread. Code that runs in this thread cannot call the blocking client, which would wait for itself."""
 _LOOP_CHECK_INTERVAL_S = 1.0
-"""How often, in seconds, a blocked caller checks that the event loop is still running."""
+"""How often, in seconds, a waiting coroutine checks that the event loop is still running."""
 
 
 class BlockingClient(Generic[C]):
@@ -35,11 +35,13 @@ class BlockingClient(Generic[C]):
 
     Args:
         client: the asynchronous client that does the work. It must not have been entered yet.
+        machine: the machine of that client.
     """
 
-    def __init__(self, client: C) -> None:
+    def __init__(self, client: C, machine: Machine = REAL_MACHINE) -> None:
         self._client = client
-        self._lock = threading.Lock()
+        self._machine = machine
+        self._lock = machine.lock()
         self._thread: LoopThread[C] | None = None
         self._closed = False
 
@@ -70,11 +72,11 @@ class BlockingClient(Generic[C]):
                 raise self._ended_error(thread)
             return thread
         # We defer Ctrl-C here. Otherwise it could leave behind a running thread that `close` does not know about.
-        with held_interrupts(), self._lock:
+        with running_on(self._machine), held_interrupts(), self._lock:
             if self._closed:
                 raise self._closed_error()
             if self._thread is None:
-                self._thread = LoopThread(self._client, THREAD)
+                self._thread = LoopThread(self._client, THREAD, machine=self._machine)
             return self._thread
 
     def _run(self, operation: Callable[..., Awaitable[T]], *args: Any) -> T:
@@ -111,12 +113,11 @@ def submit_to_loop(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]
         raise LoopEnded from None
 
 
-def wait_for_loop(loop: asyncio.AbstractEventLoop, future: Future[T]) -> T:
+def wait_for_loop(loop: asyncio.AbstractEventLoop, future: Future[T], machine: Machine = REAL_MACHINE) -> T:
     """Wait for a future from `submit_to_loop`, and return its result. Ctrl-C cancels the work. Raise LoopEnded if the loop ends first."""
     try:
         while not future.done():
-            with suppress(TimeoutError):
-                future.exception(_LOOP_CHECK_INTERVAL_S)
+            machine.wait_for_future(future)
             # A loop can accept the work and close before starting it. Then the future never completes.
             if loop.is_closed() and not future.done():
                 raise LoopEnded
@@ -153,13 +154,18 @@ class LoopThread(Generic[C]):
         manager: the context manager, such as a client or a node.
         name: the name of the thread.
         on_failure: called in the thread with the error that ends the loop. If the loop itself has failed, the manager is still open.
+        machine: provides the thread and the loop.
 
     Attributes:
         entered: the value that the manager's `__aenter__` returned.
         failure: the error that has ended the loop, or None.
     """
 
-    def __init__(self, manager: C, name: str, on_failure: Callable[[BaseException], object] = lambda error: None) -> None:
+    def __init__(
+        self, manager: C, name: str, on_failure: Callable[[BaseException], object] = lambda error: None, machine: Machine = REAL_MACHINE
+    ) -> None:
+        machine.check_may_block()
+        self._machine = machine
         entered: Future[Any] = Future()
         self.failure: BaseException | None = None
         self._on_failure = on_failure
@@ -169,10 +175,10 @@ class LoopThread(Generic[C]):
         self._accepts_work = True
         self._loop: asyncio.AbstractEventLoop | None = None
         self._ended: Future[None] = Future()  # completes when the loop has ended, with its error if it had one
-        self._thread = threading.Thread(target=callers_context().run, args=(self._serve, manager, entered), name=name, daemon=True)
+        self._thread = machine.thread(callers_context().run, self._serve, manager, entered, name=name)
         self._thread.start()
         try:
-            self.entered = entered.result()
+            self.entered = self._result_of(entered)
         except BaseException:
             self._leave()
             raise
@@ -185,12 +191,13 @@ class LoopThread(Generic[C]):
             ClientClosed: in a forked child process.
             UsageError: in the loop's own thread.
         """
-        if threading.current_thread() is self._thread:
+        if self._machine.current_thread() is self._thread:
             hint = "a callback runs in that thread, so let it use a second client, or make this call afterwards"
             raise UsageError("the client was called in its own background thread, where it would wait for itself", hint=hint)
+        self._machine.check_may_block()
         future = self.begin(operation, *args)
         assert self._loop is not None
-        return wait_for_loop(self._loop, future)
+        return wait_for_loop(self._loop, future, self._machine)
 
     def begin(self, operation: Callable[..., Awaitable[T]], *args: Any) -> Future[T]:
         """Start `operation(*args)` in the loop, and return its future.
@@ -210,10 +217,12 @@ class LoopThread(Generic[C]):
 
     def wait(self) -> None:
         """Wait until the event loop has ended, and raise its error if it had one."""
-        # We wait in steps, because a signal that reaches another thread would not interrupt an endless wait.
-        while not wait([self._ended], _LOOP_CHECK_INTERVAL_S).done:
-            pass
-        self._ended.result()
+        self._result_of(self._ended)
+
+    def _result_of(self, future: Future[T]) -> T:
+        while not future.done():
+            self._machine.wait_for_future(future)
+        return future.result()
 
     @property
     def has_ended(self) -> bool:
@@ -227,7 +236,8 @@ class LoopThread(Generic[C]):
         """
         if os.getpid() == self._process:
             self._leave()
-            self._ended.result()
+            if self._ended.done():  # A simulation does not always wait.
+                self._ended.result()
 
     def _leave(self) -> None:
         """Ask the loop to exit the context manager, and wait for the thread to end."""
@@ -236,7 +246,7 @@ class LoopThread(Generic[C]):
         if self._loop is not None:
             with suppress(RuntimeError):  # the loop has already closed
                 self._loop.call_soon_threadsafe(self._stop.set)
-        self._thread.join()
+        self._machine.wait_for_cleanup(self._thread)
 
     async def _run_tracked(self, operation: Callable[..., Awaitable[T]], args: tuple[Any, ...]) -> T:
         """Run an operation, and keep its task in `_in_flight` meanwhile, so that the shutdown can wait for it."""
@@ -278,11 +288,14 @@ class LoopThread(Generic[C]):
 
         def note_failure(error: BaseException) -> None:
             """Record the error before the tasks are cancelled, so that their callers learn the cause."""
-            self.failure = error
-            self._on_failure(error)
+            if not isinstance(error, GeneratorExit):
+                self.failure = error
+                self._on_failure(error)
 
         try:
-            run(serve(), note_failure)
+            run(serve(), note_failure, self._machine)
+        except GeneratorExit:  # A simulation is over. The client then counts as closed, and not as failed.
+            raise
         except BaseException as error:
             outcome = self._ended if entered.done() else entered
             outcome.set_exception(error)

@@ -14,6 +14,7 @@ from bloompy.explainer.observer_protocol import ANSWER, IntrospectionReceiver
 from bloompy.explainer.observer_protocol import PROGRAM as QUESTIONS
 from bloompy.groups.call_channels import CALL_CHANNELS
 from bloompy.ir.program import Collection, Program
+from bloompy.machine import current_machine
 from bloompy.runtime.asyncio_clock import LoopClock
 from bloompy.runtime.call_notices import CallNotices, UnsentReply
 from bloompy.runtime.counters import Counters
@@ -82,6 +83,7 @@ class ProtocolPeer:
     async def __aenter__(self) -> Self:
         """Open the transport, and start receiving."""
         self._loop = asyncio.get_running_loop()
+        self.counters.clock = current_machine().monotonic
         self.address = await self._transport.open()
         self._outbox = Outbox(
             self._program, self.address, self._transport, self._codec, self.counters, self._deliver_soon, self._report_unsendable

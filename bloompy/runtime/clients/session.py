@@ -13,7 +13,6 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
-import secrets
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -22,6 +21,7 @@ from typing import TYPE_CHECKING, Any, Self
 from attrs import define, field, frozen
 
 from bloompy.errors import BloomError, CertificateError, ClientClosed, IncompatibleVersion, NodeStopped
+from bloompy.machine import machine_for
 from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.not_running import ended_by
@@ -132,6 +132,7 @@ class ClientSession(ABC):
         transport: takes the place of the transport that `secret` and `listen` describe.
 
     Attributes:
+        machine: the real or simulated machine on which the client runs.
         quiet_s: after this many seconds without an answer, the client logs a warning. It keeps trying.
         target: the replica that gets the requests: the one that answered last, or the next candidate in a search.
         host: a replica that runs in the same event loop, or None. Messages to it need no connection.
@@ -154,8 +155,11 @@ class ClientSession(ABC):
         self.replicas = list(dict.fromkeys(replicas))
         self.timeout_s = timeout_s
         self.target = self.replicas[0]
-        if transport is None:
-            transport = TcpTransport(listen, secret=secret, is_client=True) if listen else ClientTransport(replicas, secret=secret)
+        self.machine = machine = machine_for(self.replicas)
+        if transport is None and listen:
+            transport = machine.client_transport(TcpTransport, listen, secret=secret, is_client=True)
+        elif transport is None:
+            transport = machine.client_transport(ClientTransport, replicas, secret=secret)
         self._transport = transport
         self._transport.on_hang_up = self._hung_up
         self._peer = ProtocolPeer(messages, self._transport)
@@ -166,7 +170,7 @@ class ClientSession(ABC):
         self._patience = patience
         self._transfers = TransferWatch(transport)
         self._process = 0  # the id of the process that has entered the session
-        self._session = secrets.token_hex(16)
+        self._session = machine.token_hex(16)
         self._next = 1  # the number of the next request
         self._waiting: dict[int, SessionRequest] = {}  # by number, oldest first
         self._silent_since: float | None = None  # when the target's silence began; only requests that need the leader count

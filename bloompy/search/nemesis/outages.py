@@ -26,6 +26,8 @@ _CRASH_POINTS = {"tick": 4.5, "between sends": 4, "send": 1, "before_sync": 0.7,
 
 If the tick lacks the chosen point, the node crashes at the end of the tick.
 """
+_IO_CRASH_CHANCE = 0.2
+"""The chance that a server crashes at each step of its data transfers, if these come before its next tick."""
 
 
 class InjectedFault:
@@ -73,6 +75,7 @@ class InjectedCrash(InjectedFault):
         self._node = node
         self._decisions = decisions
         self._happened = happened
+        self._random = random
         self._crash_mode = way_to_crash(node, sim.faults, random)  # "crash", "power" or "wipe".
         self._down_s = None if random.random() < sim.faults.forever else down_s
         self._wanted_point: str | None
@@ -95,8 +98,11 @@ class InjectedCrash(InjectedFault):
         Returns:
             None to go on, or the value of the crash decision: `[seconds down or None, crash mode]`.
         """
+        if point == "io":
+            if self._random.random() >= _IO_CRASH_CHANCE:
+                return None
         # "tick" is the end of a tick. The node crashes there at the latest.
-        if point != "tick" and self._wanted_point is not None and (point != self._wanted_point or number < self._min_point_number):
+        elif point != "tick" and self._wanted_point is not None and (point != self._wanted_point or number < self._min_point_number):
             return None
         sim = self._node.sim
         self._crashed_at = self._node.address, point, number

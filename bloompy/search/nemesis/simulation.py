@@ -190,7 +190,7 @@ class NemesisSimulation(Simulation):
 
     def _frame_sent(self, frame: SimFrame, link: Link) -> None:
         """Count a frame that is being sent, and let the frame faults hit it. Do nothing after the faults have ended."""
-        if frame.sent_s < self._faults_end_s:
+        if frame.sent_s < self._faults_end_s and not self._decisions.is_suspended:
             for channel in frame.channels:
                 self._run_statistics.frames[channel] += 1
             self._targets.record_send(frame)
@@ -212,6 +212,9 @@ class NemesisSimulation(Simulation):
         """Count a tick, and begin the planned faults that are due at this tick. The node has not fsynced or sent anything yet."""
         signature = self._signature_readers[node.address].read(batch)
         statistics = self._run_statistics
+        if self._decisions.is_suspended:
+            statistics.later.add(signature)
+            return
         statistics.ticks_until_calm += not self._decisions.is_calm
         if self.agenda.now >= self._faults_end_s:
             statistics.later.add(signature)

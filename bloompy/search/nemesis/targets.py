@@ -133,6 +133,8 @@ class TargetChooser:
         collections = node.machine.program.by_name
         address_columns = {channel: collections[channel].schema.address for channel in tick.sent}
         addresses = {row[column] for channel, column in address_columns.items() if column is not None for row in tick.sent[channel]}
+        if client_hosts := node.sim.client_hosts:
+            addresses = {client_hosts.get(address, address) for address in addresses}
         return [address for address in self._hosts if address in addresses and address != node.address]
 
     def choose(self, options: Sequence[T]) -> T:

@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, nullcontext
 from random import Random
-from typing import Literal, TypeAlias
+from typing import Literal, Protocol, TypeAlias
 
 from bloompy.base.human_readable_text import counted, time_text
 from bloompy.base.limits import Limits
@@ -18,6 +18,7 @@ from bloompy.engine.rows.tick_types import PlainRow, Tick, TickBatch
 from bloompy.errors import ClusterViolation, InvariantViolation, UsageError
 from bloompy.groups.addresses import Layout
 from bloompy.groups.shape import single_node_class
+from bloompy.machine.interface import Machine
 from bloompy.program import Bloom
 from bloompy.recording.trace_events import EventKind
 from bloompy.runtime.batch_option import Batching
@@ -47,6 +48,17 @@ Where: TypeAlias = str | SimNode
 """A node, or its address. A node that was resumed from an incident (a recording of real nodes) can also be given by its name."""
 
 
+class Machines(Protocol):
+    """The simulated machines on which a `LocalCluster` runs. `machines/world.py` has the implementation."""
+
+    @property
+    def machine(self) -> Machine:
+        """The machine of the test's own code."""
+
+    def close(self) -> None:
+        """End all their processes."""
+
+
 class VirtualCluster:
     """The nodes of a simulation, with the network between them. `EventLoop` makes them run.
 
@@ -64,6 +76,9 @@ class VirtualCluster:
         mishaps: a `NodeFaults` object, which decides the faults of nodes, such as crashes, pauses and disk errors.
         notes: the `TraceWriter`, which appends events to `trace`.
         node_loops: the event loops of all starts of nodes that have run a coroutine or a callback.
+        machines: None until the simulation gets a `LocalCluster`.
+        client_hosts: for the address of each client of such a cluster, the address of the node on whose machine it runs.
+        is_in_check: whether a check of `always` is running.
         ends_wait: while `run_until` runs, a function that says whether its condition has come true. Otherwise None.
     """
 
@@ -154,6 +169,10 @@ class VirtualCluster:
         self._tasks: list[Task] = []  # the clients
         self._client_loop: SimulatedLoop | None = None  # created for the first client
         self.node_loops: list[SimulatedLoop] = []
+        self.machines: Machines | None = None
+        self.client_hosts: dict[str, str] = {}
+        self.is_in_check = False
+        self.longest_wait_s = 600.0
 
     def __repr__(self) -> str:
         up = sum(node.up for node in self.nodes.values())
@@ -297,6 +316,8 @@ class VirtualCluster:
 
     def is_spared(self, address: str, spare: Collection[str]) -> bool:
         """Return whether `Faults.spare` names a node, its partition or its group."""
+        if self.machines is not None and address in map(self.names.get, spare):
+            return True
         return address in spare or not set(self.group_names.get(address, ())).isdisjoint(spare)
 
     def groups_are_busy(self) -> bool:
@@ -309,9 +330,16 @@ class VirtualCluster:
 
     # -- coroutines
 
+    def use_machines(self, machines: Machines) -> None:
+        """Let the clients that coroutines create from now on use the simulated machine of the test."""
+        self.machines = machines
+        for loop in filter(None, (*self.node_loops, self._client_loop)):
+            loop.machine = machines.machine
+
     def create_loop(self, clock: LoopClock, node: SimHost | None) -> SimulatedLoop:
         """Return an event loop for one start of a node, or for the clients."""
         loop = SimulatedLoop(clock, lambda error: self.fail(error, node))
+        loop.machine = None if self.machines is None else self.machines.machine
         loop.on_task_created = self.audit.task_created
         if node is None:
             loop.task_sources = TaskSources(clock.now, clock.now, f"{self.random_seed} clients")
@@ -345,6 +373,8 @@ class VirtualCluster:
         # What their `finally` blocks do is not part of the run.
         was_on, self.notes.is_on = self.notes.is_on, False
         try:
+            if self.machines is not None:
+                self.machines.close()
             for loop in self._loops():
                 loop.close()
         finally:
@@ -461,7 +491,12 @@ class VirtualCluster:
 
     def _run_check(self, name: str, check: Callable[[], object], node: SimHost) -> None:
         """Run a check of `always` after a tick of `node`, and fail the run if the check does not hold."""
-        if (error := violation(name, check())) is not None:
+        self.is_in_check = True
+        try:
+            verdict = check()
+        finally:
+            self.is_in_check = False
+        if (error := violation(name, verdict)) is not None:
             error.check = check
             self.fail(error, node)
 

@@ -72,8 +72,16 @@ class EventLoop(VirtualCluster):
         finally:
             self.ends_wait = outer_wait
         if not is_reached:
-            self.agenda.now = end
+            self.agenda.now = max(self.now, end)  # A blocking call in the condition may have run beyond the end.
             raise SimulationError(f"the condition was not true within {limit_s:g} s", hint=self._pending_work_text())
+
+    def run_while_blocked(self, is_done: Callable[[], object], limit_s: float) -> bool:
+        """Run until `is_done()` is true, or the time is over, and return which. The blocking calls of a simulated machine use this."""
+        end = self.now + limit_s
+        if self._wait(end, is_done):
+            return True
+        self.agenda.now = max(self.now, end)
+        return False
 
     def settle(self, limit_s: float = 60.0) -> None:
         """Run until nothing is left to do: no message in flight, no pending tick or restart, no client. Timers of nodes do not count.

@@ -105,7 +105,7 @@ class _GoalStatus:
 
 def _check_addresses(sim: SimulationCore, addresses: Sequence[str]) -> None:
     """Raise UsageError if the simulation lacks one of the nodes that the test wants to restart."""
-    unknown = [address for address in addresses if address not in {**sim.nodes, **sim.members, **sim.groups}]
+    unknown = [address for address in addresses if address not in {**sim.nodes, **sim.members, **sim.groups, **sim.names}]
     if unknown:
         raise UsageError(f"there is no node {', '.join(unknown)} to restart", hint=f"there are {', '.join(sim.nodes)}")
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import contextmanager
 from typing import Any, Literal, TypeAlias, cast
 
 from bloompy.base.forwarded_names import dir_of_proxy
@@ -91,6 +92,15 @@ class ManualFaults(RandomChoices):
         destinations = names if destination is None else self.member_addresses(destination)
         links = [self.link(sender, receiver) for sender in sources for receiver in destinations if sender != receiver]
         return Hold(self.network, links)
+
+    @contextmanager
+    def without_new_faults(self) -> Iterator[None]:
+        """Let no random fault begin inside a `with` block. A `LocalCluster` starts and ends in one, so that faults hit the workload."""
+        was_suspended, self._decisions.is_suspended = self._decisions.is_suspended, True
+        try:
+            yield
+        finally:
+            self._decisions.is_suspended = was_suspended
 
     def calm(self, *, restart: Restart | None = None) -> None:
         """End all faults, and restart the nodes that are down.

@@ -23,6 +23,7 @@ from weakref import WeakSet
 
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import CallTimeout, NodeStopped, UsageError
+from bloompy.machine.interface import Machine
 from bloompy.sim.clock import Call
 from bloompy.sim.coroutines.anyio_order import keep_order_of_cancel_scopes
 from bloompy.sim.coroutines.as_completed_order import keep_order_of_coroutines
@@ -70,6 +71,7 @@ class SimulatedLoop(LoopWithoutIO):
         is_used: whether a coroutine has used asyncio itself, and not only the answers of the simulation.
         on_task_created: if set, it gets each task that a coroutine starts.
         task_sources: if set, the loop's callbacks get the time and random numbers of the standard library from it.
+        machine: if set, it is the `current_machine` of the loop's callbacks.
         escape_watch: if set, it warns of tasks that get the real ones nevertheless.
     """
 
@@ -79,6 +81,7 @@ class SimulatedLoop(LoopWithoutIO):
         simulate_datetime_and_uuid()
         REPLACEMENTS.add_new_modules()
         self.task_sources: TaskSources | None = None
+        self.machine: Machine | None = None
         self.escape_watch: EscapeWatch | None = None
         self.fail = lambda error: fail(_with_hint(error))
         self.is_used = False
@@ -155,6 +158,11 @@ class SimulatedLoop(LoopWithoutIO):
         if self._escaping is not None:
             error, self._escaping = self._escaping, None
             raise error
+
+    @property
+    def is_in_callback(self) -> bool:
+        """Whether one of the loop's callbacks has begun, and has not returned."""
+        return self._is_running
 
     def run_inside(self, function: Callable[[], object]) -> None:
         """Call a function while this is the running loop.
@@ -467,10 +475,10 @@ def _close(loop: SimulatedLoop, task: asyncio.Task[Any]) -> None:
     finally:
         asyncio._leave_task(loop, task)
     _LOG.warning("%s cannot be ended, because it catches BaseException in a loop; write `except Exception`", task.get_name())
-    _keep_for_ever(coroutine)
+    keep_for_ever(coroutine)
 
 
-def _keep_for_ever(coroutine: object) -> None:
+def keep_for_ever(coroutine: object) -> None:
     """Prevent Python from closing a coroutine, even at its exit. Outside its event loop, this one would spin without end."""
     import ctypes  # imported late, because almost no test needs it
 

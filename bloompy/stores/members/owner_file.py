@@ -72,13 +72,13 @@ class OwnedStore(EmbeddedStore):
     ) -> None:
         super().__init__(path)
         self.check_rows: Callable[[dict[str, list[PlainRow]]], None] | None = None
-        self._check = check
-        self._claim = claim
+        self.check = check
+        self.claim = claim
         self._remedy = remedy
 
     def open(self, tables: Mapping[str, Schema]) -> None:
         """Check that the store has not been lost, open it, and write the owner file."""
-        self._check()
+        self.check()
         if (check_rows := self.check_rows) is not None and (give_to_node := self.accept_rows) is not None:
 
             def accept(rows: dict[str, list[PlainRow]]) -> None:
@@ -90,7 +90,7 @@ class OwnedStore(EmbeddedStore):
             super().open(tables)
         # Create the store first, and write the owner file afterwards. In the other order, a crash in between would look like a lost store.
         try:
-            self._claim()
+            self.claim()
         except OSError as error:
             self.close()
             raise StoreError(f"the file that names the owner of {self.path} cannot be written: {error}") from error

@@ -18,12 +18,11 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
-from typing import Any
-
-from anyio import to_thread
+from typing import Any, Protocol
 
 from bloompy.base.limits import RECORDED_BYTES, RECORDED_SHARE
 from bloompy.errors import UsageError
+from bloompy.machine import REAL_MACHINE, Machine, current_machine
 from bloompy.runtime.clients.blocking_client import LoopThread
 from bloompy.runtime.deferred_signals import let_interrupts_through
 from bloompy.tools.serving.private_directories import private_directory
@@ -60,7 +59,7 @@ class ThreadServer:
 
     def __init__(self, make: Callable[[], Any]) -> None:
         let_interrupts_through()
-        self._thread = LoopThread(_LazyContextManager(make), "bloompy server")
+        self._thread = LoopThread(LazyContextManager(make), "bloompy server")
         self.served = self._thread.entered
 
     def wait_until_listening(self) -> str:
@@ -74,7 +73,7 @@ class ThreadServer:
     kill = stop
 
 
-class _LazyContextManager:
+class LazyContextManager:
     """Creates a context manager inside the event loop that runs it. A synchronous manager is entered and exited in a worker thread."""
 
     def __init__(self, make: Callable[[], Any]) -> None:
@@ -83,14 +82,14 @@ class _LazyContextManager:
     async def __aenter__(self) -> Any:
         self._context = self._make()
         if not hasattr(self._context, "__aenter__"):
-            return await to_thread.run_sync(self._context.__enter__)
+            return await current_machine().run_in_thread(self._context.__enter__)
         return await self._context.__aenter__()
 
     async def __aexit__(self, *exception: Any) -> Any:
         for _ in range(_ACCEPT_TURNS):
             await asyncio.sleep(0)
         if not hasattr(self._context, "__aexit__"):
-            return await to_thread.run_sync(self._context.__exit__, *exception)
+            return await current_machine().run_in_thread(self._context.__exit__, *exception)
         return await self._context.__aexit__(*exception)
 
 
@@ -203,7 +202,17 @@ def _variables_of(secret: Secret) -> dict[str, str]:
     return variables
 
 
-Server = ThreadServer | ProcessServer
+class Server(Protocol):
+    """A running server of a local cluster: a `ThreadServer`, a `ProcessServer`, or a `SimulatedServer`."""
+
+    def wait_until_listening(self) -> str:
+        """Wait until the server has started, and return the address of its node."""
+
+    def stop(self) -> None:
+        """Shut the server down."""
+
+    def kill(self) -> None:
+        """End the server without notice, as far as its kind allows that."""
 
 
 def listener_at(address: str) -> socket.socket:
@@ -250,11 +259,11 @@ def temporary_directory(prefix: str) -> Iterator[str]:
         shutil.rmtree(path, ignore_errors=True)
 
 
-def wait_for(condition: Callable[[], bool], what: str, timeout_s: float = 60.0) -> None:
+def wait_for(condition: Callable[[], bool], what: str, timeout_s: float = 60.0, machine: Machine = REAL_MACHINE) -> None:
     """Poll until `condition` holds. After `timeout_s`, raise a TimeoutError that names `what`."""
-    deadline = time.monotonic() + timeout_s
+    deadline = machine.monotonic() + timeout_s
     while not condition():
-        if time.monotonic() > deadline:
+        if machine.monotonic() > deadline:
             raise TimeoutError(f"waited {timeout_s:g} s for {what}")
         let_interrupts_through()
-        time.sleep(0.02)
+        machine.sleep(0.02)

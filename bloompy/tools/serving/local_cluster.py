@@ -1,20 +1,35 @@
-"""The base class of local clusters. Their servers run on this machine, as threads or processes, for the duration of a `with` block."""
+"""The base class of local clusters. Their servers run on this machine, as threads or processes, or in a simulation."""
 
 from __future__ import annotations
 
 import os
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Mapping
-from contextlib import ExitStack
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import ExitStack, nullcontext
+from functools import partial
+from importlib.util import find_spec
 from pathlib import Path
-from typing import Any, ClassVar, Self
+from typing import TYPE_CHECKING, Any, ClassVar, Self
 
-from bloompy.errors import NodeStopped
+from bloompy.errors import NodeStopped, UsageError
+from bloompy.machine import REAL_MACHINE, Machine, running_on
 from bloompy.runtime.deferred_signals import held_interrupts
 from bloompy.runtime.not_running import set_at_start
 from bloompy.runtime.observing.server_info import LONGEST_NAME
-from bloompy.tools.serving.launchers import ProcessServer, Server, ThreadServer, temporary_directory
+from bloompy.tools.serving.launchers import (
+    LazyContextManager,
+    ProcessServer,
+    Server,
+    ThreadServer,
+    are_free,
+    free_addresses,
+    temporary_directory,
+)
 from bloompy.tools.serving.private_directories import private_directory
+
+if TYPE_CHECKING:
+    from bloompy.sim import Simulation
+    from bloompy.sim.machines.world import SimulatedServers
 
 
 class LocalServers(ABC):
@@ -29,9 +44,11 @@ class LocalServers(ABC):
         kinds: one dict for each kind of server, in starting order. The subclass fills each dict with its running servers, by name.
         directory: the directory for the servers' data, which is created if necessary. None means a temporary directory.
         processes: whether each server is a process. Otherwise each is a thread of this process.
+        sim: the simulation in which the servers and clients run, or None.
 
     Attributes:
         MODULE: the module that a server process runs, as `python -m MODULE …`.
+        machine: the real or simulated machine of the caller and its clients. It is the current one while the cluster starts and ends.
         secret: the secret that all servers share.
         directory: the directory that holds the servers' data and logs.
         prefix: a prefix for the names of the processes on the cluster's page in `bloompy ui`. Set it before the cluster starts.
@@ -42,7 +59,19 @@ class LocalServers(ABC):
     directory: Path = set_at_start()
     prefix = ""
 
-    def __init__(self, *kinds: dict[str, Server], directory: str | os.PathLike[str] | None = None, processes: bool = False) -> None:
+    def __init__(
+        self,
+        *kinds: dict[str, Server],
+        directory: str | os.PathLike[str] | None = None,
+        processes: bool = False,
+        sim: Simulation | None = None,
+    ) -> None:
+        self._simulated = None if sim is None else _servers_in(sim)
+        self.machine: Machine = REAL_MACHINE if self._simulated is None else self._simulated.world.machine
+        if processes:
+            self.machine.require_real("processes=True", "leave it out: each simulated server is a process of its own")
+        if directory is not None:
+            self.machine.require_real(f"a cluster in the directory {directory}", "leave it out: simulated servers have their own disks")
         self._kinds = kinds
         self._given = directory  # the directory that the caller asked for, or None
         self._processes = processes
@@ -50,10 +79,26 @@ class LocalServers(ABC):
         self._is_running = False  # true from the beginning of the start to the end of the `with` block
         self._has_ended = False
 
+    def start(self) -> Self:
+        """Start the cluster without a `with` block, and return it. It runs until `stop`, also between the cells of a notebook.
+
+        A cluster that is running stays as it is.
+        """
+        return self.__enter__()
+
+    def stop(self) -> None:
+        """Stop all servers, as the end of a `with` block does. Stopping a cluster that is not running does no harm."""
+        if self._is_running:
+            self.__exit__()
+
     def __enter__(self) -> Self:
+        if self._is_running:
+            return self
         self._is_running = True
+        self._has_ended = False
+        undisturbed = nullcontext() if self._simulated is None else self._simulated.world.sim.without_new_faults()
         try:
-            with held_interrupts():
+            with running_on(self.machine), held_interrupts(), undisturbed:
                 self._start()
         except BaseException:
             with held_interrupts():
@@ -72,14 +117,17 @@ class LocalServers(ABC):
         for kind in self._kinds:
             for name in reversed(list(kind)):
                 self._stack.callback(kind.pop(name).stop)
-        self._stack.close()
+        with running_on(self.machine), nullcontext() if self._simulated is None else self._simulated.stopping():
+            self._stack.close()
 
     def _check_running(self) -> None:
         """Raise NodeStopped before and after the `with` block."""
         if not self._is_running:
-            reason = "its `with` block has ended" if self._has_ended else "it was never started"
+            reason = "its `with` block has ended, or it was stopped" if self._has_ended else "it was never started"
             kind = type(self).__name__
-            raise NodeStopped(f"the {kind} is not running: {reason}", hint=f"use it inside `with {kind}(…) as cluster:`")
+            raise NodeStopped(
+                f"the {kind} is not running: {reason}", hint=f"use it inside `with {kind}(…) as cluster:`, or between start() and stop()"
+            )
 
     def _take_server(self, servers: dict[str, Server], name: str) -> Server:
         """Remove a running server from one of the `kinds`, and return it. Raise KeyError if no server of this name is running."""
@@ -98,21 +146,43 @@ class LocalServers(ABC):
         prefix = f"{self.MODULE.replace('_', '-')}-"
         self.directory = Path(self._given or self._stack.enter_context(temporary_directory(prefix)))
         private_directory(self.directory)
+        if self._simulated is not None:  # A test need not stop its simulated cluster, whose directory is always temporary.
+            self._simulated.world.at_close.callback(REAL_MACHINE.files.remove_tree, self.directory)
 
-    def _launch(self, make: Callable[[], Any], arguments: list[str], name: str, shown: str = "") -> Server:
+    def _free_addresses(self, count: int, but: Iterable[str] = ()) -> list[str]:
+        """Return addresses for new servers, other than those in `but`."""
+        return free_addresses(count, but) if self._simulated is None else self._simulated.new_addresses(count)
+
+    def _are_free(self, addresses: Iterable[str]) -> bool:
+        """Return whether no other program listens at these addresses of the cluster's servers."""
+        return self._simulated is not None or are_free(addresses)
+
+    def _launch(self, make: Callable[[], Any], arguments: list[str], name: str, shown: str = "", address: str = "") -> Server:
         """Launch a server. If the server is a process, this method does not wait until it listens.
 
         Args:
-            make: creates the server, if it runs in a thread.
+            make: creates the server, if it runs in a thread. A simulation calls it again after each crash.
             arguments: the server's command line, if it runs as a process.
-            name: the name of the process's log file in the cluster's directory.
-            shown: the process's name in `bloompy ui`, if it differs from `name`.
+            name: the name of the process's log file in the cluster's directory. The server's data has the same name, or that stem.
+            shown: the process's name in `bloompy ui` and in a simulation, if it differs from `name`.
+            address: the server's address, if it is from `_free_addresses`.
         """
         shown = f"{self.prefix}-{shown or name}"[-LONGEST_NAME:].strip() if self.prefix else shown or name
+        if self._simulated is not None:
+            return self._simulated.launch(partial(LazyContextManager, make), shown, address, self.directory / name)
         return self._process([*arguments, f"--name={shown}"], name) if self._processes else ThreadServer(make)
 
     def _process(self, arguments: list[str], name: str) -> ProcessServer:
         return ProcessServer(self.MODULE, arguments, os.fsdecode(self.secret), name, self.directory)
+
+
+def _servers_in(sim: Simulation) -> SimulatedServers:
+    """Return the launcher for a simulated cluster. Raise UsageError if `greenlet` is missing, or `sim` is not a simulation."""
+    if find_spec("greenlet") is None:
+        raise UsageError("a cluster with sim= needs the package greenlet", hint="run: pip install 'bloompy[sim]'")
+    from bloompy.sim.machines.world import SimulatedServers  # imported late, because real servers must not load the simulator
+
+    return SimulatedServers(sim)
 
 
 def settings_options(parameters: Mapping[str, Any]) -> list[str]:

@@ -49,9 +49,7 @@ def _in_nanoseconds(read: Callable[[TaskSources], float], sources: TaskSources) 
 
 
 def _sleep(real_sleep: Callable[[float], None], sources: TaskSources, seconds: float) -> None:
-    """Block the real thread, because the caller may wait for something real, and then let its clock show that."""
-    real_sleep(seconds)
-    sources.block(seconds)
+    sources.sleep(seconds, real_sleep)
 
 
 def _call_generator(name: str, sources: TaskSources, /, *arguments: Any, **options: Any) -> Any:

@@ -61,6 +61,11 @@ class TaskSources:
             self.block(_READING_S)
         return max(now_s, self._blocked_until_s)
 
+    def sleep(self, seconds: float, real_sleep: Callable[[float], None]) -> None:
+        """Block the real thread, because the caller may wait for something real, and then let its clock show that."""
+        real_sleep(seconds)
+        self.block(seconds)
+
     def block(self, seconds: float) -> None:
         """Advance the clocks by the time for which a task has blocked."""
         self._blocked_until_s = max(self._loop_clock(), self._blocked_until_s) + seconds

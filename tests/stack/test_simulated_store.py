@@ -1,0 +1,112 @@
+"""The tools of the simulator work on a `LocalCluster` of the store, and misuse gets clear errors."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from bloompy.errors import UsageError
+from bloompy.search.campaign import campaign
+from bloompy.search.running import replay, run_once
+from bloompy.search.shrinking import shrink
+from bloompy.sim import Faults, Simulation
+from bloompy_paxos import AsyncClient, LocalCluster
+from tests.stack.store_workloads import digests, writes_are_read_back
+
+
+def test_acknowledged_writes_survive_a_search():
+    result = campaign(writes_are_read_back, runs=12, faults=Faults.mix(), processes=1)
+    assert not result.failed, result
+
+
+def test_another_process_with_another_hash_seed_has_the_same_traces():
+    command = [sys.executable, "-m", "tests.stack.store_workloads"]
+    printed = subprocess.check_output(command, cwd=Path(__file__).parents[2], env=os.environ | {"PYTHONHASHSEED": "81"}, text=True)
+    assert printed.split() == digests()
+
+
+def no_replica_restarts(sim):
+    with LocalCluster(1, sim=sim) as cluster, cluster.client() as store:
+        for number in sim.operations(5, int):
+            store.put("x", number)
+        assert sim["replica1"].incarnation == 1
+
+
+def test_a_failure_shrinks_and_its_token_repeats_it():
+    outcomes = (run_once(no_replica_restarts, seed=seed, faults=Faults.mix(crashes=3)) for seed in range(20))
+    failure = next(outcome for outcome in outcomes if outcome.failed and len(outcome.schedule) > 1)
+    assert replay(no_replica_restarts, failure.word).sim.trace.digest == failure.sim.trace.digest
+    smallest = shrink(no_replica_restarts, failure, runs=25, time_limit_s=600).outcome
+    assert [decision.kind for decision in smallest.schedule.decisions if decision.kind != "skip"] == ["crash"]
+    assert "replica1 crashes" in smallest._repr_html_()
+
+
+def test_a_server_that_the_cluster_has_killed_stays_down(sim):
+    with LocalCluster(1, sim=sim) as cluster:
+        address = cluster.leader()
+        sim["replica1"].crash(down_s=1)
+        cluster.kill(address)
+        sim.run(for_s=2)
+        sim.calm()
+        assert not sim["replica1"].up
+        cluster.start(address)
+        assert cluster.servers[cluster.leader()] is sim["replica1"]
+
+
+def test_a_replica_that_has_lost_its_disk_stays_out(sim):
+    with LocalCluster(1, sim=sim) as cluster:
+        replica = sim[cluster.leader()]
+        replica.wipe()
+        replica.restart()
+        assert not replica.up
+        assert "the disk of replica1 is lost" in str(replica.ended_by)
+
+
+def test_a_server_that_dies_of_an_error_fails_the_run():
+    with pytest.raises(ZeroDivisionError), LocalCluster(1, sim=Simulation()) as cluster:
+        cluster.servers[cluster.leader()].served.abort(ZeroDivisionError())
+        cluster.leader()
+
+
+def test_a_coroutine_can_use_the_async_client_but_not_the_blocking_one(sim):
+    async def work():
+        with pytest.raises(UsageError, match="makes a blocking call"):
+            blocking.put("x", 2)
+        async with AsyncClient(cluster.addresses, cluster.secret) as store:
+            return await store.get("x")
+
+    with LocalCluster(1, sim=sim) as cluster, cluster.client() as blocking:
+        blocking.put("x", 1)
+        task = sim.spawn(work)
+        sim.run_until(task.done)
+        assert task.result() == 1
+
+
+def test_under_the_loop_of_a_notebook_blocking_calls_work(sim):
+    async def cell():
+        with LocalCluster(1, sim=sim) as cluster, cluster.client() as store:
+            store.put("x", 1)
+            assert store.get("x") == 1
+            with pytest.raises(UsageError, match="sim.spawn"):
+                await AsyncClient(cluster.addresses, cluster.secret).__aenter__()
+
+    asyncio.run(cell())
+
+
+@pytest.mark.parametrize("option", [{"processes": True}, {"directory": "data"}, {"tls": "certificates"}])
+def test_what_cannot_be_simulated_is_refused(option):
+    with pytest.raises(UsageError, match="cannot be simulated"):
+        LocalCluster(sim=Simulation(), **option)
+
+
+def test_sim_needs_a_simulation_and_greenlet(monkeypatch):
+    with pytest.raises(UsageError, match="sim=True is not a simulation"):
+        LocalCluster(sim=True)
+    monkeypatch.setitem(sys.modules, "greenlet", None)
+    with pytest.raises(UsageError, match="needs the package greenlet"):
+        LocalCluster(sim=Simulation())
