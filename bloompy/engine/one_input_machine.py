@@ -240,12 +240,12 @@ class OneInputMachine(Machine):
                     entry.kind = "changes"
             self._queued_messages = 0
 
-    def move(self, me: str) -> None:
+    def move(self, me: str, seed: int | None = None) -> None:
         """Set the node's address, also in the rows that wait. Raise UsageError after the first tick."""
         collections = self.program.by_name
         with self.lock:
             former = self.me
-            super().move(me)
+            super().move(me, seed)
             for entry in self._queue:
                 entry.changes = {name: readdressed_changes(collections[name], staged, former, me) for name, staged in entry.changes.items()}
                 if entry.kind == "row":

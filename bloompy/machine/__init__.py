@@ -7,8 +7,8 @@ the caller's machine. The simulated one is in `bloompy/sim/machines/`.
 
 from __future__ import annotations
 
-from bloompy.machine.current import current_machine, machine_for, running_on
-from bloompy.machine.interface import Machine
-from bloompy.machine.real import REAL_MACHINE
-
-__all__ = ["REAL_MACHINE", "Machine", "current_machine", "machine_for", "running_on"]
+from bloompy.machine.current import current_machine as current_machine
+from bloompy.machine.current import machine_for as machine_for
+from bloompy.machine.current import running_on as running_on
+from bloompy.machine.interface import Machine as Machine
+from bloompy.machine.real import REAL_MACHINE as REAL_MACHINE

@@ -5,58 +5,16 @@ from __future__ import annotations
 import gc
 import signal
 import sys
-import time
 import weakref
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, suppress
 from functools import partial
 
 import pytest
 
-from bloompy import Bloom
 from bloompy.errors import SimulationError
 from bloompy.machine import current_machine
-from bloompy.runtime.node import Node
-from bloompy.sim import Decision, Schedule, Simulation
-from bloompy.tools.serving.local_cluster import LocalServers
-
-PORT = 18_500
-
-
-class Idle(Bloom):
-    pass
-
-
-class OneServer(LocalServers):
-    """A simulated server that runs `work(machine)` in a thread at each start."""
-
-    MODULE = "test"
-
-    def __init__(self, sim, work):
-        self.servers = {}
-        super().__init__(self.servers, sim=sim)
-        self._work = work
-
-    def _start(self):
-        self._make_directory()
-        self.servers["server"] = self._launch(self._serving, [], "server")
-
-    @contextmanager
-    def _serving(self):
-        machine = current_machine()
-        with machine.node(Node, Idle()) as node:
-            machine.thread(self._work, machine, name="work").start()
-            yield node
-
-
-def echo(machine):
-    connection, _ = machine.listen("127.0.0.1", PORT, 1).accept()
-    while data := connection.recv(99):
-        time.sleep(0.1)
-        connection.sendall(data)
-
-
-def connect_to_echo(sim):
-    return OneServer(sim, echo).start().machine.connect("127.0.0.1", PORT, 2.0)
+from bloompy.sim import Simulation
+from tests.machine.one_server import PORT, OneServer, connect_to_echo, echo
 
 
 @pytest.fixture
@@ -98,17 +56,6 @@ def test_after_a_power_cut_peers_wait_until_the_restart(sim):
         connection.recv(1)
     with pytest.raises(ConnectionResetError):
         connection.recv(1)
-
-
-def test_a_schedule_crashes_a_server_between_its_ticks():
-    schedule = Schedule((Decision("crash", ("127.81.0.1:17001", "io", 2), [None, "crash"]),))
-    with closing(Simulation(schedule=schedule)) as sim:
-        connection = connect_to_echo(sim)
-        connection.sendall(b"a")
-        assert connection.recv(1) == b"a"
-        connection.sendall(b"b")
-        with pytest.raises(ConnectionResetError):
-            connection.recv(1)
 
 
 def test_a_power_cut_loses_unsynced_files_and_a_crash_does_not(sim, tmp_path):

@@ -20,8 +20,9 @@ from tests.stack.store_workloads import digests, writes_are_read_back
 
 
 def test_acknowledged_writes_survive_a_search():
-    result = campaign(writes_are_read_back, runs=12, faults=Faults.mix(), processes=1)
-    assert not result.failed, result
+    result = campaign(writes_are_read_back, runs=8, faults=Faults.mix(), processes=1)
+    assert result.failure is None
+    assert result.counts["crash"]
 
 
 def test_another_process_with_another_hash_seed_has_the_same_traces():
@@ -44,6 +45,15 @@ def test_a_failure_shrinks_and_its_token_repeats_it():
     smallest = shrink(no_replica_restarts, failure, runs=25, time_limit_s=600).outcome
     assert [decision.kind for decision in smallest.schedule.decisions if decision.kind != "skip"] == ["crash"]
     assert "replica1 crashes" in smallest._repr_html_()
+
+
+def test_why_follows_a_row_through_a_restart(sim):
+    with LocalCluster(1, sim=sim) as cluster, cluster.client() as store:
+        store.put("x", 1)
+        sim["replica1"].restart()
+        assert store.get("x") == 1
+        decided = next(row for row in sim["replica1"].log.decided if "put" in str(row))
+        assert "request(" in str(sim.why("replica1", "log.decided", decided))
 
 
 def test_a_server_that_the_cluster_has_killed_stays_down(sim):

@@ -69,7 +69,7 @@ def test_an_async_client_writes_many_keys_at_once(maybe_sim):
     async def write():
         async with AsyncClient(cluster.addresses, cluster.secret) as store:
             await asyncio.gather(*(store.put(number, number) for number in range(20)))
-            return [key async for key in store.keys()]
+            return [value async for _, value in store.items()]
 
     with LocalCluster(1, sim=maybe_sim) as cluster, cluster.machine.runner() as runner:
         assert runner.run(write()) == list(range(20))

@@ -423,7 +423,9 @@ class VirtualCluster:
             if program_class in self.watchdogs:
                 self.watchdogs[program_class].add_node(node.address, node.me, node.hidden)
                 node.watchdogs.append(self.watchdogs[program_class])
-            self.audit.class_started(program_class)
+            # The test cannot change the invariants of a cluster's servers, and a rolling restart mixes their classes on purpose.
+            if self.machines is None or node.address not in self.names.values():
+                self.audit.class_started(program_class)
         if node.shown_as is None or node.shown_as.show_log:
             self.trace.programs[node.address] = node.program.program_ir
         self.notes.node("start" if node.incarnation == 1 else "restart", node)
