@@ -31,7 +31,7 @@ _SITE_PACKAGES = Path(sysconfig.get_path("purelib"))
 _STANDARD_LIBRARY = Path(f"/lib/python{sys.version_info.major}{sys.version_info.minor}.zip")
 
 _PACKED = ("bloompy/**/*.py", "bloompy/base/markup/*.css", "docs/playground/__init__.py", "docs/playground/runner/*.py")
-_LEFT_OUT = ("bloompy/tools/", "bloompy/monitoring/", "bloompy/certificates/")
+_LEFT_OUT = ("bloompy/tools/", "bloompy/monitoring/", "bloompy/certificates/", "bloompy/sim/machines/")
 """Commands and the parts of real servers are of no use in a browser."""
 _NEEDED_TOOLS = ("bloompy/tools/__init__.py", *(f"bloompy/tools/tour/{name}.py" for name in ("__init__", "fault_trial", "narration")))
 
