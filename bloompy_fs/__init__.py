@@ -1,6 +1,6 @@
 """A replicated file system, modelled on Hadoop's HDFS. Like BOOM-FS (EuroSys 2010), it is written as rules.
 
-    from bloompy_fs.cluster import LocalCluster
+    from bloompy_fs import LocalCluster
 
     with LocalCluster(datanodes=1) as cluster, cluster.client(replication=1) as fs:
         fs.put(b"some words", "/words.txt")
@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from bloompy_fs.blocking import Client
     from bloompy_fs.client import AsyncClient
+    from bloompy_fs.cluster import LocalCluster
     from bloompy_fs.errors import ChunkLost, FileChanged, FsError
     from bloompy_fs.files import Chunk, Holder, Status
     from bloompy_fs.rules.datanode import DataNode
@@ -40,6 +41,7 @@ else:
         {
             "bloompy_fs.blocking": ["Client"],
             "bloompy_fs.client": ["AsyncClient"],
+            "bloompy_fs.cluster": ["LocalCluster"],
             "bloompy_fs.errors": ["ChunkLost", "FileChanged", "FsError"],
             "bloompy_fs.files": ["Chunk", "Holder", "Status"],
             "bloompy_fs.rules.datanode": ["DataNode"],
@@ -60,6 +62,7 @@ __all__ = [
     "FileChanged",
     "FsError",
     "Holder",
+    "LocalCluster",
     "NameNode",
     "Status",
     "ZonedNameNode",

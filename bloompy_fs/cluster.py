@@ -1,4 +1,4 @@
-"""Starts a whole file system on this machine, for demos, notebooks and tests. Its servers run in threads or in processes.
+"""Starts a whole file system on this machine, for demos, notebooks and tests. Its servers run in threads, processes or a simulation.
 
 A lone NameNode may listen on any free port. If there are several NameNodes, they must keep their addresses across restarts, because their
 stores (database files) refer to each other by address. So the cluster saves a `NameNodeLayout` in its directory, and reads it at the next
@@ -8,14 +8,15 @@ start.
 from __future__ import annotations
 
 import os
-import secrets as random_secrets
 from collections.abc import Callable, Iterable, Mapping
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any
 
 from attrs import evolve
 
 from bloompy.errors import UsageError
-from bloompy.tools.serving.launchers import ProcessServer, Server, are_free, free_addresses, wait_for
+from bloompy.machine import running_on
+from bloompy.tools.serving.launchers import ProcessServer, Server, free_addresses, wait_for
 from bloompy.tools.serving.local_cluster import LocalServers, settings_options
 from bloompy.transports.addresses import join_address, split_address
 from bloompy.transports.credentials import Credentials, GivenTLS, Secret, credentials_of
@@ -23,14 +24,16 @@ from bloompy_fs.blocking import Client
 from bloompy_fs.client.namenode_session import leader_of
 from bloompy_fs.errors import error_of
 from bloompy_fs.hdfs.rpc_port_settings import HdfsSettings
+from bloompy_fs.servers.adoption_wait import wait_for_adoption
 from bloompy_fs.servers.namenode_replacement import check_single_store_exists, plan_replacements, replace_lost_namenodes
 from bloompy_fs.servers.port_allocation import LOOPBACK, check_is_free, fixed_addresses, listen_address
-from bloompy_fs.servers.remote_tables import wait_for_adoption
+from bloompy_fs.servers.remote_tables import RemoteTables
 from bloompy_fs.servers.saved_addresses import NameNodeLayout, check_is_new, read_layout, store_of
 from bloompy_fs.servers.server_setup import ServerSetup
 from bloompy_fs.servers.store_owner import members_text
 
 if TYPE_CHECKING:
+    from bloompy.sim import Simulation
     from bloompy_fs import DataNode, NameNode
     from bloompy_fs.webhdfs.http_server import HttpSettings
     from bloompy_paxos.quorums import Quorums
@@ -54,7 +57,7 @@ QUICK_LOOK_S = 1.0
 
 
 class LocalCluster(LocalServers):
-    """A whole file system on this machine, for demos, notebooks and tests. Use it in a `with` block.
+    """A whole file system on this machine, for demos, notebooks and tests. Use it in a `with` block, or call `start()` and `stop()`.
 
     Example:
         with LocalCluster(hdfs=True) as cluster:
@@ -78,6 +81,9 @@ class LocalCluster(LocalServers):
         tls: a directory with a server certificate for 127.0.0.1. All servers use this certificate, and by default `client` does too.
         program, datanode_program: your subclasses of `NameNode` and `DataNode`. With `processes`, they must be at the top level of a file.
         datanode_parameters: values for the params that `datanode_program` adds.
+        sim: a simulation, in which the servers and the clients then run. A blocking call runs it until the answer comes.
+            Its nodes are "datanode0", "datanode1" and so on, and "namenode" or "namenode1", "namenode2" and so on.
+            They are also the values of `namenodes` and `datanodes`. You cannot also give `directory`, `processes`, `hdfs`, `web` or `tls`.
         **parameters: parameters of the NameNode and of `program`, and `retire` of `namenode_server`.
             The defaults come from `QUICK`, so that the NameNode repairs files within seconds.
 
@@ -89,7 +95,7 @@ class LocalCluster(LocalServers):
             change affects only servers that start later.
 
     Raises:
-        UsageError: the port of `hdfs` or `web` is in use, or you ask for `hdfs` with several partitions.
+        UsageError: the port of `hdfs` or `web` is in use, you ask for `hdfs` with several partitions, or an argument cannot be simulated.
         ParameterError: a program is not a subclass of the class of its server.
         TransportError: `hdfs` or `web` is not an address of this machine.
     """
@@ -113,13 +119,20 @@ class LocalCluster(LocalServers):
         program: type[NameNode] | None = None,
         datanode_program: type[DataNode] | None = None,
         datanode_parameters: Mapping[str, Any] | None = None,
+        sim: Simulation | None = None,
         **parameters: Any,
     ) -> None:
         self.namenodes: dict[str, Server] = {}
         self.datanodes: dict[str, Server] = {}
-        super().__init__(self.namenodes, self.datanodes, directory=directory, processes=processes)
+        super().__init__(self.namenodes, self.datanodes, directory=directory, processes=processes, sim=sim)
+        if tls is not None:
+            self.machine.require_real("TLS", "leave out tls=; the cluster then uses a secret")
+        if hdfs:
+            self.machine.require_real("the port for hdfs://", "leave out hdfs=, and use cluster.client(); or leave out sim=")
+        if web:
+            self.machine.require_real("the port for HTTP", "leave out web=, and use cluster.client(); or leave out sim=")
         if secret is None and tls is None:
-            secret = random_secrets.token_hex(16)
+            secret = self.machine.token_hex(16)
         credentials = credentials_of(secret or None, tls)
         # There are up to two secrets. The empty strings fill in for those that are missing.
         self.secret, self.second_secret, *_ = *map(os.fsdecode, credentials.secrets), "", ""
@@ -198,7 +211,18 @@ class LocalCluster(LocalServers):
         for group in self._plan.members if self._plan else ():
             program, *others = {self._namenode_setup(address).program for address in group}
             if program is not None and not others and len(group) > 1 and running.issuperset(group):
-                wait_for_adoption(group, program, self.credentials)
+                self._wait_for_adoption(group, program)
+
+    def _wait_for_adoption(self, members: tuple[str, ...], program: type[NameNode]) -> None:
+        if self._simulated is not None:
+            wait_for_adoption(members, program, self._count_simulated_rows)
+            return
+        with RemoteTables(members, self.credentials) as tables:
+            wait_for_adoption(members, program, tables.count)
+
+    def _count_simulated_rows(self, address: str, table: str, text: str) -> int:
+        """Return how many rows of a NameNode's table contain a text. A simulated node answers no observer, but shows its tables."""
+        return sum(text in str(row) for row in attrgetter(table)(self.namenodes[address]))
 
     def _wait_until_listening(self) -> None:
         for server in (*self.namenodes.values(), *self.datanodes.values()):
@@ -212,7 +236,7 @@ class LocalCluster(LocalServers):
         self._plan = read_layout(self.directory) or self._new_plan()
         # Move the NameNodes to new ports if an earlier move was interrupted, or if their ports are taken.
         # The ports are taken, for example, if this directory is a copy and the original is running.
-        if self._plan and (self._plan.moving or not are_free(address for group in self._plan.members for address in group)):
+        if self._plan and (self._plan.moving or not self._are_free(address for group in self._plan.members for address in group)):
             self._move()
         self._check_stores()
         self._settle_ports()
@@ -282,7 +306,7 @@ class LocalCluster(LocalServers):
 
     def _new_addresses(self, count: int) -> list[str]:
         """Return free addresses for new NameNodes. A subclass overrides this to choose them."""
-        return free_addresses(count)
+        return self._free_addresses(count)
 
     def _datanode_names(self) -> list[str]:
         """Return the names of the DataNodes that start with the cluster."""
@@ -298,7 +322,8 @@ class LocalCluster(LocalServers):
     def client(self, **options: Any) -> Client:
         """Return a client of this cluster. It takes the options of `Client`."""
         self._check_reachable()
-        return Client(self.namenode, self.credentials, **options)
+        with running_on(self.machine):
+            return Client(self.namenode, self.credentials, **options)
 
     def _check_reachable(self) -> None:
         """Raise NodeStopped if no server can answer. Before the start, a caller may have set `namenode` to servers that run elsewhere."""
@@ -378,7 +403,8 @@ class LocalCluster(LocalServers):
             return NameNodeServer(address, store, self.credentials, **keywords, **setup.keywords())
 
         shown = self._shown.setdefault(address, f"namenode{len(self._shown) + 1}") if self._plan else ""
-        self.namenodes[address] = self._launch(make, ["namenode", "--listen", address, "--store", str(store), *options], store.stem, shown)
+        arguments = ["namenode", "--listen", address, "--store", str(store), *options]
+        self.namenodes[address] = self._launch(make, arguments, store.stem, shown, address)
 
     def add_namenode(self) -> str:
         """Start one more NameNode, add it to the others, and return its address.
@@ -388,7 +414,7 @@ class LocalCluster(LocalServers):
         self._check_running()
         if self._plan is None or len(self._plan.groups) != 1:
             raise error_of("ENOTSUP", "/")
-        [address] = free_addresses(1, but=self._taken())
+        [address] = self._free_addresses(1, but=self._taken())
         # If the other NameNodes serve HTTP or `hdfs://`, the new one serves the same protocols, on the same host.
         for ports in filter(None, (self._web_at, self._hdfs_at)):
             host, _ = split_address(next(iter(ports.values())))
@@ -425,7 +451,8 @@ class LocalCluster(LocalServers):
     def leader(self, partition: int = 0) -> str:
         """Return the address of the leader of a partition. Raises FsTimeout if there is none."""
         self._check_reachable()
-        return leader_of(self.namenode.split(";")[partition].split(","), self.credentials)
+        with running_on(self.machine):
+            return leader_of(self.namenode.split(";")[partition].split(","), self.credentials)
 
     def start_datanode(self, name: str, **changes: Any) -> None:
         """Start a DataNode, for the first time or again.
@@ -489,7 +516,7 @@ class LocalCluster(LocalServers):
 
         After `timeout_s` seconds, raise TimeoutError. `what` describes the condition in the error message.
         """
-        wait_for(condition, what, timeout_s)
+        wait_for(condition, what, timeout_s, self.machine)
 
     def _joined(self) -> int:
         """Return how many DataNodes the NameNode lists."""

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import os
 import shutil
-import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -27,6 +26,7 @@ except ModuleNotFoundError as error:
     raise ModuleNotFoundError(f"{error}; install it with the extra: pip install 'bloompy[fsspec]'", name=error.name) from None
 
 from bloompy.errors import UsageError
+from bloompy.machine import machine_for
 from bloompy.tools.credential_options import read_secret
 from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy_fs.blocking import Client
@@ -90,9 +90,10 @@ class BloompyFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has
         client_options: dict[str, Any] = {name: value for name, value in settings.items() if value is not None}
         client_options["tls"] = tls or os.environ.get("BLOOMPY_TLS") or None
         self._members = _members(self.namenode)
-        self._client = PerProcessValue(lambda: Client(self.namenode, secret or _secret_from_environment(), **client_options))
+        self._new_client = lambda: Client(self.namenode, secret or _secret_from_environment(), **client_options)
+        self._client = PerProcessValue(self._new_client)
         # Create the client now, so that wrong options raise their errors here.
-        self._client.get()
+        _ = self.client
         # fsspec declares `_strip_protocol` as a class method. We override it per instance, because only an instance knows its NameNodes and
         # can reject the URLs of other file systems.
         self._strip_protocol = self._own_path  # type: ignore[method-assign]
@@ -100,7 +101,9 @@ class BloompyFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has
     @property
     def client(self) -> Client:
         """The client of this process, which carries out all operations."""
-        return self._client.get()
+        machine = machine_for(self._members)
+        # fsspec caches this object for the whole interpreter, so all simulated processes of all runs may get the same one.
+        return self._client.get() if machine.owns_interpreter else machine.state(self._new_client)
 
     @property
     def fsid(self) -> str:
@@ -281,7 +284,7 @@ class BloompyFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has
         if truncate or not self.exists(path):
             super().touch(path, truncate=True, **options)
         else:
-            self.client.utime(self._strip_protocol(path), modified=time.time())
+            self.client.utime(self._strip_protocol(path), modified=self.client._machine.time())
 
     def cat_file(self, path: str, start: int | None = None, end: int | None = None, **options: Any) -> bytes:
         """Return the bytes of a file from `start` to `end`. As in a slice, negative offsets count from the end."""

@@ -105,7 +105,7 @@ class FsspecReadFile(AbstractBufferedFile):  # type: ignore[misc]
     ) -> None:
         self._edition = edition
         self._raw = PerProcessValue(lambda: self._open_raw(fs, path))
-        self._lock = PerProcessValue(threading.Lock)
+        self._lock = PerProcessValue(fs.client._machine.lock)
         length = self._raw.get().seek(0, os.SEEK_END)
         # fsspec keeps these options for pickling, so a copy gets the edition, too.
         super().__init__(fs, path, "rb", size=length, cache_type=cache_type, edition=self._edition, **options)

@@ -90,6 +90,17 @@ class Machine(ABC):
         """Return the id of the process."""
 
     @abstractmethod
+    def user_name(self) -> str:
+        """Return the name of the user who runs the process, or "" if that user has none."""
+
+    @abstractmethod
+    def start_number(self) -> int:
+        """Return a number for a server that is starting. It is far greater than at the server's last start on this computer.
+
+        A real machine takes the time in nanoseconds. A simulated one counts the starts, so that the number is the same for all seeds.
+        """
+
+    @abstractmethod
     def token_bytes(self, count: int = 32) -> bytes:
         """Return bytes for a key or a unique name. Those of a simulation are the same for all seeds."""
 

@@ -72,6 +72,17 @@ class RealMachine(Machine):
     def pid(self) -> int:
         return os.getpid()
 
+    def user_name(self) -> str:
+        import getpass
+
+        try:
+            return getpass.getuser()
+        except (OSError, KeyError):
+            return ""
+
+    def start_number(self) -> int:
+        return time.time_ns()
+
     def token_bytes(self, count: int = 32) -> bytes:
         return os.urandom(count)
 

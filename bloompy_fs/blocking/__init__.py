@@ -31,7 +31,8 @@ class Client(BlockingClient[AsyncClient]):
     """
 
     def __init__(self, namenode: str, secret: Secret = None, **options: Any) -> None:
-        super().__init__(AsyncClient(namenode, secret, **options))
+        client = AsyncClient(namenode, secret, **options)
+        super().__init__(client, client._machine)
         self._new_async_client = partial(AsyncClient, namenode, secret, **options)
         """Creates another `AsyncClient` for this file system.
 
@@ -103,6 +104,8 @@ class Client(BlockingClient[AsyncClient]):
             source: a client of the other file system.
             paths, target, **how: the source paths, their destination in this file system, and the options of `AsyncClient.copy_from`.
         """
+        for client in (self, source) if source._machine is not self._machine else ():
+            client._machine.require_real("a copy between a simulated file system and one outside its simulation", "use read() and put()")
 
         async def copy() -> int:
             async with source._new_async_client() as source_client:

@@ -7,8 +7,6 @@ from __future__ import annotations
 
 import errno
 import math
-import random
-import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from types import MappingProxyType
 from typing import Any, TypeVar
@@ -57,6 +55,7 @@ class AdminOperations(ClientConnection):
                 earlier = members.get(member.node, member)
                 members[member.node] = max(member, earlier, key=lambda candidate: _STATE_PRECEDENCE.index(candidate.state))
         if versions:
+            self._machine.require_real("datanodes(versions=True)", "leave out versions=; all simulated servers run this version")
             namenodes = [address for group in self._metadata.groups for address in group]
             version_by_node = await datanode_versions(namenodes, self._secret, SILENT_S)
             members = {node: evolve(member, version=version_by_node.get(node, "")) for node, member in members.items()}
@@ -182,7 +181,7 @@ class AdminOperations(ClientConnection):
 
         def distance(holder: Holder) -> tuple[bool, bool, float]:
             is_in_other_rack = own_rack is None or racks.get(holder.node) != own_rack
-            return holder.host != self.host, is_in_other_rack, random.random()
+            return holder.host != self.host, is_in_other_rack, self._machine.random.random()
 
         return sorted(holders, key=distance)
 
@@ -191,7 +190,7 @@ class AdminOperations(ClientConnection):
 
         If a DataNode runs on this machine, the key "" holds the rack of this machine.
         """
-        if (now := time.monotonic()) - self._racks_refreshed_at > _RACK_CACHE_S:
+        if (now := self._machine.monotonic()) - self._racks_refreshed_at > _RACK_CACHE_S:
             self._racks_refreshed_at = now
             members = await self.datanodes()
             local_racks = [member.rack for member in members if member.host == self.host]

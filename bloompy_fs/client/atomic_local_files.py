@@ -12,8 +12,7 @@ from collections.abc import AsyncIterator, Iterator
 from contextlib import ExitStack, asynccontextmanager, contextmanager, suppress
 from typing import BinaryIO
 
-from anyio import to_thread
-
+from bloompy.machine import current_machine
 from bloompy_fs.errors import FsExists
 
 _TEMPORARY_SUFFIX = re.compile(r"\.[0-9a-f]{16}\.part")
@@ -80,9 +79,9 @@ async def atomic_write_async(path: str, replace: bool) -> AsyncIterator[BinaryIO
     Both steps could block the event loop: opening a pipe waits for a reader, and flushing waits while the pipe is full.
     """
     with ExitStack() as stack:
-        file = await to_thread.run_sync(stack.enter_context, atomic_write(path, replace), abandon_on_cancel=True)
+        file = await current_machine().run_in_thread(stack.enter_context, atomic_write(path, replace), abandon_on_cancel=True)
         yield file
-        await to_thread.run_sync(file.flush)
+        await current_machine().run_in_thread(file.flush)
 
 
 def _stem(path: str) -> str:

@@ -13,7 +13,6 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import TypeVar
 
-from anyio import to_thread
 from attrs import evolve, frozen
 
 from bloompy_fs.client.backoff import DataNodeBackoff
@@ -80,6 +79,7 @@ class ChunkAppender:
         self.lease = lease
         self.position = 0
         self._ask = client._metadata.ask
+        self._machine = client._machine
         self._host = client.host
         self._secret = client._secret
         self._timeout_s = client._timeout_s
@@ -154,7 +154,7 @@ class ChunkAppender:
         position = self.position
         self.position += len(data)
         if self._pipeline is None:
-            await to_thread.run_sync(self._buffer, position, data)
+            await self._machine.run_in_thread(self._buffer, position, data)
         else:
             try:
                 await self._pipeline.stream.used(self._buffer_and_send, self._pipeline, position, data)

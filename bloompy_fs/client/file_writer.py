@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import errno
-import secrets
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
@@ -227,7 +226,7 @@ class NewFileWriter(AsyncFileWriter):
         self._replication = replication
         self._permission = permission
         self._checks_target = checks_target
-        self._temporary = temporary_path(path, secrets.token_hex(8))
+        self._temporary = temporary_path(path, client._machine.token_hex(8))
 
     async def _open(self) -> ChunkAppender:
         if self._checks_target:

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import socket
 from collections.abc import Sequence
 from typing import Any, Self
 
+from bloompy.machine import machine_for
 from bloompy.transports.credentials import GivenTLS, Secret, credentials_of
 from bloompy_fs.client.partition_router import PartitionRouter
 from bloompy_fs.common import namenode_addresses
@@ -34,12 +34,12 @@ class ClientConnection:
     ) -> None:
         self.chunk_size = chunk_size_of(chunk_size)
         self.replication = replication_of(replication)
-        self.host = socket.gethostname()
         self._secret = credentials_of(secret, tls)
         self._timeout_s = seconds_of("timeout_s", timeout_s)
-        self._metadata = PartitionRouter(
-            namenode_addresses.groups(namenode), self._secret, timeout_s, *acting_user(self._secret, user, groups)
-        )
+        partitions = namenode_addresses.groups(namenode)
+        self._machine = machine_for(address for members in partitions for address in members)
+        self.host = self._machine.host_name()
+        self._metadata = PartitionRouter(partitions, self._secret, timeout_s, *acting_user(self._secret, user, groups))
 
     async def __aenter__(self) -> Self:
         await self._metadata.__aenter__()

@@ -8,8 +8,11 @@ from __future__ import annotations
 import errno
 import math
 from collections.abc import Sequence
+from functools import partial
 from typing import Any
 
+from bloompy.machine import machine_for
+from bloompy.runtime.clients.blocking_client import THREAD, LoopThread
 from bloompy.runtime.clients.session import ClientRetryPolicy, ClientSession, SessionRequest
 from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
@@ -54,7 +57,7 @@ class NameNodeSession(ClientSession):
         user: str = "",
         groups: Sequence[str] = (),
     ) -> None:
-        transport = ClientTransport([*namenodes, *others], secret=secret)
+        transport = machine_for(namenodes).client_transport(ClientTransport, [*namenodes, *others], secret=secret)
         transport.watch_transfers()
         super().__init__(MESSAGES, ["response"], namenodes, secret, timeout_s, PATIENCE, transport=transport)
         # A client with a user's certificate needs tickets (access tokens for chunks). It asks the NameNode for them with a prefix in its
@@ -132,13 +135,10 @@ class NameNodeSession(ClientSession):
 
 def leader_of(namenodes: Sequence[str], secret: Secret, timeout_s: float = 30.0) -> str:
     """Return the address of the leader among these NameNodes. Block until it answers, or raise FsTimeout."""
-
-    async def ask() -> str:
-        async with NameNodeSession(namenodes, secret, timeout_s) as metadata:
-            await metadata.ask("health", "/", writes=False)
-            return metadata.target
-
-    from anyio.from_thread import start_blocking_portal  # imported late, because only servers call this function
-
-    with start_blocking_portal() as portal:
-        return portal.call(ask)
+    session = NameNodeSession(namenodes, secret, timeout_s)
+    thread = LoopThread(session, THREAD, machine=session.machine)
+    try:
+        thread.do(partial(session.ask, "health", "/", writes=False))
+        return session.target
+    finally:
+        thread.end()

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from attrs import evolve
 
+from bloompy.machine import machine_for
 from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
@@ -32,7 +33,7 @@ async def namenode_statuses(groups: Groups, secret: Secret, timeout_s: float = S
         timeout_s: how long to wait for each NameNode before it counts as silent.
     """
     all_addresses = [address for group in groups for address in group]
-    transport = ClientTransport(all_addresses, secret=secret, is_operator=True)
+    transport = machine_for(all_addresses).client_transport(ClientTransport, all_addresses, secret=secret, is_operator=True)
     async with ProtocolPeer(MESSAGES, transport) as peer:
 
         async def ask(address: str) -> Status:

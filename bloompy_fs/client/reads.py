@@ -15,7 +15,6 @@ from contextlib import aclosing, suppress
 from typing import TYPE_CHECKING, Any, BinaryIO, TypeVar
 
 import anyio
-from anyio import to_thread
 
 from bloompy_fs.chunks.file_checksum import checksum_of
 from bloompy_fs.client.admin import AdminOperations
@@ -329,7 +328,7 @@ class ReadOperations(AdminOperations, NamespaceOperations):
 
         async def copy() -> int:
             if file.seekable():
-                await to_thread.run_sync(_empty, file)
+                await self._machine.run_in_thread(_empty, file)
             return await self._copy_out(path, file, progress)
 
         return await (self._retry_if_changed(copy) if file.seekable() else copy())
@@ -339,7 +338,7 @@ class ReadOperations(AdminOperations, NamespaceOperations):
         done = 0
         async with aclosing(self.blocks(path)) as blocks:
             async for block in blocks:
-                await to_thread.run_sync(_write_all, file, block)
+                await self._machine.run_in_thread(_write_all, file, block)
                 done += len(block)
                 if progress is not None:
                     progress(done)

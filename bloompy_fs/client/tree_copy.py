@@ -13,8 +13,6 @@ from contextlib import aclosing
 from pathlib import Path
 from typing import Any, Literal, TypeAlias
 
-from anyio import to_thread
-
 from bloompy_fs.client.atomic_local_files import atomic_write_async
 from bloompy_fs.client.concurrent_operations import OnError
 from bloompy_fs.client.copy_plan import CopyPlan
@@ -88,7 +86,7 @@ class TreeCopyOperations(TreeWalkOperations, WriteOperations, ReadOperations):
             with plan.errors():
                 target = target_for(os.path.basename(os.path.abspath(source)), os.path.isdir(source))
                 check_name(target, source)
-                for entry in await to_thread.run_sync(lambda source: list(local_tree(source, plan.failed)), source):
+                for entry in await self._machine.run_in_thread(lambda source: list(local_tree(source, plan.failed)), source):
                     with plan.errors():
                         check_name(entry.name, entry.path)
                         plan.add(entry, join(target, entry.name) if entry.name else target, entry.is_dir)

@@ -11,8 +11,7 @@ from collections.abc import Callable
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any, BinaryIO, Literal, TypeAlias
 
-from anyio import to_thread
-
+from bloompy.machine import current_machine
 from bloompy_fs.client.namespace import NamespaceOperations
 from bloompy_fs.common.argument_checks import (
     WrongArgument,
@@ -136,7 +135,7 @@ class WriteOperations(NamespaceOperations):
 async def _copy(file: BinaryIO, writer: AsyncFileWriter, size: int, progress: Progress | None) -> None:
     """Read a local file to its end, in pieces of `size` bytes, and pass them to the writer."""
     done = 0
-    while data := checked_bytes(await to_thread.run_sync(file.read, size, abandon_on_cancel=True)):
+    while data := checked_bytes(await current_machine().run_in_thread(file.read, size, abandon_on_cancel=True)):
         done += await writer.write(data)
         if progress is not None:
             progress(done)
@@ -144,7 +143,7 @@ async def _copy(file: BinaryIO, writer: AsyncFileWriter, size: int, progress: Pr
 
 async def opened(path: str | os.PathLike[str]) -> BinaryIO:
     """Open a local file for reading, in a worker thread. Opening a pipe waits for a writer, and that wait must not block the event loop."""
-    return await to_thread.run_sync(lambda: open(path, "rb", buffering=0), abandon_on_cancel=True)
+    return await current_machine().run_in_thread(lambda: open(path, "rb", buffering=0), abandon_on_cancel=True)
 
 
 async def _open_source(source: str | os.PathLike[str] | BinaryIO | bytes) -> Any:

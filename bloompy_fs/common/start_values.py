@@ -2,21 +2,21 @@
 
 from __future__ import annotations
 
-import secrets
 from collections.abc import Sequence
 
 from bloompy.declarations.params import NodeStart
+from bloompy.machine import current_machine
 from bloompy.std.hashing import stable_hash
 
 FIXED_CLUSTER_ID = "cluster"
-"""The id of a simulated cluster, and of one whose NameNode has no store."""
+"""The id of a cluster whose NameNode has no store, or runs without a server."""
 MAX_LEAP = 2**40
 """At each start, a NameNode skips a random count of ids, up to this many."""
 
 
 def new_cluster_id(partitions: Sequence[Sequence[str]]) -> str:
     """Return an id for a new cluster. All partitions must have the same id, so each derives it from their addresses."""
-    return f"{stable_hash(partitions):016x}" if len(partitions) > 1 else secrets.token_hex(8)
+    return f"{stable_hash(partitions):016x}" if len(partitions) > 1 else current_machine().token_hex(8)
 
 
 def draw_cluster_id(start: NodeStart) -> str:
@@ -30,4 +30,4 @@ def draw_cluster_id(start: NodeStart) -> str:
 
 def draw_leap(start: NodeStart) -> int:
     """Return how many ids to skip. A NameNode with an empty or old store is then unlikely to reuse the id of an existing chunk."""
-    return 1 + secrets.randbelow(MAX_LEAP)
+    return 1 + int.from_bytes(current_machine().token_bytes(8)) % MAX_LEAP

@@ -7,7 +7,6 @@ To wait for input on an idle connection, async code awaits `DataConnection.ready
 from __future__ import annotations
 
 import asyncio
-import select
 import socket
 import struct
 from collections.abc import Callable
@@ -15,10 +14,9 @@ from contextlib import suppress
 from typing import Any, TypeVar
 
 import anyio
-from anyio import to_thread
 
-from bloompy.base.os_compat import unacknowledged_bytes
 from bloompy.errors import BloomError
+from bloompy.machine import current_machine
 from bloompy.transports.addresses import split_address
 
 _TIMEVAL = struct.Struct("@ll")
@@ -41,13 +39,7 @@ LOST = (OSError, BloomError, WireFault)
 
 def listening(host: str, port: int = 0) -> socket.socket:
     """Return a socket that listens on `host`, which must be an address of this machine. Port 0 is any free port."""
-    family, _, _, _, socket_address = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)[0]
-    return socket.create_server(socket_address, family=family, backlog=_BACKLOG)
-
-
-def _resolve_once(readable: asyncio.Future[None]) -> None:
-    if not readable.done():
-        readable.set_result(None)
+    return current_machine().listen(host, port, _BACKLOG)
 
 
 class DataConnection:
@@ -64,6 +56,7 @@ class DataConnection:
     waits_for_slow_peer = True
 
     def __init__(self, timeout_s: float, connection: socket.socket | None = None) -> None:
+        self._machine = current_machine()
         self._timeout_s = timeout_s
         self._socket = connection
         self._is_shut = False  # whether `shut` was called
@@ -78,8 +71,8 @@ class DataConnection:
         """Connect to `address`, trying each IP address of its host in turn. Raise the last OSError if all of them fail."""
         host, port = split_address(address)
         last_error: OSError = ConnectionError(f"no address is known for {host}")
-        for family, kind, protocol, _, socket_address in socket.getaddrinfo(host, port, type=socket.SOCK_STREAM):
-            self._socket = connection = socket.socket(family, kind, protocol)
+        for connection, socket_address in self._machine.sockets_towards(host, port):
+            self._socket = connection
             try:
                 # Another thread may call `shut` at any time. If it does so after the assignment above, it shuts the new socket.
                 # If it does so earlier, this check notices.
@@ -154,7 +147,7 @@ class DataConnection:
                 silent_steps += 1
             if self.waits_for_slow_peer:
                 # The kernel buffers megabytes. Over a slow link, the peer cannot answer before they have arrived.
-                earlier_bytes, backlog_bytes = backlog_bytes, unacknowledged_bytes(self.connection.fileno())
+                earlier_bytes, backlog_bytes = backlog_bytes, self._machine.unacknowledged_bytes(self.connection)
                 if backlog_bytes < earlier_bytes:
                     silent_steps = 0
         raise self._late()
@@ -165,9 +158,7 @@ class DataConnection:
 
     def waits(self, seconds: float) -> bool:
         """Wait up to `seconds` for input. Return True if none has arrived, and False as soon as there is some."""
-        poll = select.poll()
-        poll.register(self.connection, select.POLLIN)
-        return not poll.poll(seconds * 1_000)
+        return not self._machine.wait_until_readable(self.connection, seconds)
 
     def begins_with(self, data: bytes) -> bool:
         """Return whether the next incoming bytes equal `data`, without consuming them."""
@@ -175,16 +166,11 @@ class DataConnection:
 
     async def ready(self) -> None:
         """Wait in the event loop until the socket is readable. Raise TimeoutError if that takes longer than the timeout."""
-        loop = asyncio.get_running_loop()
         connection = self.connection
-        readable = loop.create_future()
-        descriptor = connection.fileno()
-        loop.add_reader(descriptor, _resolve_once, readable)
         try:
             with anyio.fail_after(self._timeout_s):
-                await readable
+                await self._machine.readable(connection)
         finally:
-            loop.remove_reader(descriptor)
             connection.settimeout(None)  # uvloop leaves a socket non-blocking after watching it.
 
     # -- end
@@ -222,7 +208,7 @@ class DataConnection:
         If the caller is cancelled, shut the connection to interrupt the function, and wait until the thread is done.
         """
         self._threads = self._threads or anyio.CapacityLimiter(1)  # Calls on one connection run one at a time.
-        call = asyncio.ensure_future(to_thread.run_sync(function, *arguments, limiter=self._threads))
+        call = asyncio.ensure_future(self._machine.run_in_thread(function, *arguments, limiter=self._threads))
         self._uses += 1
         try:
             return await asyncio.shield(call)

@@ -10,16 +10,14 @@ There are two scans:
 from __future__ import annotations
 
 import logging
-import random
-import time
 from collections.abc import Mapping
 from typing import Any
 
 import anyio
-from anyio import to_thread
 from attrs import define, field
 
 from bloompy.errors import ParameterError
+from bloompy.machine import Machine
 from bloompy_fs.chunks.background_error_handling import BackgroundTask
 from bloompy_fs.chunks.store import ChunkDamaged, ChunkFileStamp
 from bloompy_fs.dataport.server import DataPortServer
@@ -48,7 +46,11 @@ class ChunkScanner:
     _seen: dict[int, ChunkFileStamp] = field(factory=dict)  # each chunk file's metadata at the last scan, or after our own write
     _invalid_files: dict[int, ChunkFileStamp] = field(factory=dict)  # files that are named like a chunk, but failed verification
     _ahead_s: float = 0.0  # how far reading was ahead of the rate limit at the time `_paced`
-    _paced: float = field(factory=time.monotonic)  # the time of the last call of `_pace`
+    _paced: float = 0.0  # the time of the last call of `_pace`
+
+    @property
+    def _machine(self) -> Machine:
+        return self.plane.store.machine
 
     async def watch(self, period_s: float) -> None:
         """Call `look` forever, with a pause of `period_s` seconds between the calls."""
@@ -63,12 +65,12 @@ class ChunkScanner:
         Verify a chunk if its file is missing, if the rules do not know it, or if its file has changed since the last scan.
         """
         store = self.plane.store
-        await to_thread.run_sync(store.clean)
+        await self._machine.run_in_thread(store.clean)
         growing = store.growing()
         # The store's own writes change the metadata too, and must not count as outside changes.
         written, store.written = store.written, {}
         self._seen |= written
-        stamps = await to_thread.run_sync(store.stamps)
+        stamps = await self._machine.run_in_thread(store.stamps)
         for chunk in self.known.keys() - stamps.keys():
             if not store.has(chunk):  # If the store has the chunk, it is still being written or has just appeared.
                 await self.plane.verify(chunk)
@@ -87,7 +89,7 @@ class ChunkScanner:
         if self._invalid_files.get(chunk) == stamp:
             return
         try:
-            length = await to_thread.run_sync(self.plane.store.verify, chunk)
+            length = await self._machine.run_in_thread(self.plane.store.verify, chunk)
         except FileNotFoundError:
             return
         except ChunkDamaged as error:
@@ -106,7 +108,7 @@ class ChunkScanner:
         while True:
             chunks = list(self.known)
             # With a fixed order, a DataNode that never stays up for a whole round would never check the last chunks.
-            random.shuffle(chunks)
+            self._machine.random.shuffle(chunks)
             for chunk in chunks:
                 if chunk in self.known:
                     await task.do(self.plane.verify, chunk, self._pace)
@@ -114,7 +116,7 @@ class ChunkScanner:
 
     async def _pace(self, read_bytes: int) -> None:
         """Count `read_bytes` against the rate limit, and sleep if reading is too far ahead."""
-        now = time.monotonic()
+        now = self._machine.monotonic()
         elapsed_s = now - self._paced
         cost_s = max(read_bytes, _SEEK_BYTES) / self.bytes_per_s
         self._ahead_s = max(0.0, self._ahead_s - elapsed_s) + cost_s

@@ -7,13 +7,11 @@ Through `DataPortEvents`, the server tells the DataNode's Bloom rules what happe
 from __future__ import annotations
 
 import asyncio
-import secrets
 import socket
 import threading
 from collections.abc import AsyncGenerator, Awaitable, Callable
 
 import anyio
-from anyio import from_thread, to_thread
 from anyio.lowlevel import checkpoint
 from attrs import frozen
 
@@ -91,6 +89,7 @@ class DataPortServer:
         self.node = node
         self.store = store
         self.events = events
+        self._machine = store.machine
         self.bytes_in = self.bytes_out = 0
         self._secret = credentials_of(secret)
         self._timeout_s = timeout_s
@@ -99,7 +98,7 @@ class DataPortServer:
         self._log_failure = ThrottledFailureLog(f"DataNode {node} turns clients away", log)
         self._counting = threading.Lock()  # guards `bytes_in` and `bytes_out`
         self._loop: asyncio.AbstractEventLoop  # set by `serve`
-        key = key or secrets.token_bytes()
+        key = key or self._machine.token_bytes()
         self._served = DataNodeContext(
             node, store, self._secret, timeout_s, self._count_received, self._count_sent, self._report_stored, self._handle_read_error, key
         )
@@ -112,7 +111,7 @@ class DataPortServer:
         async with anyio.create_task_group() as group:
             while True:
                 try:
-                    connection, _ = await self._loop.sock_accept(listener)
+                    connection = await self._machine.accept(listener)
                 except (OSError, MemoryError) as error:
                     self._log_failure(error)
                     await anyio.sleep(_ACCEPT_RETRY_S)
@@ -192,7 +191,7 @@ class DataPortServer:
             if transfer.is_writing:
                 with anyio.CancelScope(shield=True):
                     try:
-                        await to_thread.run_sync(transfer.close)
+                        await self._machine.run_in_thread(transfer.close)
                     except RuntimeError:  # No thread can be started. The chunk must not stay open, so close it in the event loop.
                         transfer.close()
 
@@ -214,7 +213,7 @@ class DataPortServer:
         if isinstance(error, FileNotFoundError):
             self._call_in_loop(self._report_missing, chunk)
         else:
-            from_thread.run(self.verify, chunk)
+            self._machine.run_from_thread(self.verify, chunk)
 
     def _call_in_loop(self, event: Callable[..., None], *arguments: int) -> None:
         """Schedule a callback in the event loop's thread, where the rules run."""
@@ -226,10 +225,10 @@ class DataPortServer:
         If the chunk is missing, too short or damaged, the iteration ends early without an error. Damage is reported to the rules.
         """
         try:
-            with await to_thread.run_sync(self.store.open, chunk) as reader:
+            with await self._machine.run_in_thread(self.store.open, chunk) as reader:
                 end = min(offset + length, reader.length)
                 for start, stop in reader.stretches(offset, end):
-                    data = await to_thread.run_sync(reader.checked, start, stop)
+                    data = await self._machine.run_in_thread(reader.checked, start, stop)
                     self._count_sent(stop - start)
                     yield data[max(offset - start, 0) : end - start]
         except FileNotFoundError:
@@ -276,7 +275,7 @@ class DataPortServer:
 
     async def delete(self, chunk: int) -> None:
         """Remove a chunk, and report it to the rules as gone."""
-        await to_thread.run_sync(self.store.delete, chunk)
+        await self._machine.run_in_thread(self.store.delete, chunk)
         self._report_missing(chunk)
 
     async def verify(self, chunk: int, pace: Callable[[int], Awaitable[None]] | None = None) -> bool:
@@ -291,7 +290,7 @@ class DataPortServer:
             self._report_missing(chunk)
         except ChunkDamaged as error:
             log.error("DataNode %s: chunk %d is damaged: %s", self.node, chunk, error)
-            self.events.damaged(chunk, await to_thread.run_sync(self.store.length, chunk))
+            self.events.damaged(chunk, await self._machine.run_in_thread(self.store.length, chunk))
         else:
             # The chunk may have been deleted during the read. In that case, the code that deleted the chunk informs the rules.
             if self.store.stamp(chunk) is not None:
@@ -302,10 +301,10 @@ class DataPortServer:
     async def _read_all(self, chunk: int, pace: Callable[[int], Awaitable[None]] | None) -> int:
         """Read and verify every block of a chunk, and return the chunk's length."""
         if pace is None:
-            return await to_thread.run_sync(self.store.verify, chunk)
-        with await to_thread.run_sync(self.store.open, chunk) as reader:
+            return await self._machine.run_in_thread(self.store.verify, chunk)
+        with await self._machine.run_in_thread(self.store.open, chunk) as reader:
             for block in range(reader.blocks):
-                data = await to_thread.run_sync(reader.block, block)
+                data = await self._machine.run_in_thread(reader.block, block)
                 await pace(len(data))
             return reader.length
 

@@ -17,10 +17,9 @@ Once the DataNode has reported all deletions that earlier leaders ordered, it co
 Only then may the leader trust its count of replicas, and delete surplus ones.
 """
 
-import time
-
 from bloompy import agg, channel, interface, param, periodic, row, rule, scratch, table
 from bloompy.declarations.params import start_param
+from bloompy.machine import current_machine
 from bloompy_fs.common.open_chunk_queries import PipelineMessages
 from bloompy_fs.placement import DEFAULT_RACK
 from bloompy_fs.protocol import Reporting
@@ -50,7 +49,7 @@ class DataNode(Reporting, PipelineMessages):
     # The docstring explains these params.
     namenodes: tuple[tuple[str, ...], ...] = param(())
     node = param("")
-    incarnation = start_param(0, lambda start: time.time_ns())
+    incarnation = start_param(0, lambda start: current_machine().start_number())
     data = param("")
     host = param("")
     rack = param(DEFAULT_RACK)

@@ -10,9 +10,7 @@ The data port (`DataPortServer`) reads, writes and copies the chunks. This modul
 from __future__ import annotations
 
 import asyncio
-import fcntl
 import os
-import secrets as random_secrets
 import socket
 from collections.abc import Callable, Sequence
 from contextlib import AsyncExitStack
@@ -20,11 +18,11 @@ from pathlib import Path
 from typing import Any, Self
 
 import anyio
-from anyio import to_thread
 
 from bloompy.base.limits import Limits
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import UsageError
+from bloompy.machine import current_machine
 from bloompy.monitoring.health import HEALTHY
 from bloompy.monitoring.http_endpoints import MonitorHandler
 from bloompy.runtime.node import Node
@@ -65,9 +63,6 @@ _USAGE_S = 10.0
 _OTHER_RESTORE = "DataNode %s of %s ignores the NameNode at %s, which has the id %s; if that is the new one, run `bloompy fs attach` again"
 _GRACE_HEARTBEATS = 2
 """After one NameNode has rejected a DataNode, the other NameNodes have this many heartbeats in which to accept it."""
-
-_BOOT_ID_FILE = Path("/proc/sys/kernel/random/boot_id")
-"""The Linux boot id. Unlike a host name, it is the same in all containers of a machine, and differs between any two machines."""
 
 
 class DataNodeServer:
@@ -136,6 +131,9 @@ class DataNodeServer:
         retire: str | Sequence[str] = (),
         **parameters: Any,
     ) -> None:
+        self._machine = current_machine()
+        if web is not None:
+            self._machine.require_real("a DataNode with web=", "leave it out, and use the cluster's client")
         self._web = web
         self.web = ""  # "host:port" of the HTTP server, once it listens
         self._profile = profile
@@ -154,7 +152,7 @@ class DataNodeServer:
         self._web_address = web_address
         if web_address and web is None:
             raise UsageError("--web-address names a port that this DataNode does not open", hint="also give --web HOST:PORT")
-        self.host = host or socket.gethostname()
+        self.host = host or self._machine.host_name()
         self.rack = rack_of(rack)
         self._heartbeat_s = heartbeat_s
         self._scrub_s = scrub_s
@@ -167,7 +165,7 @@ class DataNodeServer:
         limits = {"look_s": look_s, "scrub_s": scrub_s, "scrub_bytes_per_s": scrub_bytes_per_s, "timeout_s": timeout_s}
         check_datanode_settings(program, {name: value for name, value in limits.items() if value is not None} | parameters)
         self._parameters = parameters
-        self._key = random_secrets.token_bytes()  # with TLS, NameNodes use this key to sign their tickets for this DataNode
+        self._key = self._machine.token_bytes()  # with TLS, NameNodes use this key to sign their tickets for this DataNode
         self._error: BaseException | None = None  # the error that has ended the background tasks
         self.data = ""  # "host:port" of the data port, once it listens
         self.refused_by: set[str] = set()  # the NameNodes that belong to another cluster
@@ -210,10 +208,10 @@ class DataNodeServer:
         make_room(self.directory / "recording", Limits())
         self.store = ChunkStore(self.directory)
         self._stack.callback(self.store.close)
-        await to_thread.run_sync(self.store.clean)
+        await self._machine.run_in_thread(self.store.clean)
         # The random name is used only if the directory has no identity yet.
-        self.identity = self.store.identity(DataNodeIdentity(f"dn-{random_secrets.token_hex(6)}"))
-        await to_thread.run_sync(PipelineReplicas(self.store).restore)
+        self.identity = self.store.identity(DataNodeIdentity(f"dn-{self._machine.token_hex(6)}"))
+        await self._machine.run_in_thread(PipelineReplicas(self.store).restore)
         listener = self._open_data_port()
         http_server = None if self._web is None else await self._start_http_server(self._web)
         await self._start_rules()
@@ -273,10 +271,11 @@ class DataNodeServer:
     def _lock_directory(self) -> None:
         """Create the directory if needed, and lock it until the server stops. Raise UsageError if another DataNode has the lock."""
         private_directory(self.directory)
-        (self.directory / "lock").touch(0o600)  # private, because any user who can open the file can take the lock
-        file = self._stack.enter_context((self.directory / "lock").open("w"))
+        files = self._machine.files
+        # The file is private, because any user who can open it can take the lock.
+        file = self._stack.enter_context(files.open_file(self.directory / "lock", "wb"))
         try:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            files.lock(file.fileno())
         except OSError:
             raise UsageError(f"{self.directory} is in use by another DataNode", hint="give each DataNode a directory of its own") from None
 
@@ -290,14 +289,14 @@ class DataNodeServer:
             host=self.host,
             web=self.web,
             rack=self.rack,
-            disk=disk_of(self.directory),
+            disk=self._machine.files.disk_id(self.directory),
             heartbeat_s=self._heartbeat_s,
             profile=self._profile,
             **self._parameters,
         )
         if isinstance(self.program, DataNodeWithKey):
             self.program.own_key.insert((self._key,))
-        self._chunk_lengths.update(await to_thread.run_sync(self.store.chunks))
+        self._chunk_lengths.update(await self._machine.run_in_thread(self.store.chunks))
         self.program.local.insert(*((chunk, length, "ok") for chunk, length in self._chunk_lengths.items()))
         self.program.usage.upsert(self.store.usage())
         if self.identity.cluster:
@@ -307,8 +306,8 @@ class DataNodeServer:
         self.program.order.on_insert(self._queue_order)
         self._replicas = ReplicaService(self.program)
         self.program.heartbeat_ack.on_insert(self._on_heartbeat_ack)
-        node = Node(
-            self.program, listen=self.listen, store=self._table_store(), secret=self._secret, recording=self.directory / "recording"
+        node = self._machine.node(
+            Node, self.program, listen=self.listen, store=self._table_store(), secret=self._secret, recording=self.directory / "recording"
         )
         node.about = ServerInfo(self._name, self.identity.node, self.host, lambda: sum(self._chunk_lengths.values()), may_change_port=True)
         self.disk = DiskWatch(self.directory, self._note_disk)
@@ -318,18 +317,13 @@ class DataNodeServer:
         self._stack.enter_context(self.disk)
 
     def _table_store(self) -> EmbeddedStore | None:
-        """Return the store for the durable tables of a user's class, or None if the program has none."""
+        """Return the store for the durable tables of a user's class, or None if the DataNode has never had any."""
         path = self.directory / "tables.db"
         # The directory shows whose store this is, so another class need not share any table with the last one.
         store = EmbeddedStore(path, adopt=True)
         store.extensions = self._extensions
-        if tables_of(self._rules):
-            return store
-        if path.exists():
-            # An earlier class has left the store. Opening it refuses this start, or retires that class.
-            store.open(tables_of(self._rules))
-            store.close()
-        return None
+        # If an earlier class has left the store, then opening it refuses this start, or retires that class.
+        return store if tables_of(self._rules) or path.exists() else None
 
     def _note_disk(self, fault: str) -> None:
         self.program.disk_fault.upsert((fault,))
@@ -442,7 +436,7 @@ class DataNodeServer:
         """Update the table `usage` with the disk's free and used space, every `_USAGE_S` seconds."""
 
         async def measure() -> None:
-            self.program.usage.upsert(await to_thread.run_sync(self.store.usage))
+            self.program.usage.upsert(await self._machine.run_in_thread(self.store.usage))
 
         task = BackgroundTask("measure its disk")
         while True:
@@ -450,12 +444,3 @@ class DataNodeServer:
             await task.do(measure)
 
     _group: anyio.abc.TaskGroup
-
-
-def disk_of(directory: str | os.PathLike[str]) -> str:
-    """Return an id for the disk that holds a directory. The id is unique across machines, and is valid until this machine reboots."""
-    try:
-        machine = _BOOT_ID_FILE.read_text().strip()
-    except OSError:
-        machine = socket.gethostname()
-    return f"{machine}:{os.stat(directory).st_dev:x}"

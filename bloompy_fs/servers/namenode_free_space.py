@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING
 
+from bloompy.machine import current_machine
+
 if TYPE_CHECKING:
     from bloompy.stores.embedded import EmbeddedStore
     from bloompy_fs.rules.namenode import NameNode
@@ -21,6 +23,7 @@ def watch_disk(program: NameNode, store: EmbeddedStore) -> None:
     The NameNode needs its reserve, plus room for the store to write the changes from its log into its main file.
     The store then rewrites every page with a changed row: at worst the whole store, but never more than `_MAX_WRITTEN_BYTES`.
     """
+    files = current_machine().files
     directory = os.path.dirname(os.path.realpath(store.path))
 
     def check_free_space(_: object) -> None:
@@ -29,13 +32,12 @@ def watch_disk(program: NameNode, store: EmbeddedStore) -> None:
         Also insert one while the rules consider the disk full, so that they notice when space is free again.
         """
         try:
-            disk = os.statvfs(directory)
+            disk = files.space(directory)
         except OSError:
             return  # the next tick that writes will report the problem
-        free = disk.f_bavail * disk.f_frsize
         needed = int(min(program.reserve_bytes, _MAX_RESERVE_BYTES)) + min(store.size_bytes, _MAX_WRITTEN_BYTES)
         # Some network file systems report a size of 0 blocks. Their free space means nothing.
-        if disk.f_blocks and (free < needed or len(program.full)):
-            program.disk_room.insert((free, needed))
+        if disk.total and (disk.free < needed or len(program.full)):
+            program.disk_room.insert((disk.free, needed))
 
     program.sweep.on_insert(check_free_space)

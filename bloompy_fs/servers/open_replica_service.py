@@ -11,7 +11,6 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 import anyio
-from anyio import to_thread
 
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy_fs.chunks.background_error_handling import BackgroundTask
@@ -76,13 +75,14 @@ class ReplicaService:
 
     async def serve(self, plane: DataPortServer) -> None:
         """Answer requests, and delete old fences periodically, until cancelled."""
+        machine = plane.store.machine
 
         async def measure(nn: str, chunk: int, probe: str) -> None:
-            state = await to_thread.run_sync(plane.replicas.visible, chunk)
+            state = await machine.run_in_thread(plane.replicas.visible, chunk)
             self._program.measured.insert((nn, chunk, probe, *state))
 
         async def recover(nn: str, chunk: int, generation: int) -> None:
-            state = await to_thread.run_sync(plane.replicas.recover, chunk, generation)
+            state = await machine.run_in_thread(plane.replicas.recover, chunk, generation)
             # Recovery stores the replica under the new chunk id `generation`. Report the old id and the new id, if they have a file on
             # disk.
             for chunk_id in (chunk, generation):
@@ -95,5 +95,5 @@ class ReplicaService:
             group.start_soon(self._recoveries.serve, recover)
             task = BackgroundTask("delete its old fences")
             while True:
-                await task.do(to_thread.run_sync, plane.replicas.expire_fences)
+                await task.do(machine.run_in_thread, plane.replicas.expire_fences)
                 await anyio.sleep(_FENCE_SWEEP_S)

@@ -7,11 +7,10 @@ from collections.abc import Sequence
 from functools import partial
 from itertools import count
 
-from bloompy.errors import CallTimeout, UsageError
+from bloompy.errors import UsageError
 from bloompy.explainer.observer_protocol import ANSWER, ASK, MESSAGES
 from bloompy.runtime.clients.blocking_client import BlockingClient
 from bloompy.runtime.clients.peer import ProtocolPeer
-from bloompy.tools.serving.launchers import wait_for
 from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
 
@@ -36,19 +35,3 @@ class RemoteTables(BlockingClient[ProtocolPeer]):
         if "error" in answer:
             raise UsageError(f"the server at {server} cannot count the rows of {table}: {answer['error']}", hint=answer.get("hint"))
         return int(answer["total"])
-
-
-def wait_for_adoption(members: Sequence[str], program: type, secret: Secret) -> None:
-    """Wait until replicated NameNodes apply the rules of a user's class. All of them must run it. Raise TimeoutError after a minute."""
-    from bloompy_paxos.class_features import CLASS, class_feature, users_classes  # Only a cluster with a user's class needs this.
-
-    features = set(map(class_feature, users_classes(program)))
-    with RemoteTables(members, secret) as tables:
-
-        def is_adopted() -> bool:
-            try:
-                return all(tables.count(member, "adoption.adopted", CLASS) >= len(features) for member in members)
-            except CallTimeout:
-                return False
-
-        wait_for(is_adopted, f"the NameNodes to adopt {program.__name__}")

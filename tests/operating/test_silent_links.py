@@ -126,7 +126,7 @@ def test_a_data_connection_waits_as_long_as_its_peer_takes_bytes(backlog_bytes, 
         steps.append(None)
         raise BlockingIOError
 
-    monkeypatch.setattr("bloompy_fs.dataport.connection.unacknowledged_bytes", lambda _: backlog_bytes[: len(steps)][-1])
+    monkeypatch.setattr("bloompy.base.os_compat.unacknowledged_bytes", lambda _: backlog_bytes[: len(steps)][-1])
     with listening("127.0.0.1") as port, closing(DataConnection(60)) as connection:
         connection.open(f"127.0.0.1:{port.getsockname()[1]}")
         with pytest.raises(TimeoutError, match="did not respond for 60 s"):

@@ -127,6 +127,12 @@ class SimulatedMachine(Machine):
     def pid(self) -> int:
         return self._pid
 
+    def user_name(self) -> str:
+        return "superuser"
+
+    def start_number(self) -> int:
+        return (self._host.incarnation + 1) * 1_000_000
+
     def token_bytes(self, count: int = 32) -> bytes:
         return self._tokens.randbytes(count)
 

@@ -171,7 +171,7 @@ def test_reading_keeps_its_pace(looked: Looked) -> None:
     looked.inspection.bytes_per_s = 100_000.0
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("bloompy_fs.dataport.scanner.anyio.sleep", sleep)
-        patch.setattr("bloompy_fs.dataport.scanner.time.monotonic", lambda: looked.inspection._paced + (paused.pop() if paused else 0.0))
+        patch.setattr("time.monotonic", lambda: looked.inspection._paced + (paused.pop() if paused else 0.0))
         waited = 0.0
 
         async def read() -> None:
