@@ -30,7 +30,7 @@ NAMES = [
     "servers",
     "files", "hdfs_file", "hdfs_names", "hdfs_fixture", "appended_lines", "formats", "tls", "backups",
     "linearizability", "exploration", "model_checkers", "provenance", "lineage", "schedules", "campaign_speed", "campaign_cores",
-    "asyncio_workers", "playground",
+    "simulated_stack", "asyncio_workers", "playground",
     "policies", "large_cluster",  # in simulated time
     "networks", "inference",  # of many nodes
 ]  # fmt: skip

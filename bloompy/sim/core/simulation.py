@@ -9,6 +9,7 @@ from bloompy.sim.core.event_loop import EventLoop
 from bloompy.sim.core.manual_faults import ManualFaults
 from bloompy.sim.core.node_creation import NodeCreation
 from bloompy.sim.core.replayable_test_randomness import RandomChoices
+from bloompy.sim.node import SimNode
 
 
 class SimulationCore(NodeCreation, EventLoop, ManualFaults, RandomChoices, Assertions):
@@ -19,14 +20,18 @@ class SimulationCore(NodeCreation, EventLoop, ManualFaults, RandomChoices, Asser
 
     # Provenance is imported on first use, because most runs never need it.
 
-    def why(self, node: str, collection: str, row: Any, **options: Any) -> Any:
+    def why(self, node: SimNode | str, collection: str, row: Any, **options: Any) -> Any:
         """Explain why a node has, or had, a row. The answer follows messages back across nodes, to the original input."""
         from bloompy.sim.provenance import why
 
-        return why(self, self.names.get(node, node), collection, row, **options)
+        return why(self, self._asked_address(node), collection, row, **options)
 
-    def why_not(self, node: str, collection: str, row: Any, **options: Any) -> Any:
+    def why_not(self, node: SimNode | str, collection: str, row: Any, **options: Any) -> Any:
         """Explain why a node does not have a row: which rule came closest to deriving it, and what that rule was missing."""
         from bloompy.sim.provenance import why_not
 
-        return why_not(self, self.names.get(node, node), collection, row, **options)
+        return why_not(self, self._asked_address(node), collection, row, **options)
+
+    def _asked_address(self, node: SimNode | str) -> str:
+        """Return the address of a node or a name. Provenance checks it, because it also knows the names of partitions."""
+        return node.address if isinstance(node, SimNode) else self.names.get(node, node)

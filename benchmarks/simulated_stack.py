@@ -1,0 +1,45 @@
+"""How many runs a campaign makes for each second of CPU time, if real servers and clients run on simulated machines.
+
+Each campaign has the usual faults of `@random_faults`, and one process. Its time includes compiling the rules.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from random import Random
+
+import bloompy_fs
+from benchmarks.measure import Figure, WrongResult, command, timed
+from bloompy.search.campaign import campaign
+from bloompy.sim import Simulation
+
+_DATA = Random(0).randbytes(250_000)
+
+
+def put_and_read(sim: Simulation) -> None:
+    """Write a file of three chunks, and read it. A DataNode is killed during the write."""
+    with bloompy_fs.LocalCluster(4, namenodes=3, sim=sim) as cluster, cluster.client(chunk_size=100_000) as fs:
+        sim.at(sim.now + 0.04, lambda: cluster.kill_datanode("datanode0"))
+        fs.put(_DATA, "/data")
+        assert fs.read("/data") == _DATA
+
+
+def speed_of(what: str, test: Callable[[Simulation], None], runs: int, goal: float) -> Figure:
+    """Return the runs of a campaign for each second of CPU time. Raise WrongResult if a run fails."""
+
+    def search() -> None:
+        result = campaign(test, runs=runs, processes=1, shrink_runs=0)
+        if result.failure is not None:
+            raise WrongResult(f"{what}: {result}")
+
+    return Figure(f"{what}: {runs} runs", runs / timed(search), "runs/s", goal, rate=True)
+
+
+def figures(small: bool = False) -> list[Figure]:
+    return [
+        speed_of("put and read while a DataNode crashes; 3 NameNodes, 4 DataNodes", put_and_read, 1 if small else 50, goal=1.5),
+    ]
+
+
+if __name__ == "__main__":
+    command(__doc__, figures)

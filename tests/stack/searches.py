@@ -1,0 +1,28 @@
+"""`Search`: a workload with its faults. The campaigns run it on our code, and `mistakes.py` runs it on edited code."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import NamedTuple
+
+from bloompy.search.campaign import Campaign, campaign
+from bloompy.sim import Faults, Simulation
+
+
+class Search(NamedTuple):
+    """A test of a simulated cluster, the faults under which it must pass, and how many runs it gets to find a planted mistake."""
+
+    workload: Callable[[Simulation], object]
+    faults: Faults
+    runs: int
+
+    @property
+    def name(self) -> str:
+        """The name of the workload."""
+        return self.workload.__name__
+
+    def run(self, first_seed: int = 0, runs: int | None = None) -> Campaign:
+        """Search until the first failure. Shrinking it would take minutes, so that is left to whoever replays its token."""
+        return campaign(
+            self.workload, runs=runs or self.runs, first_seed=first_seed, faults=self.faults, shrink_runs=0, processes=1
+        )
